@@ -1,7 +1,7 @@
 /** The result of a run, as data and as text. The same seed always produces the same report. */
 
+import { formatTime } from '../../src/formats/history.ts'
 import { formatService, type ServiceMeasures } from './service.ts'
-import { formatTime } from './trace/event-log.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
 import type { Violation } from './violation.ts'

@@ -3,11 +3,11 @@
  * a distant date, all clocks are therefore set ahead.
  */
 
+import { showDuration } from '../../src/formats/history.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { ScheduledEvent } from '../engine/world/scheduler.ts'
 import type { CommittedStates } from './states.ts'
 import type { Journal } from './story/journal.ts'
-import { showDuration } from './story/values.ts'
 import type { Tasks } from './tasks.ts'
 import { withUserFrames } from './user-stack.ts'
 

@@ -2,9 +2,8 @@
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { CONNECTIONS } from '../../src/core/durable/connections.ts'
-import { clip } from '../engine/trace/describe.ts'
+import { clip, show } from '../../src/formats/history.ts'
 import type { CommittedStates } from './states.ts'
-import { show } from './story/values.ts'
 import type { Tasks } from './tasks.ts'
 import type { InvariantContext, SimulationOptions } from './types.ts'
 import { isWorkflow, runSummary } from './workflows.ts'

@@ -10,12 +10,13 @@ import {
 } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
+import { show } from '../../src/formats/history.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'
 import type { FaultyServices, FaultyTransport, OpenCall } from './faulty-transport.ts'
 import type { Operation, Operations } from './operations.ts'
 import { nameOf } from './states.ts'
 import { childId } from './story/journal.ts'
-import { show, showJson } from './story/values.ts'
+import { showJson } from './story/values.ts'
 import { FAULT_ERRORS } from './tasks.ts'
 
 export interface RecordedCall {

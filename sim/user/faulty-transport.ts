@@ -70,6 +70,7 @@ export class FaultyTransport implements ActorTransport {
     this.#inner.openSession(...args)
   readonly inspect: ActorTransport['inspect'] = (...args) => this.#inner.inspect(...args)
   readonly list: ActorTransport['list'] = (...args) => this.#inner.list(...args)
+  readonly search: ActorTransport['search'] = (...args) => this.#inner.search(...args)
   /** A client must notice that its session has become old. */
   readonly nowMs = (): number => this.#inner.nowMs() + this.#services.calendar.skippedMs
   readonly sleep = (ms: number): Promise<void> => this.#inner.sleep(ms)

@@ -14,6 +14,7 @@ import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult, Rejected } from '../../src/core/durable/run.ts'
 import type { ActorCall, ActorId, Exception } from '../../src/core/durable/types.ts'
+import { showHandler } from '../../src/formats/history.ts'
 import {
   type ActorDefinition,
   type Context,
@@ -22,7 +23,7 @@ import {
 } from '../../src/runtime/index.ts'
 import type { World } from '../engine/world/world.ts'
 import { nameOf } from './states.ts'
-import { describeRun, showHandler } from './story/describe-run.ts'
+import { describeRun } from './story/describe-run.ts'
 import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
 import type { SimulationOptions } from './types.ts'
 import { frameLine } from './user-stack.ts'

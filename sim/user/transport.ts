@@ -4,6 +4,8 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { Subscription } from '../../src/api/durable/subscriptions.ts'
 import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
+import { manifestOf } from '../../src/node/actors/manifest.ts'
+import type { SearchRequest } from '../../src/core/durable/indexes.ts'
 import type {
   ActorCall,
   ActorId,
@@ -36,7 +38,7 @@ export function routerOf(
   { node, shard }: ShardTarget,
   kinds: readonly DurableActor[],
 ): DurableRouter {
-  const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds }
+  const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: kinds.map(manifestOf) }
   const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
   routers.set(shard, router)
   return router
@@ -84,6 +86,12 @@ export class SimulatedTransport implements ActorTransport {
   list(kind: string, options: ListOptions, timeoutMs: number): Result<'list'> {
     return this.#request(timeoutMs, (target, ms, done) =>
       this.#router(target, ms).list(kind, options, done),
+    )
+  }
+
+  search(request: SearchRequest, timeoutMs: number): Result<'search'> {
+    return this.#request(timeoutMs, (target, ms, done) =>
+      this.#router(target, ms).search(request, undefined, done),
     )
   }
 

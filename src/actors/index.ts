@@ -10,6 +10,8 @@ export { parseJson, strictJson, stringifyJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type { Requester } from '../core/durable/deferred.ts'
+export type { HistoryOptions } from '../core/durable/history-entry.ts'
+export type { IndexValue } from '../core/durable/indexes.ts'
 export type {
   ActorIam,
   ActorId,
@@ -42,6 +44,7 @@ export {
   declareDurableActor,
   defineDurableActor,
   type EventOf,
+  type Indexed,
   type StateOf,
 } from './durable/definition.ts'
 export {

@@ -30,6 +30,7 @@ export const MARKS = [
   'durable.evicted',
   'durable.host-moved',
   'durable.index-rebuilt',
+  'durable.kind-indexed',
   'durable.late-outcome',
   'durable.lease-expired',
   'durable.load-failed',

@@ -1,5 +1,7 @@
 /** `plasma-cluster/client`: calls the actors of a cluster. */
 
+export type { DescribedEntry, HistoryAction, HistoryEntry } from '../core/durable/history-entry.ts'
+export type { IndexEntry, SearchOptions } from '../core/durable/indexes.ts'
 export type { ListOptions } from '../core/durable/types.ts'
 export type { Actors, LoadedKind } from './actors/actors.ts'
 export type {

@@ -32,3 +32,12 @@ export const snapshotOf = (stored: StoredActor): ActorSnapshot => ({
   ...stored,
   outbox: stored.outbox.map(({ kind, key, handler }) => ({ to: { kind, key }, handler })),
 })
+
+/** A value of a search in a URL or on a command line. A string needs quotes only if it would be JSON without. */
+export function jsonOrText(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}

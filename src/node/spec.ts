@@ -20,6 +20,7 @@ import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { KindManifest } from '../core/durable/deployments.ts'
+import { DURABLE_LIMITS } from '../core/durable/limits.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
@@ -141,6 +142,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       limits: groupLimits(config),
       flare: flareOptions(config),
       hasDeployer: true,
+      durable: { ...DURABLE_LIMITS, keepsHistory: config.debug.history },
       ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
     },
     audit: {

@@ -13,6 +13,7 @@ import {
 } from 'plasma-cluster/actors'
 import { advance, beginJournal, type Settings, SMALL_BYTES, sizeOf } from './driver.ts'
 import { Execution } from './execution.ts'
+import { indexesOf, RUN_INDEXES } from './indexes.ts'
 import type { End } from './journal.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
 import {
@@ -53,6 +54,16 @@ const workflowOptions = z.strictObject({
     .optional(),
   keepMs: z.number().min(MIN_KEEP_MS).max(MAX_DELAY_MS).optional(),
   editedSteps: z.array(z.string()).optional(),
+  indexes: z
+    .record(
+      z.string(),
+      z.custom((index) => typeof index === 'function', 'it must be a function of the input'),
+    )
+    .refine(
+      (all) => !Object.keys(RUN_INDEXES).some((name) => name in all),
+      `every workflow has ${Object.keys(RUN_INDEXES).join(', ')}; choose another name`,
+    )
+    .optional(),
   iam: z.unknown().optional(),
   authorize: z.unknown().optional(),
   run: z.custom(
@@ -88,6 +99,12 @@ export function defineWorkflow<
     events,
     timers: { wake: proceed, proceed, answer, expire },
     handlers: handlersOf(workflow),
+    // The journal has the rest.
+    history: {
+      only: 'retries',
+      keepMs: Math.ceil(Math.min(Math.max(workflow.keepMs, WEEK_MS), 500 * WEEK_MS)),
+    },
+    indexes: indexesOf(workflow) as never,
     check(state, context) {
       if (!isLive(state)) return
       const execution = Execution.recall(workflow, state, context)
@@ -241,6 +258,7 @@ const endStep =
   (state: RunState, result: Result<unknown, [string, string]>, context: RunContext): void => {
     const [journal, id] = result.data
     if (journal !== state.journal) return
+    if (result.retries) state.retries = (state.retries ?? 0) + result.retries
     const ended = result.ok ? endOf(result.value) : { error: result.error }
     const entry = { entry: 'end', id, atMs: context.nowMs, ...ended } as const
     if (ended.error?.reason !== 'cancelled') advance(workflow, state, context, { entry })

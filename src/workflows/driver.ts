@@ -172,7 +172,9 @@ class Driver {
     if (ending && 'checkpoint' in ending) this.#checkpoint(ending.checkpoint)
     if (state.status === 'parked')
       Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
-    state.waitingFor = execution.steps.waitingFor(SHOWN_STEPS)
+    const waiting = execution.steps.waitingFor(SHOWN_STEPS)
+    state.waitingFor = waiting.map(({ id }) => id)
+    state.sinceMs = waiting.map(({ start }) => start?.atMs ?? context.nowMs)
     if (progress === 'idle') this.#setWakeUp()
     if (this.#lines.length > 0) execution.stalls = 0
     if (progress === 'later') context.setTimer('proceed', 0)

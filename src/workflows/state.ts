@@ -7,6 +7,10 @@ import type { Stored } from './values.ts'
 export const runState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   waitingFor: z.array(z.string()).default([]),
+  /** When each of those has begun. */
+  sinceMs: z.array(z.number()).optional(),
+  /** The attempts of its effects that were repeated. */
+  retries: z.int().optional(),
   value: z.unknown().optional(),
   error: z.custom<RunError>().optional(),
   startedMs: z.number().optional(),

@@ -71,9 +71,9 @@ export class StepTable {
     return this.#open.size
   }
 
-  waitingFor(limit: number): string[] {
+  waitingFor(limit: number): OpenStep[] {
     const awaited = this.#open.values().filter(({ waiter }) => waiter !== undefined)
-    return Array.from(awaited.take(limit), ({ id }) => id)
+    return Array.from(awaited.take(limit))
   }
 
   /** Makes the current fiber wait for a step. It must suspend next. */

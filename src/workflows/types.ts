@@ -6,6 +6,7 @@ import type {
   AuthorizeRequest,
   DurableActor,
   Effect,
+  Indexed,
   z,
 } from 'plasma-cluster/actors'
 import type { Suspension } from './fiber.ts'
@@ -134,6 +135,11 @@ export interface WorkflowOptions<
   readonly keepMs?: number
   /** The names of steps that you have removed, moved later, or given another input. A run that has one does not repeat it. */
   readonly editedSteps?: readonly string[]
+  /**
+   * What clients can search the runs by, besides `status`, `step`, `started`, `duration` and `retries`. Each gets the
+   * run's input, or that of its last checkpoint.
+   */
+  readonly indexes?: Readonly<Record<string, (input: z.output<Input>) => Indexed>>
   /** As for an actor. */
   readonly iam?: ActorIam
   /** As for an actor. `startedBy` is the ID of the end user who has started the run. */

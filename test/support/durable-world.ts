@@ -22,6 +22,7 @@ import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
 import { attemptStarter } from '../../src/node/actors/effects.ts'
+import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { FlareWorld } from './flare-world.ts'
 import type { RegionClusterOptions } from './region-cluster.ts'
 
@@ -63,7 +64,7 @@ export class DurableWorld extends FlareWorld {
     const router = DurableRouter.create(external, {
       node,
       timeoutMs: 15_000,
-      kinds: this.routerKinds,
+      kinds: this.routerKinds.map(manifestOf),
       isUpgrading: () => this.cluster.roster(node).clusterVersion < VERSION_0_3,
     })
     return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)

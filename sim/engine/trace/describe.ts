@@ -1,14 +1,13 @@
 /** Turns messages, calls and actors' states into short text or plain JSON. */
 
+import { clip } from '../../../src/formats/history.ts'
+
 const MAX_LINE = 400
 const MAX_TEXT = 80
 const MAX_ITEMS = 64
 const MAX_DEPTH = 8
 
 const PRINTABLE = /^[ -~]*$/
-
-export const clip = (text: string, length: number): string =>
-  text.length <= length ? text : `${text.slice(0, length - 1)}…`
 
 /** Returns the bytes as text if they are printable ASCII, and otherwise their number and any text in them. */
 export function bytesText(bytes: Uint8Array): string {

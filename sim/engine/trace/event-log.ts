@@ -1,6 +1,7 @@
 /** The latest events and states of a run. When either exceeds its size, the oldest are dropped. */
 
 import { Fifo } from '../../../src/base/fifo.ts'
+import { formatTime } from '../../../src/formats/history.ts'
 import { hashText } from '../world/hash.ts'
 import type { RecordOptions, TraceEvent } from './types.ts'
 
@@ -18,18 +19,6 @@ export interface RecordedEvent extends Omit<TraceEvent, 'cause' | 'state'> {
   readonly cause?: Cause | undefined
   /** As JSON. Absent if unchanged. */
   state?: string | undefined
-}
-
-const UNITS_US = { d: 86_400e6, h: 3600e6, m: 60e6 }
-
-/** From ten minutes on, as in `30d 2m 1.500s`. */
-export function formatTime(atUs: number, digits = 6): string {
-  let [text, restUs] = ['', atUs]
-  for (const [unit, us] of Object.entries(atUs < 600e6 ? {} : UNITS_US)) {
-    if (restUs >= us) text += `${Math.floor(restUs / us)}${unit} `
-    restUs %= us
-  }
-  return `${text}${(restUs / 1e6).toFixed(digits)}s`
 }
 
 export class EventLog {

@@ -1,7 +1,6 @@
 /** Prints the explanation of a failed run. */
 
-import { clip } from './describe.ts'
-import { formatTime } from './event-log.ts'
+import { clip, formatTime } from '../../../src/formats/history.ts'
 import type { Trace, TraceEvent } from './types.ts'
 
 const MAX_FAULTS = 6

@@ -4,9 +4,10 @@ import { type ClientMessage, parseMessage } from '../../../src/api/durable/socke
 import type { StreamMessage } from '../../../src/api/durable/socket/session.ts'
 import { parseJson } from '../../../src/base/json.ts'
 import type { Message } from '../../../src/client/browser/socket.ts'
+import { show } from '../../../src/formats/history.ts'
 import { nameOf } from '../states.ts'
 import type { Journal } from '../story/journal.ts'
-import { type Named, show, showJson, showNamed } from '../story/values.ts'
+import { type Named, showJson, showNamed } from '../story/values.ts'
 
 /** A subscription, a watch, a stream or a connection. */
 interface Followed {

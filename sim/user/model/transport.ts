@@ -1,5 +1,7 @@
 /** A client's connection to the model. It checks requests as a node does, and loses nothing. */
 
+import { entriesOf, indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
+import { loadState } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/idempotency.ts'
 import { problem } from '../../../src/api/durable/outcome.ts'
@@ -9,14 +11,17 @@ import { keyBytes } from '../../../src/base/bytes.ts'
 import type { ActorTransport, TransportOutcome } from '../../../src/client/actors/transport.ts'
 import { clientNameOf } from '../../../src/core/durable/end-users.ts'
 import { firstPosition } from '../../../src/core/durable/events.ts'
+import { HISTORY } from '../../../src/core/durable/history.ts'
 import {
   checkCallable,
   checkProjectKey,
   isRepair,
   permissionOf,
 } from '../../../src/core/durable/iam.ts'
-import { checkActorKey, checkKind, listRange } from '../../../src/core/durable/keys.ts'
+import type { SearchPage, SearchRequest } from '../../../src/core/durable/indexes.ts'
+import { checkActorKey, checkKind, listRange, toUtf8 } from '../../../src/core/durable/keys.ts'
 import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
+import { Search } from '../../../src/core/durable/search.ts'
 import type {
   ActorId,
   ActorPage,
@@ -49,6 +54,19 @@ export interface ModelConnection {
   readonly kinds: readonly DurableActor[]
   nextSession(): number
   timing(): RandomStream
+}
+
+/** The model builds an index at once. */
+function positionsIn(
+  id: string,
+  definition: DurableActor,
+  { id: { key }, record, active }: ModelActor,
+) {
+  const { entries = [] } =
+    entriesOf(definition, record, loadState(definition, record), active) ?? {}
+  return entries
+    .filter((each) => each.startsWith(id))
+    .map((each) => `${each.slice(id.length)}\0${toUtf8(key)}`)
 }
 
 export class ModelTransport implements ActorTransport {
@@ -92,7 +110,7 @@ export class ModelTransport implements ActorTransport {
       const definition = this.#definitionOf(id)
       const declared = definition && Object.keys(definition.collections)
       const selection = rows && selectRows(active.row, record, rows, declared)
-      const value = snapshotOf(record)
+      const value = snapshotOf(record, rows?.collection === HISTORY)
       if (selection?.ok === false) return selection
       if (!value || !selection) return { ok: true, value }
       const { from, to, limit, show } = selection.value
@@ -117,6 +135,21 @@ export class ModelTransport implements ActorTransport {
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .map(([, { id }]) => id.key)
       return { ok: true, value: { keys, more: false } }
+    })
+  }
+
+  search(request: SearchRequest): Result<'search'> {
+    return this.#request<SearchPage>(() => {
+      const definition = this.#connection.kinds.find(({ kind }) => kind === request.kind)
+      const search = Search.of(request, definition && indexesOf(definition).ids)
+      if (definition === undefined || !search.ok) return search as never
+      const { id, range } = search.value
+      const positions = [...this.#connection.model.actors.values()]
+        .filter((actor) => actor.id.kind === request.kind && actor.record.stateVersion > 0)
+        .flatMap((actor) => positionsIn(id, definition, actor))
+        .filter((position) => position >= range.from && position < range.to)
+      const page = search.value.add([{ positions, readTo: undefined }], () => true)
+      return { ok: true, value: page as SearchPage }
     })
   }
 

@@ -5,8 +5,8 @@ import { parseJson, reviveJson } from '../../../src/base/json.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
 import type { InvocationResult } from '../../../src/core/durable/run.ts'
+import { show, showDuration } from '../../../src/formats/history.ts'
 import type { End, Entry, Start } from '../../../src/workflows/journal.ts'
-import { show, showDuration } from './values.ts'
 
 type Run = Parameters<Intercept>[0]
 type Returned = Extract<InvocationResult, { type: 'returned' }>

@@ -2,7 +2,7 @@
 
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { parseJson } from '../../../src/base/json.ts'
-import { formatTime } from '../../engine/trace/event-log.ts'
+import { formatTime } from '../../../src/formats/history.ts'
 import type { Trace, TraceEvent } from '../../engine/trace/types.ts'
 import { type Entry, SHARED } from './journal.ts'
 import { selectEvents, sortOf } from './select.ts'

@@ -1,22 +1,12 @@
 /** Shows users' values, and the differences between them. */
 
-import { inspect } from 'node:util'
-import { parseJson, stringifyJson } from '../../../src/base/json.ts'
-import { clip } from '../../engine/trace/describe.ts'
-import { formatTime } from '../../engine/trace/event-log.ts'
+import { parseJson } from '../../../src/base/json.ts'
+import { changesOf, isObject } from '../../../src/core/durable/changes.ts'
+import { show, showChange } from '../../../src/formats/history.ts'
 
-const MAX_VALUE = 160
 const MAX_CHANGES = 8
-/** A list that fits in this many characters is shown as a whole. */
-const SHORT_LIST = 50
 const MAX_SNAPSHOT_VALUES = 2000
 const MAX_SNAPSHOT_DEPTH = 6
-
-export const show = (value: unknown): string =>
-  clip(inspect(value, { breakLength: Infinity, compact: true, depth: 4 }), MAX_VALUE)
-
-export const showDuration = (ms: number): string =>
-  formatTime(ms * 1000, 3).replace(/ 0\.000s$|\.000(?=s)/, '')
 
 /** Empty text stands for no value. */
 export const showJson = (json: string): string => json && show(parseJson(json))
@@ -30,34 +20,11 @@ export interface Named {
 export const showNamed = ({ name, data }: Named): string =>
   `${name}(${data === undefined ? '' : show(data)})`
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !(value instanceof Uint8Array)
-
 /** Returns a line such as `cart.total: 3 → 5` for each part that differs. Undefined is an absent value. */
 export function showChanges(before: unknown, after: unknown, root = ''): string[] {
-  const lines = [...changesOf(before, after, root)]
+  const lines = Array.from(changesOf(before, after, root), showChange)
   const more = lines.length - MAX_CHANGES
   return more > 1 ? [...lines.slice(0, MAX_CHANGES), `and ${more} more changes`] : lines
-}
-
-function* changesOf(before: unknown, after: unknown, path: string): Generator<string> {
-  const [old, text] = [stringifyJson(before), stringifyJson(after)]
-  if (old === text) return
-  const isList = Array.isArray(before)
-  const isShort = isList && Math.max(old.length, text.length) <= SHORT_LIST
-  if (isShort || !isObject(before) || !isObject(after) || isList !== Array.isArray(after)) {
-    const [from, to] = [before, after].map((value) => (value === undefined ? 'none' : show(value)))
-    yield `${path && `${path}: `}${from} → ${to}`
-    return
-  }
-  for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
-    const isName = /^[a-z_$][\w$]*$/i.test(key)
-    const step = isName ? `${path && '.'}${key}` : `[${isList ? key : show(key)}]`
-    const [from, to] = [before, after].map((each) =>
-      Object.hasOwn(each, key) ? each[key] : undefined,
-    )
-    yield* changesOf(from, to, path + step)
-  }
 }
 
 /** The data in any value as JSON, up to a limit. Maps become objects, and sets become lists. */

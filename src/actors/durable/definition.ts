@@ -2,6 +2,8 @@
 
 import { z } from 'zod'
 import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
+import type { HistoryOptions } from '../../core/durable/history-entry.ts'
+import type { IndexValue } from '../../core/durable/indexes.ts'
 import type {
   ActorIam,
   Connection,
@@ -81,6 +83,9 @@ export interface AuthorizeRequest<State = unknown, C extends CollectionDefinitio
   readonly collections: ReadonlyCollections<C>
 }
 
+/** An actor's value in an index: none for null or undefined, and several for a `Set`. */
+export type Indexed = IndexValue | ReadonlySet<IndexValue> | null | undefined
+
 type ConnectionHandler<State, Context> = (
   state: State,
   connection: Connection,
@@ -128,6 +133,21 @@ export interface DurableActorOptions<
   readonly onDisconnect?: ConnectionHandler<
     z.output<Schema>,
     DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
+  >
+  /** Keeps a record of each run of a handler, and each attempt of an effect. Default: false, but true in `plasma dev`. */
+  readonly history?: boolean | HistoryOptions
+  /**
+   * What clients can search the actors by, up to 16. Each function runs after each handler, which fails if it throws. An
+   * index is rebuilt when the text of its function or `version` changes, so it must depend on nothing else.
+   */
+  readonly indexes?: Readonly<
+    Record<
+      string,
+      (
+        state: Immutable<z.output<Schema>>,
+        context: { readonly key: string; readonly collections: ReadonlyCollections<NoInfer<C>> },
+      ) => Indexed
+    >
   >
   /** The version of the stored formats. Raise it with each incompatible change of a schema. Default: 1. */
   readonly version?: number
@@ -197,6 +217,8 @@ export interface DurableActor<
   readonly authorize?: (request: never) => unknown
   readonly onConnect?: (state: never, connection: never, context: never) => unknown
   readonly onDisconnect?: (state: never, connection: never, context: never) => unknown
+  readonly history?: boolean | HistoryOptions
+  readonly indexes?: Readonly<Record<string, (state: never, context: never) => unknown>>
   readonly version: number
   readonly migrations: Readonly<Record<number, (state: unknown) => unknown>>
   readonly reverseMigrations: Readonly<Record<number, (state: unknown) => unknown>>

@@ -161,8 +161,9 @@ export interface DurableContext<
   /**
    * Deletes this actor with its collections, timers and dead letters when the handler returns. Its reply, messages,
    * effects and events still take place, but their results are dropped. The next call or message starts a new actor.
+   * Its history is erased, unless you keep that until it expires.
    */
-  deleteSelf(): void
+  deleteSelf(options?: { readonly keepHistory?: boolean }): void
   /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
   reportError(error: unknown): void
 }
@@ -247,7 +248,12 @@ export function query<
 }
 
 /** What became of an effect or a request. `id` is what `run` or `request` has returned. */
-export type Result<Value, Data = undefined> = { readonly id: number; readonly data: Data } & (
+export type Result<Value, Data = undefined> = {
+  readonly id: number
+  readonly data: Data
+  /** The attempts of the effect before the last, if there were any. */
+  readonly retries?: number
+} & (
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly error: ResultError }
 )

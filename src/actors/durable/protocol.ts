@@ -125,6 +125,7 @@ export const report = struct<AttemptReport>({
       isDone: bool,
     }),
   ),
+  durationMs: added(count),
 })
 
 const attachmentChange: Schema<AttachmentChange> = union('change', {

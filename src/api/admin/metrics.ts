@@ -276,7 +276,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_actor_dead_letters_total: 'Messages, timers and results that have become dead letters.',
   plasma_actor_reported_errors_total: 'Parked runs of workflows, and other calls of reportError.',
   plasma_actor_sockets_total: 'WebSockets opened on this node.',
-  plasma_actor_users_refused_total: "End users' requests that were refused before they reached an actor.",
+  plasma_actor_users_refused_total:
+    "End users' requests that were refused before they reached an actor.",
   plasma_actor_subscriptions_total: "Subscriptions to actors' events opened on this node.",
   plasma_region_stamp_seconds: 'Time that a region waits for the timestamps of a batch of writes.',
   plasma_region_commit_seconds: 'Time from proposing a region entry to applying it.',

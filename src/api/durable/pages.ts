@@ -1,13 +1,28 @@
-/** The pages of rows that `inspect` shows: of a collection, of the tasks or of the dead letters. */
+/** The pages of rows that `inspect` shows: of a collection, of the tasks, of the dead letters or of the history. */
 
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
-import { parseStrictJson } from '../../base/json.ts'
+import { markBytes, parseJson, parseStrictJson } from '../../base/json.ts'
 import { decodeRowKey, encodeRowKey, type RowKey } from '../../core/durable/collection-keys.ts'
-import { actorOfRow, collectionRange, deadLetterRow, taskRow } from '../../core/durable/keys.ts'
-import { type ActorRecord, rowRecord, taskRecord } from '../../core/durable/record.ts'
+import { HISTORY } from '../../core/durable/history.ts'
+import type { HistoryEntry } from '../../core/durable/history-entry.ts'
+import {
+  actorOfRow,
+  collectionRange,
+  deadLetterRow,
+  historyRow,
+  numberOf,
+  taskRow,
+} from '../../core/durable/keys.ts'
+import {
+  type ActorRecord,
+  historyRecord,
+  rowRecord,
+  taskRecord,
+} from '../../core/durable/record.ts'
 import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
 import type { ActorOutcome, InspectRequest } from '../../core/durable/types.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
+import { headingOf, notesOf } from '../../formats/history.ts'
 import { andThen, type OnFailure } from '../flaredb/router/outcome.ts'
 import type { Reader } from '../flaredb/router/reader.ts'
 import { problem } from './outcome.ts'
@@ -33,14 +48,15 @@ export function selectRows(
   try {
     const last = after === '' ? undefined : (parseStrictJson(after, 'after') as RowKey)
     if (collection === TASKS || collection === DEAD_LETTERS) {
-      const id = last === undefined ? 0 : last
-      if (typeof id !== 'number' || !Number.isSafeInteger(id) || id < 0) {
-        throw new TypeError('an ID is a positive integer')
-      }
       const rowOf = collection === TASKS ? taskRow : deadLetterRow
-      const first = Math.max(id, record.formerLife?.lastSequence ?? 0) + 1
+      const first = Math.max(idOf(last), record.formerLife?.lastSequence ?? 0) + 1
       const range = { from: rowOf(actor, first), to: rowOf(actor, 2 ** 53) }
       return { ok: true, value: { ...range, limit, show: ({ value }) => showTask(value) } }
+    }
+    if (collection === HISTORY) {
+      const { first = 0, next = 0 } = record.history ?? {}
+      const from = historyRow(actor, Math.min(next, Math.max(first, idOf(last) + 1)))
+      return { ok: true, value: { from, to: historyRow(actor, next), limit, show: showEntry } }
     }
     // No collection has the ID 0.
     const { id = 0 } = record.collections.find(({ name }) => name === collection) ?? {}
@@ -79,6 +95,17 @@ export function readPage(
       }),
     )
   scan(keyBytes(from))
+}
+
+function idOf(key: RowKey = 0): number {
+  if (typeof key === 'number' && Number.isSafeInteger(key) && key >= 0) return key
+  throw new TypeError('an ID is a positive integer')
+}
+
+const showEntry: Selection['show'] = (row) => {
+  const entry = parseJson(historyRecord.decode(row.value)) as HistoryEntry
+  const value = markBytes({ ...entry, heading: headingOf(entry), notes: notesOf(entry) })
+  return { key: numberOf(keyText(row.key)), value, version: 0 }
 }
 
 function showTask(stored: Bytes): object {

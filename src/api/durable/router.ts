@@ -8,6 +8,7 @@ import type { NodeName } from '../../base/ids.ts'
 import { parseStrictJson } from '../../base/json.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
+import { HISTORY } from '../../core/durable/history.ts'
 import {
   checkCallable,
   checkProjectKey,
@@ -17,6 +18,7 @@ import {
   permissionOf,
   roleOf,
 } from '../../core/durable/iam.ts'
+import type { IndexIds, SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import {
   actorOfRow,
   actorRow,
@@ -38,6 +40,7 @@ import {
 } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
+import { type RegionEntries, Search } from '../../core/durable/search.ts'
 import type {
   ActorCall,
   ActorId,
@@ -63,6 +66,7 @@ import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
 import { GuardedSubscription } from './guarded-subscription.ts'
 import { onceOf } from './idempotency.ts'
+import { IndexReader } from './index-reader.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type CallDeps, PendingCall } from './pending-call.ts'
@@ -90,7 +94,7 @@ export interface ListRequest extends ListOptions {
   readonly filter?: KeyFilter | undefined
 }
 
-type Kind = KindAccess & { readonly collections: object }
+type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
 interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading'> {
@@ -100,6 +104,11 @@ interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading'> {
 }
 
 const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
+const STALE_POLICY = problem('unavailable', "this node's copy of the policy is stale")
+const TOO_MANY_HIDDEN = problem(
+  'unavailable',
+  'the search has met too many actors that you may not read; narrow it',
+)
 const MAX_POLL_MS = 10_000
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
@@ -195,7 +204,7 @@ export class DurableRouter {
         const record = row ? actorRecord.decode(row.value) : NEW_RECORD
         const rejection = checkStoredIam(actor.kind, definition, record)
         const selection = rows && selectRows(actorRow(actor), record, rows, declared)
-        const value = snapshotOf(record)
+        const value = snapshotOf(record, rows?.collection === HISTORY)
         if (rejection) done({ ok: false, problem: rejection })
         else if (selection?.ok === false) done(selection)
         else if (!value || !selection) done({ ok: true, value })
@@ -299,6 +308,32 @@ export class DurableRouter {
     })
   }
 
+  /** Sees every call that had returned before it. */
+  search(request: SearchRequest, filter: KeyFilter | undefined, done: Done<SearchPage>): void {
+    const definition = this.#kinds.get(request.kind)
+    const search = Search.of(request, definition && (definition.indexIds ?? {}))
+    if (!search.ok) return void done(search)
+    const tooEarly = this.#shared.isUpgrading?.()
+      ? `searches are refused ${UNTIL_FINALIZED}`
+      : undefined
+    this.#begin(tooEarly, done, (backoff) => {
+      const reader = new IndexReader(this.#clients, backoff, search.value)
+      const onEntries = (regions: readonly RegionEntries[]): void => {
+        let isStale = false
+        const page = search.value.add(regions, (key) => {
+          const isShown = filter === undefined || filter(key)
+          isStale ||= isShown === undefined
+          return isShown === true
+        })
+        if (isStale) done(STALE_POLICY)
+        else if (page !== undefined) done({ ok: true, value: page })
+        else if (backoff.remainingMs <= 0) done(TOO_MANY_HIDDEN)
+        else reader.read(andThen(failWith(done), onEntries))
+      }
+      reader.read(andThen(failWith(done), onEntries))
+    })
+  }
+
   #keysIn(
     kind: string,
     rows: ReturnType<typeof unpackRows>,
@@ -314,8 +349,7 @@ export class DurableRouter {
       if (rejection !== undefined) return { ok: false, problem: rejection }
       const { key } = actorOfRow(row.actor)
       const isShown = filter(key)
-      if (isShown === undefined)
-        return problem('unavailable', "this node's copy of the policy is stale")
+      if (isShown === undefined) return STALE_POLICY
       if (isShown) keys.push(key)
     }
     return { ok: true, value: keys }

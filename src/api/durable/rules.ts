@@ -22,10 +22,17 @@ const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
 })
 
 /** Returns undefined for a malformed key. */
-export function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {
+function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {
   const parsed = parseProjectKey(key)
   if (parsed === undefined) return undefined
   return { kind: iam.resource ?? kind, id: parsed.name, org: parsed.org, project: parsed.project }
+}
+
+/** What `inspect` requires. Undefined for a malformed key. */
+export function readAccess(iam: ActorIam | undefined, actor: ActorId): RequiredAccess | undefined {
+  if (iam === undefined) return { action: READ, resource: actorResource(actor) }
+  const resource = projectResource(iam, actor)
+  return resource && { action: iam.read, resource }
 }
 
 /** All resources whose ID starts with that of `first`. */
@@ -91,6 +98,8 @@ export function actorRules(kinds: KindLookup) {
       if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
       return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
     },
+    // The service decides on each entry.
+    search: AUTHENTICATED,
     listKinds: AUTHENTICATED,
   })
 }

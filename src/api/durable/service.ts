@@ -27,7 +27,7 @@ import { toNumber } from '../limits.ts'
 import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
-import { projectResource } from './rules.ts'
+import { readAccess } from './rules.ts'
 import { SharedSession } from './shared-session.ts'
 import { statusOf } from './status.ts'
 
@@ -171,6 +171,13 @@ export function actorService(
       return statusOf(code, text)
     },
 
+    async search(request, call) {
+      const router = routerFor(call)
+      if (router instanceof Status) return router
+      const filter = projects?.readableKeys(call, request.kind, catalog.get(request.kind)?.iam)
+      return respond(router.search.bind(router, request, filter), (page) => page)
+    },
+
     subscribe: eventStreams(deps.durable ?? DISABLED, meter),
 
     listKinds: async () => {
@@ -178,6 +185,7 @@ export function actorService(
         kind: each.kind,
         durable: true,
         handlers: callableHandlers(each),
+        indexes: Object.keys(each.indexIds ?? {}),
       }))
       return { kinds }
     },
@@ -234,7 +242,7 @@ const macOf = (key: KeyObject, id: Bytes, principal: string): Bytes =>
     .digest()
     .subarray(0, SESSION_BYTES - SESSION_ID_BYTES)
 
-/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list shows. */
+/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list or a search shows. */
 export class ProjectAccess {
   readonly #authorizer: Authorizer
   readonly #policy: PolicyCache
@@ -257,11 +265,11 @@ export class ProjectAccess {
    * A list can span projects, and each has its own restrictions. Denying the list instead would let one
    * tenant stop a service that lists all of them.
    */
-  readableKeys(call: Call, kind: string, iam: ActorIam): KeyFilter {
+  readableKeys(call: Call, kind: string, iam: ActorIam | undefined): KeyFilter {
     return (key) => {
-      const resource = projectResource(iam, { kind, key })
-      if (resource === undefined) return false
-      if (this.#authorizer.allows(call, { action: iam.read, resource })) return true
+      const required = readAccess(iam, { kind, key })
+      if (required === undefined) return false
+      if (this.#authorizer.allows(call, required)) return true
       return this.#policy.snapshot === undefined ? undefined : false
     }
   }

@@ -7,6 +7,7 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
+import { defineHistoryCommands } from './history.ts'
 import {
   checkLoaded,
   indentedJson,
@@ -60,6 +61,7 @@ export function defineCommand(actor: Command): void {
     .argument('<key>')
     .option('--after <number>', 'start after this event (default: the last one)')
     .action(withActors(subscribe))
+  defineHistoryCommands(actor)
   defineDeadLetterCommands(actor)
 }
 
@@ -102,8 +104,12 @@ async function listKinds({ actors, out, options }: Session) {
   else if (kinds.length === 0)
     out.print('no actors are loaded; list their files under `actors` in the config')
   else {
-    const rows = kinds.map(({ kind, handlers }) => [kind, handlers.join(', ')])
-    printTable(out, ['kind', 'handlers'], rows)
+    const rows = kinds.map(({ kind, handlers, indexes }) => [
+      kind,
+      handlers.join(', '),
+      indexes.join(', '),
+    ])
+    printTable(out, ['kind', 'handlers', 'indexes'], rows)
   }
   return EXIT.ok
 }

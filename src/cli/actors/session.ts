@@ -31,6 +31,10 @@ interface Options extends ClusterFlags {
   readonly status?: string
   readonly reason?: string
   readonly force?: boolean
+  readonly from?: string
+  readonly to?: string
+  readonly reverse?: boolean
+  readonly count?: boolean
 }
 
 export interface Session {

@@ -52,12 +52,13 @@ export function defineCommand(workflow: Command): void {
   add('list <kind>', 'List the runs of a workflow', list).addOption(only)
 }
 
+export const isWorkflow = ({ handlers }: { readonly handlers: readonly string[] }): boolean =>
+  HANDLERS.every((name) => handlers.includes(name))
+
 /** Throws if the kind is not a workflow. */
 async function signalsOf({ actors }: Session, kind: string): Promise<string[]> {
   const kinds = await actors.kinds()
-  const workflows = kinds.filter(({ handlers }) =>
-    HANDLERS.every((name) => handlers.includes(name)),
-  )
+  const workflows = kinds.filter(isWorkflow)
   const found = workflows.find((each) => each.kind === kind)
   if (found !== undefined) return found.handlers.filter((name) => !HANDLERS.includes(name))
   if (kinds.some((each) => each.kind === kind))
@@ -190,7 +191,10 @@ async function list(session: Session, kind: string) {
 }
 
 async function* runsOf({ actors }: Session, kind: string, only: string | undefined) {
-  for await (const key of actors.list(kind)) {
+  const selected =
+    only === undefined ? actors.list(kind) : actors.search(kind, 'status', { equals: only })
+  for await (const each of selected) {
+    const key = typeof each === 'string' ? each : each.key
     const { lastEvent: _, ...run } = await actors.workflow(kind, key).status()
     if (only === undefined ? run.status !== 'none' : run.status === only) yield { key, ...run }
   }

@@ -30,7 +30,13 @@ export async function runDev(file: string, options: { port: string; set?: string
   const ports = Object.entries(portsOf(parseFirstPort(options.port, 1), 0))
   const sets = [...ports.map(([name, port]) => `${name}.port=${port}`), 'links.bootstrap=[]']
   // More threads would only take longer to replace.
-  sets.push('shards=0', 'userThreads=1', ...(options.set ?? []), 'log.level=info')
+  sets.push(
+    'shards=0',
+    'userThreads=1',
+    'debug.history=true',
+    ...(options.set ?? []),
+    'log.level=info',
+  )
   const node = startPlasma(nodeArguments(config, sets))
   const sources: Sources = { root: '', inputs: [] }
   const ended = new AbortController()

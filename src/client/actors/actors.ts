@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
+import type { SearchRequest } from '../../core/durable/indexes.ts'
 import type {
   ActorCall,
   EventPage,
@@ -22,6 +23,7 @@ import type { ActorTransport, TransportOutcome, TransportProblem } from './trans
 export interface LoadedKind {
   readonly kind: string
   readonly handlers: readonly string[]
+  readonly indexes: readonly string[]
 }
 
 export class Actors extends ActorClient {
@@ -91,6 +93,10 @@ class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.list, request, timeoutMs, (page) => page)
   }
 
+  search(request: SearchRequest, timeoutMs: number) {
+    return this.#attempt(methods.search, request, timeoutMs, (page) => page)
+  }
+
   async *subscribe(
     request: SubscribeRequest,
     signal: AbortSignal | undefined,
@@ -122,7 +128,7 @@ class GrpcActorTransport implements ActorTransport {
   listKinds(timeoutMs: number) {
     return this.#attempt(methods.listKinds, {}, timeoutMs, ({ kinds }) =>
       // A node of version 0.2 also lists its node-local kinds.
-      kinds.filter(({ durable }) => durable).map(({ kind, handlers }) => ({ kind, handlers })),
+      kinds.filter(({ durable }) => durable).map(({ durable: _, ...kind }) => kind),
     )
   }
 

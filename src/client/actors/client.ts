@@ -7,7 +7,10 @@ import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable
 import { parseJson, strictJson } from '../../base/json.ts'
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
+import { HISTORY } from '../../core/durable/history.ts'
+import type { DescribedEntry } from '../../core/durable/history-entry.ts'
 import { DELETE, DISCARD, REPLAY } from '../../core/durable/iam.ts'
+import type { IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
 import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
 import type {
   ActorCall,
@@ -191,6 +194,34 @@ export class ActorClient {
   }
 
   /**
+   * Yields the entries of an index, in the order of their values and then of their keys. Each page sees the calls that had
+   * returned before it was read. Fails with `unavailable` while the index is being built.
+   */
+  async *search(
+    of: DurableActor | string,
+    index: string,
+    options: SearchOptions = {},
+  ): AsyncGenerator<IndexEntry, void, void> {
+    for await (const { entries } of this.#pages(kindOf(of), index, options, false)) yield* entries
+  }
+
+  /** The number of entries that `search` would yield. */
+  async count(
+    of: DurableActor | string,
+    index: string,
+    options: SearchOptions = {},
+  ): Promise<number> {
+    let total = 0
+    for await (const { count } of this.#pages(kindOf(of), index, options, true)) total += count
+    return total
+  }
+
+  /** Yields what is kept of an actor's history, oldest first. */
+  history(of: DurableActor | string, key: string): AsyncGenerator<DescribedEntry, void, void> {
+    return this.#rows(kindOf(of), key, HISTORY)
+  }
+
+  /**
    * Yields an actor's events in order, each once. It reconnects for as long as the cluster is unavailable, and fails
    * with `fell-behind` if the next event is no longer kept.
    */
@@ -230,12 +261,12 @@ export class ActorClient {
 
   /** Yields an actor's tasks, oldest first. */
   tasks(of: DurableActor | string, key: string): AsyncGenerator<ActorTask, void, void> {
-    return this.#tasks(kindOf(of), key, TASKS)
+    return this.#rows(kindOf(of), key, TASKS)
   }
 
   /** Yields an actor's dead letters, oldest first. `list` finds the actors that have some. */
   deadLetters(of: DurableActor | string, key: string): AsyncGenerator<ActorTask, void, void> {
-    return this.#tasks(kindOf(of), key, DEAD_LETTERS)
+    return this.#rows(kindOf(of), key, DEAD_LETTERS)
   }
 
   /** Gives a dead letter new attempts, the first one right away. Returns false if there is no such dead letter. */
@@ -253,10 +284,22 @@ export class ActorClient {
     return (await this.call(kindOf(of), key, DELETE)) === true
   }
 
-  async *#tasks(kind: string, key: string, collection: string) {
+  async *#pages(kind: string, index: string, selection: SearchOptions, countOnly: boolean) {
+    for (let { after } = selection, more = true; more; ) {
+      const options = encodeInput({ ...selection, after })
+      const request = { kind, index, options, limit: 0, countOnly }
+      const page = await this.#read((timeoutMs) => this.#transport.search(request, timeoutMs))
+      const entries = parseJson(page.entries) as IndexEntry[]
+      yield { entries, count: page.count }
+      after = entries.at(-1)
+      more = page.more
+    }
+  }
+
+  async *#rows<Value>(kind: string, key: string, collection: string) {
     for (let after: RowKey | undefined, more = true; more; ) {
       const { page } = (await this.inspect(kind, key, { collection, after })) ?? {}
-      for (const { value } of page?.rows ?? []) yield value as ActorTask
+      for (const { value } of page?.rows ?? []) yield value as Value
       after = page?.rows.at(-1)?.key
       more = page?.more === true
     }

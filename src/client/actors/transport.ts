@@ -1,6 +1,7 @@
 /** How the typed client reaches a cluster: over gRPC, or inside the simulator. */
 
 import type { Result } from '../../base/result.ts'
+import type { SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import type {
   ActorCall,
   ActorErrorCode,
@@ -34,6 +35,7 @@ export interface ActorTransport {
   ): Promise<TransportOutcome<ActorSnapshot | undefined>>
   /** Lists one page of keys, in order. */
   list(kind: string, options: ListOptions, timeoutMs: number): Promise<TransportOutcome<ActorPage>>
+  search(request: SearchRequest, timeoutMs: number): Promise<TransportOutcome<SearchPage>>
   /** Yields the pages of one stream. It ends after a problem, or when the signal aborts. */
   subscribe(
     request: SubscribeRequest,

@@ -10,6 +10,7 @@ import {
 } from './connections.ts'
 import { deleteState, endLife, isFormer } from './deletion.ts'
 import { type Authorizer, checkUser, denied, durableCallerOf } from './end-users.ts'
+import { eraseHistory } from './history.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { hashOfCall, keyRow } from './keys.ts'
 import { isLarge, RETENTION_MS } from './limits.ts'
@@ -141,9 +142,9 @@ export function applyConnect(
   const invocation = { ...actor, handler: CONNECT, input, source: 'connect', caller } as const
   const { record, outcome } = run(addConnection(before, rows, id, input), invocation, environment)
   if (outcome.type === 'returned') return { record, outcome }
-  if (record.failures === before.failures) return { record: before, outcome }
-  const { failures, iamVersion } = record
-  return { record: { ...before, failures, iamVersion }, outcome }
+  const { failures, iamVersion, history } = record
+  if (failures === before.failures && history === before.history) return { record: before, outcome }
+  return { record: { ...before, failures, iamVersion, history }, outcome }
 }
 
 /** Removes a connection if the actor has it, and runs `onDisconnect` as a task. */
@@ -198,7 +199,8 @@ function repair(before: ActorRecord, call: Invocation, environment: Environment)
   const { rows, nowMs } = environment
   if (call.handler === DELETE) {
     environment.settle('deleted')
-    const record = endLife(deleteState(rows.actor, before, nextEvictMs(environment)), environment)
+    const deleted = deleteState(rows.actor, eraseHistory(before), nextEvictMs(environment))
+    const record = endLife(deleted, environment)
     return { record, outcome: { type: 'returned', reply: `${exists(before)}` } }
   }
   if (!/^\d{1,16}$/.test(call.input)) return { record: before, outcome: NO_ID }

@@ -1,12 +1,14 @@
 /**
  * The changes of one commit. It also maintains the wake-up index: an actor with work to do has an entry
  * there that is due no later than that work. An entry may be early or unnecessary, so most commits leave it alone.
- * The presence index has the actors with connections.
+ * It does the same for the presence index, which has the actors with connections, and for the kinds' indexes.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import type { Broadcast } from './attachments.ts'
 import { hasConnections } from './connections.ts'
+import { hasDroppedEntries } from './history.ts'
+import { entriesPrefix, writeEntries } from './indexes.ts'
 import { presenceRow, wakeRow } from './keys.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
@@ -50,14 +52,18 @@ export class Batch {
   /** The records that the changed actors had before it. */
   readonly before = new Map<LoadedActor, ActorRecord>()
   readonly broadcasts = new Map<LoadedActor, Broadcast[]>()
+  /** For the rows whose keys do not tell when they expire. */
+  readonly ttlsMs = new Map<KeyText, number>()
   readonly #start: KeyText
+  readonly #entriesPrefix: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
   readonly #woken = new Map<LoadedActor, boolean>()
   #bytes = 0
 
-  /** `start` is that of the region. */
-  constructor(start: KeyText) {
+  /** Both are those of the region. */
+  constructor(start: KeyText, epochVersion = 0) {
+    this.#entriesPrefix = entriesPrefix(start, epochVersion)
     this.#start = start
   }
 
@@ -77,8 +83,20 @@ export class Batch {
     if (!this.before.has(actor)) this.before.set(actor, actor.record)
     if (hasConnections(record) !== hasConnections(actor.record))
       this.write(presenceRow(this.#start, actor.row), hasConnections(record) ? EMPTY : undefined)
+    if (record.indexed !== actor.record.indexed)
+      writeEntries(
+        this.#entriesPrefix,
+        actor.row,
+        [actor.record.indexed, record.indexed],
+        this.write,
+      )
     if (record.lastEvent !== actor.record.lastEvent) this.emitters.add(actor)
     actor.record = record
+  }
+
+  /** For an index that is being built, which may lack the entries that have not changed. */
+  writeAllEntries({ row, record }: LoadedActor): void {
+    writeEntries(this.#entriesPrefix, row, [undefined, record.indexed], this.write)
   }
 
   /** They are not written, but they take memory until the commit. */
@@ -88,7 +106,8 @@ export class Batch {
   }
 
   /** Writes a row other than a record. The index entries that `finish` derives take precedence. */
-  readonly write = (row: KeyText, value: Bytes | undefined): void => {
+  readonly write = (row: KeyText, value: Bytes | undefined, ttlMs?: number): void => {
+    if (ttlMs !== undefined) this.ttlsMs.set(row, ttlMs)
     if (!this.#writes.has(row)) this.#bytes += ROW_BYTES + row.length
     this.#bytes += (value?.length ?? 0) - (this.#writes.get(row)?.length ?? 0)
     this.#writes.set(row, value)
@@ -137,7 +156,8 @@ function nextWakeMs(
   const retryAt = (sinceMs: number): number =>
     nowMs +
     Math.min(MAX_RETRY_FACTOR * retryMs, Math.max(retryMs, Math.floor((nowMs - sinceMs) / 4)))
-  const hasChores = hasOverflow(record) || record.sweepFrom !== undefined
+  const hasChores =
+    hasOverflow(record) || record.sweepFrom !== undefined || hasDroppedEntries(record)
   const sentMs = record.outbox.at(-1)?.sentMs ?? (hasChores ? nowMs : undefined)
   let wakeMs = sentMs === undefined ? Number.POSITIVE_INFINITY : retryAt(sentMs)
   for (const { dueMs } of record.timers) {

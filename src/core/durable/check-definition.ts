@@ -3,9 +3,10 @@
 import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
+import { HISTORY_DEFAULTS } from './history.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
-import { MAX_COLLECTIONS, MAX_NAME_LENGTH } from './limits.ts'
+import { MAX_COLLECTIONS, MAX_INDEXES, MAX_NAME_LENGTH } from './limits.ts'
 
 /** The part of a zod schema that is used here. */
 interface StateSchema {
@@ -34,6 +35,8 @@ const OPTIONS = [
   'onDisconnect',
   'broadcasts',
   'clientBroadcasts',
+  'history',
+  'indexes',
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
@@ -69,6 +72,8 @@ export function checkDefinition(options: Options): string | undefined {
     checkHooks(options) ??
     checkSchemas('broadcasts', options.broadcasts) ??
     checkClientBroadcasts(options.clientBroadcasts, options.broadcasts as object) ??
+    checkHistory(options.history) ??
+    checkIndexes(options.indexes ?? {}) ??
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
@@ -89,6 +94,33 @@ function checkHooks(options: Options): string | undefined {
     if (hook === undefined) continue
     if (typeof hook !== 'function') return `${name} must be a function`
     if (hook.constructor.name === 'AsyncFunction') return `${name} ${IS_ASYNC}`
+  }
+  return undefined
+}
+
+function checkHistory(history: unknown): string | undefined {
+  if (history === undefined || typeof history === 'boolean') return undefined
+  if (!isObject(history)) return 'history must be true, false, or options like { keepMs: 3600_000 }'
+  const { keepMs, keepBytes, omit, only } = { ...HISTORY_DEFAULTS, ...history }
+  if (!Array.isArray(omit) || !omit.every((name) => typeof name === 'string'))
+    return "history.omit must list names, like ['password']"
+  if (only !== 'all' && only !== 'retries') return "history.only must be 'all' or 'retries'"
+  return (
+    checkKnown(history, Object.keys(HISTORY_DEFAULTS), 'history.') ??
+    checkInteger('history.keepMs', keepMs, 3650 * DAY_MS) ??
+    checkInteger('history.keepBytes', keepBytes, 64 * 1024 * 1024)
+  )
+}
+
+function checkIndexes(indexes: unknown): string | undefined {
+  if (!isObject(indexes))
+    return 'indexes must be functions by name, like { city: (state) => state.city }'
+  if (Object.keys(indexes).length > MAX_INDEXES) return `a kind has at most ${MAX_INDEXES} indexes`
+  for (const [name, index] of Object.entries(indexes)) {
+    if (name.length > MAX_NAME_LENGTH || !NAME.test(name))
+      return `the name of the index ${name} must be a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
+    if (typeof index !== 'function') return `indexes.${name} must be a function of the state`
+    if (index.constructor.name === 'AsyncFunction') return `indexes.${name} must be synchronous`
   }
   return undefined
 }

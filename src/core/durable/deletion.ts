@@ -20,6 +20,7 @@ export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number
   stateVersion: 0,
   timers: [],
   failures: [],
+  indexed: undefined,
   evictMs,
 })
 

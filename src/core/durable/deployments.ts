@@ -22,6 +22,8 @@ export interface KindManifest extends KindAccess {
   /** The lowest version to which its reverse migrations lead. */
   readonly oldestVersion: number
   readonly collections: object
+  /** A deployment of Plasma 0.2.0 lacks it. */
+  readonly indexIds?: Readonly<Record<string, string>> | undefined
   /** Its part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }
 }

@@ -7,14 +7,17 @@
  *     kind/key \0 e number           an event
  *     kind/key \0 k hash             the result of a call with an idempotency key
  *     kind/key \0 k $ call           the large reply of any other call
+ *     kind/key \0 l number           an entry of the actor's history
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
  *     kind/key \0 q name \0 due id   an entry of a queue of tasks
  *     kind/key \0 r id key           a row of one of the actor's collections
  *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
  *     start \0 h                     the header of the region that begins at `start`
+ *     start \0 i                     the kinds' indexes that are complete in that region
  *     start \0 p kind/key            an entry of that region's presence index: an actor with connections
  *     start \0 w due kind/key        an entry of that region's wake-up index
+ *     start \0 x version/id value \0 key   an entry of one of the kinds' indexes
  *
  * Actor keys and region bounds contain no zero byte. A row is therefore always in the same region as
  * the part of its key before the first one.
@@ -37,6 +40,7 @@ const TYPES = {
   d: 'dead-letter',
   e: 'event',
   k: 'key',
+  l: 'history',
   o: 'overflow',
   q: 'queue',
   r: 'row',
@@ -84,6 +88,11 @@ export const deadLetterRow = (actor: KeyText, id: number): KeyText => `${actor}\
 
 export const eventRow = (actor: KeyText, number: number): KeyText => `${actor}\0e${hex(number)}`
 
+export const historyRow = (actor: KeyText, number: number): KeyText => `${actor}\0l${hex(number)}`
+
+/** The number in the row of a task, an event or an entry of a history. */
+export const numberOf = (row: KeyText): number => Number.parseInt(row.slice(-NUMBER_DIGITS), 16)
+
 export const keyRow = (actor: KeyText, hash: string): KeyText => `${actor}\0k${hash}`
 
 /** Takes the place of the hash for a call without an idempotency key. */
@@ -100,7 +109,7 @@ export const queueRow = (actor: KeyText, name: string, dueMs: number, id: number
 
 export const parseQueueRow = (row: KeyText) => ({
   dueMs: Number.parseInt(row.slice(-2 * NUMBER_DIGITS, -NUMBER_DIGITS), 16),
-  id: Number.parseInt(row.slice(-NUMBER_DIGITS), 16),
+  id: numberOf(row),
 })
 
 /** When FlareDB deletes an event or the result of a call. 0 for the other rows. */
@@ -132,6 +141,8 @@ export function afterGroup(row: KeyText): KeyText {
 
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
+export const builtRow = (start: KeyText): KeyText => `${start}\0i`
+
 export const presenceRow = (start: KeyText, actor: KeyText): KeyText => `${start}\0p${actor}`
 
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
@@ -147,7 +158,7 @@ export function actorOfRow(row: KeyText): ActorId {
 /** `actor` is the row of an actor's record, and `start` the start key of a region. */
 export type ParsedRow =
   | { readonly type: 'record' | (typeof TYPES)[keyof typeof TYPES]; readonly actor: KeyText }
-  | { readonly type: 'header'; readonly start: KeyText }
+  | { readonly type: 'header' | 'built' | 'entry'; readonly start: KeyText }
   | { readonly type: 'presence'; readonly start: KeyText; readonly actor: KeyText }
   | {
       readonly type: 'wake'
@@ -164,6 +175,8 @@ export function parseRow(key: Bytes): ParsedRow {
   const type = TYPES[row[end + 1] as keyof typeof TYPES] as (typeof TYPES)['c'] | undefined
   if (type !== undefined) return { type, actor: start }
   if (row[end + 1] === 'h') return { type: 'header', start }
+  if (row[end + 1] === 'i') return { type: 'built', start }
+  if (row[end + 1] === 'x') return { type: 'entry', start }
   if (row[end + 1] === 'p') return { type: 'presence', start, actor: row.slice(end + 2) }
   return {
     type: 'wake',

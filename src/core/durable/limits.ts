@@ -100,6 +100,8 @@ export interface DurableLimits {
   readonly sessionBytes: number
   /** The sessions that an actor keeps in its record, besides the latest. */
   readonly inlineSessionBytes: number
+  /** Of a kind without the `history` option. */
+  readonly keepsHistory: boolean
   /** A session that has left the record, or whose actor is deleted, is kept for at least this long. */
   readonly resultsMs: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
@@ -130,6 +132,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   sessions: 256,
   sessionBytes: 128 * KIB,
   inlineSessionBytes: 48,
+  keepsHistory: false,
   resultsMs: 10 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,
@@ -175,3 +178,9 @@ export function checkOldSize(what: string, text: string): string | undefined {
 /** Shortens a text to `MAX_ERROR_LENGTH` characters. */
 export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>
   (text.length > length ? `${text.slice(0, length - 1)}…` : text).toWellFormed()
+
+/** Of one kind, and the entries of one actor in all of them. */
+export const MAX_INDEXES = 16
+export const MAX_INDEX_ENTRIES = 64
+/** The JSON text of the values in one entry of a history. */
+export const HISTORY_VALUE_BYTES = 8 * KIB

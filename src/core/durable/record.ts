@@ -23,6 +23,7 @@ import {
   MAX_ERROR_LENGTH,
   MAX_EVENT_BYTES,
   MAX_FAILURES,
+  MAX_INDEX_ENTRIES,
   MAX_INPUT_BYTES,
   MAX_MESSAGE_BYTES,
   MAX_NAME_LENGTH,
@@ -180,6 +181,13 @@ export const actorRecord = recordCodec(
         sweepFrom: timestampSchema,
       }),
     ),
+    /**
+     * The entries from `first` on are kept, and the rows of those below `swept` are deleted. `bytes` is the size of
+     * those from `half` on. See `history.ts`.
+     */
+    history: added(struct({ swept: count, first: count, half: count, next: count, bytes: count })),
+    /** Each entry is an index's ID and an encoded value. `signature` stands for all the IDs. See `indexes.ts`. */
+    indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
   }),
 )
 
@@ -210,6 +218,8 @@ export const NEW_RECORD: ActorRecord = {
   lastEvent: 0,
   formerLife: undefined,
   sessionRows: undefined,
+  history: undefined,
+  indexed: undefined,
 }
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
@@ -241,6 +251,12 @@ export const taskRecord = recordCodec(
 
 export const eventRecord = recordCodec(struct({ name: nameSchema, data: text(MAX_EVENT_BYTES) }))
 
+/** A `HistoryEntry` as JSON. */
+export const historyRecord: RecordCodec<string> = recordCodec(text(MAX_ROW_BYTES))
+
+/** The IDs of the indexes that are complete in a region with this epoch version. */
+export const builtRecord = recordCodec(struct({ version: count, ids: list(text(256), 100_000) }))
+
 /** The result of the call with an idempotency key. `checksum` covers its handler and input. */
 export const keyRecord = recordCodec(
   struct({ checksum: nameSchema, result: callResultSchema, atMs: count }),
@@ -264,6 +280,7 @@ export function recordBytes(record: ActorRecord): number {
   let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
   bytes += 2 * sweepFrom.length
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
+  for (const entry of record.indexed?.entries ?? []) bytes += 32 + 2 * entry.length
   for (const { id, repeat } of timers) bytes += 128 + 3 * id.length + repeat.length
   for (const { results } of sessions) bytes += 128 * (1 + results.length) + sumBytes(results)
   return bytes
@@ -273,10 +290,11 @@ export function recordBytes(record: ActorRecord): number {
 export const exists = ({ state, outbox, tasks, deadLetters }: ActorRecord): boolean =>
   state !== '' || outbox.length + tasks + deadLetters > 0
 
-/** Returns undefined unless the actor exists or has an exception to show. */
-export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
+/** Returns undefined unless the actor exists or has an exception to show, or a history that is asked for. */
+export function snapshotOf(record: ActorRecord, withHistory = false): ActorSnapshot | undefined {
   const { state, stateVersion, timers, outbox, failures, tasks, deadLetters, lastEvent } = record
-  if (!exists(record) && failures.length === 0) return undefined
+  const hasHistory = withHistory && record.history !== undefined
+  if (!exists(record) && failures.length === 0 && !hasHistory) return undefined
   const messages = outbox.map(({ to, handler }) => ({ to, handler }))
   const collections = record.collections.map(({ name, count }) => ({ name, count }))
   const lists = { timers, outbox: messages, failures, collections }

@@ -3,6 +3,7 @@
 import type { ChunkRange } from './chunk-log.ts'
 import { isFormer } from './deletion.ts'
 import { leased } from './effects.ts'
+import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
@@ -19,6 +20,7 @@ import {
   addDeadLetter,
   addTask,
   awaitsOutcome,
+  errorOf,
   failedOutcome,
   findQueue,
   readTask,
@@ -40,6 +42,8 @@ export interface AttemptReport {
   readonly text: string
   /** A report with these says nothing else, and changes no row. */
   readonly chunks?: ChunkRange | undefined
+  /** Of an attempt that has ended, if its kind keeps a history. */
+  readonly durationMs?: number | undefined
 }
 
 /** The tasks of one queue that one job handles. */
@@ -109,13 +113,15 @@ export function applyOutcome(
 
 /** `isWanted`: the effect had no outcome yet. Returns undefined if rows were missed. */
 export function applyReport(
-  before: ActorRecord,
-  { actor, task: id, attempt, afterMs, text }: AttemptReport,
+  stored: ActorRecord,
+  report: AttemptReport,
   environment: Environment,
 ): { readonly record: ActorRecord; readonly isWanted: boolean } | undefined {
   const { rows, nowMs } = environment
+  const { actor, task: id, attempt, afterMs, text } = report
   const task = readTask(rows, id)
   const isWanted = awaitsOutcome(task)
+  const before = isWanted ? withAttempt(stored, task, report, environment) : stored
   if (afterMs === undefined || rows.hasMissed) {
     const record = applyOutcome(before, actor, id, text, environment)
     return record && { record, isWanted }
@@ -127,6 +133,20 @@ export function applyReport(
   const record = replaceTask(before, rows, task, next)
   environment.keepRows()
   return { record, isWanted }
+}
+
+/** Adds an attempt that has ended to the history. Its report may arrive twice. */
+function withAttempt(
+  record: ActorRecord,
+  task: Task,
+  { actor, attempt, afterMs, text, durationMs }: AttemptReport,
+  environment: Environment,
+): ActorRecord {
+  const isOutcome = afterMs === undefined
+  const isNew = isOutcome || (task.attempts === attempt && (task.failed?.last ?? 0) < attempt)
+  if (durationMs === undefined || !isNew || isFormer(record, task.id)) return record
+  const error = isOutcome ? errorOf(text) : text
+  return addAttempt(record, actor.kind, task, { attempt, durationMs, error }, environment)
 }
 
 /** Handles the first tasks of a queue that are due. */
@@ -195,7 +215,10 @@ function applyDue(
   const next = claim === 'running' ? { ...task, dueMs: claimed.dueMs } : claimed
   const after = replaceTask(record, environment.rows, task, next)
   environment.keepRows()
-  return after
+  const isLost = claim === 'claimed' && (task.failed?.last ?? Infinity) < task.attempts
+  if (!isLost || isFormer(record, task.id)) return after
+  const lost = { attempt: task.attempts, error: 'it was lost with its thread or node' }
+  return addAttempt(after, actor.kind, task, lost, environment)
 }
 
 /** Makes a dead letter of an effect that the code has long been unable to start. */

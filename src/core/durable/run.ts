@@ -7,6 +7,8 @@ import type { Broadcast } from './attachments.ts'
 import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
+import { addEntry, eraseHistory, type HistoryEnvironment, type KeptHistory } from './history.ts'
+import type { RunEntry } from './history-entry.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow } from './keys.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
@@ -65,6 +67,8 @@ export type InvocationResult =
       readonly effects: readonly number[]
       /** A later handler replies to the request. */
       readonly isDeferred?: boolean
+      /** Although it has deleted its actor. */
+      readonly keepsHistory?: boolean
       /** An unexpected exception that it has caught. */
       readonly reported?: (Exception & { readonly stack: string }) | undefined
     }
@@ -72,7 +76,7 @@ export type InvocationResult =
   | ((Threw | Rejected) & { readonly stack?: string })
   | Missed
 
-export interface Environment extends EffectEnvironment {
+export interface Environment extends EffectEnvironment, HistoryEnvironment {
   /** For how long this thread has had its code. 0 if that is known to be out of date. */
   codeAgeMs(): number
   /** As in the region's descriptor. */
@@ -82,7 +86,14 @@ export interface Environment extends EffectEnvironment {
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
   readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed'>
   /** Writes a row that the actor never reads. */
-  write(row: KeyText, value: Bytes | undefined): void
+  write(row: KeyText, value: Bytes | undefined, ttlMs?: number): void
+  /** Describes the last run, before it is settled. `record` is as the handler found it. */
+  describe(
+    invocation: Invocation,
+    record: ActorRecord,
+    result: InvocationResult,
+    kept: KeptHistory,
+  ): RunEntry
   /** Sends these once the batch is committed. */
   broadcast(broadcasts: readonly Broadcast[]): void
   /** The state and the rows are changed in place, so `settle` must follow. A query has `answered`. */
@@ -184,9 +195,11 @@ export function run(
     if (place === 'wait') return { record: before, outcome: OUTBOX_FULL }
     return refuse(before, invocation, environment)
   }
+  const history = historyAfter(before, invocation, result, environment)
   let record = before
   if (result.type === 'returned') record = keep(result, invocation, environment)
   else environment.settle('undone')
+  if (history !== record.history) record = { ...record, history }
   if (outcome.type === 'threw' && outcome.code === undefined) {
     const stack = ('stack' in result && result.stack) || ''
     record = addFailure(record, invocation, { message: outcome.message, stack }, environment)
@@ -196,6 +209,20 @@ export function run(
     place === 'outbox' ? enqueue(record, sends, environment.nowMs) : addOverflow(record, sends)
   if (result.type === 'returned' && record.stateVersion === 0) record = endLife(record, environment)
   return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: sends }
+}
+
+function historyAfter(
+  before: ActorRecord,
+  invocation: Invocation,
+  result: InvocationResult,
+  environment: Environment,
+): ActorRecord['history'] {
+  if (result.type === 'returned' && result.record.stateVersion === 0 && !result.keepsHistory)
+    return eraseHistory(before).history
+  const kept = environment.historyOf(invocation.kind)
+  if (kept?.only !== 'all' || result.type === 'answered') return before.history
+  const entry = environment.describe(invocation, before, result, kept)
+  return addEntry(before, entry, kept, environment).history
 }
 
 function replyTo({ caller, task }: Invocation, result: CallResult): Send {

@@ -127,6 +127,10 @@ export const awaitsOutcome = (task: Task | undefined): task is Task =>
 /** An *outcome* is the JSON text of `{ ok, value }` or `{ ok, error }`. */
 export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok: false, error })
 
+/** The message of an outcome that is an error. */
+export const errorOf = (outcome: string): string | undefined =>
+  outcome.startsWith('{"ok":true') ? undefined : JSON.parse(outcome).error.message
+
 /** An effect that threw unexpectedly may have done part of its work. A handler has done none. */
 export function outcomeOf(result: AttemptResult, of: 'effect' | 'request'): string {
   if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
@@ -142,7 +146,8 @@ const member = (name: string, json: string): string => json && `,"${name}":${jso
 
 /** The task that runs the result handler of an effect or a request. */
 export function resultOf(task: Task, outcome: string, nowMs: number): Task {
-  const input = `{"id":${task.id}${member('data', task.data)},${outcome.slice(1)}`
+  const retries = member('retries', task.attempts > 1 ? `${task.attempts - 1}` : '')
+  const input = `{"id":${task.id}${member('data', task.data)}${retries},${outcome.slice(1)}`
   const { id, handler, peer } = task
   return { ...NEW_TASK, type: 'result', id, handler, input, peer, createdMs: nowMs, dueMs: nowMs }
 }

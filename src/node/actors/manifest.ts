@@ -1,5 +1,6 @@
 /** What a thread needs of a durable kind if it does not run it. Deployed kinds reach such threads only as this, in JSON. */
 
+import { indexesOf } from '../../actors/durable/code/index-entries.ts'
 import { oldestVersionOf } from '../../actors/durable/code/state.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import { describeKind } from '../../api/durable/http/openapi.ts'
@@ -16,6 +17,7 @@ export function manifestOf(actor: DurableActor): KindManifest {
       Object.entries(handlers).map(([name, { role }]) => [name, { role }]),
     ),
     collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
+    indexIds: actor.indexes && indexesOf(actor).ids,
     get openApi() {
       return describeKind(actor)
     },

@@ -233,6 +233,11 @@ const debug = z.strictObject({
   faults: flag()
     .default(false)
     .describe('Enable HTTP endpoints for fault injection. Requires loopback listeners'),
+  history: flag()
+    .default(false)
+    .describe(
+      'Keep a history for the kinds of actors without a `history` option, as `plasma dev` does',
+    ),
   groups: integer(0, 1000)
     .default(0)
     .describe('Number of extra Raft groups (g1 to gN) with the same voters, for tests'),

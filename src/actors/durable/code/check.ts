@@ -36,6 +36,7 @@ import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActorMemory } from '../handler.ts'
 import { exceptionOf } from './exception.ts'
+import { entriesOf, indexesOf } from './index-entries.ts'
 import { checkHandler, checkVersion, loadState } from './invoke.ts'
 import { emptyMemory } from './live-state.ts'
 import { describeRowError, loadRow, RowAccess } from './row-access.ts'
@@ -72,6 +73,8 @@ interface Trial extends ActorId {
 
 const MIGRATE = 'accept the stored values, or raise the version and convert them in a migration'
 const KEEP = 'keep accepting them until none is pending, and change that in a later deployment'
+const REINDEX =
+  'make the indexes work for these actors; if they depend on code that has changed, raise the version'
 const REVISE = 'change the code so that these actors pass its check'
 /** Stands for any outcome, so that only the result handler and its `data` are tried. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'
@@ -83,8 +86,8 @@ const rowsOf = ({ rows }: RowPage) => unpackRows({ count: 0, parts: [rows] })
 export function checkRows(code: CheckedCode, { page, context }: CheckInput): CheckOutput {
   const findings: Finding[] = []
   const output = { ...NOTHING_CHECKED, findings }
-  const hasOwnCheck = code.kinds.get(page.from.split('/', 1)[0] ?? '')?.check !== undefined
-  const cache = cacheOf(hasOwnCheck ? [page, ...context] : context)
+  const { check, indexes } = code.kinds.get(page.from.split('/', 1)[0] ?? '') ?? {}
+  const cache = cacheOf(check || indexes ? [page, ...context] : context)
   let actor = continuedActor(page.from, cache)
   for (const [index, { key, value }] of rowsOf(page).entries()) {
     const row = keyText(key)
@@ -176,7 +179,32 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
     // A state that cannot be loaded is reported once.
     if (definition.check && !problemOf(definition, state)) runOwnCheck(definition, actor, cache)
   }
-  return [state, { ...id, subject: 'check', remedy: REVISE, run: check }, ...work]
+  const indexes = (definition: DurableActor): void => {
+    if (definition.indexes && !problemOf(definition, state)) checkIndexes(definition, actor, cache)
+  }
+  return [
+    state,
+    { ...id, subject: 'check', remedy: REVISE, run: check },
+    { ...id, subject: 'indexes', remedy: REINDEX, run: indexes },
+    ...work,
+  ]
+}
+
+/** An index whose ID stays the same is not rebuilt, so its values must stay the same too. */
+function checkIndexes(definition: DurableActor, { row, record }: StoredActor, rows: RowCache) {
+  const { entries = [] } =
+    entriesOf(definition, record, loadState(definition, record), { row, rows }) ?? {}
+  const { ids, signature } = indexesOf(definition)
+  for (const [name, id] of Object.entries(ids)) {
+    const of = (all: readonly string[] = []) =>
+      all
+        .filter((each) => each.startsWith(id))
+        .sort()
+        .join()
+    const stored = of(record.indexed?.entries)
+    const isKept = stored !== '' || record.indexed?.signature === signature
+    if (isKept && stored !== of(entries)) refuse(`the index ${name} would have other values`)
+  }
 }
 
 /** Like a query, it is run again if it misses rows. */

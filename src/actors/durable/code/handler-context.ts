@@ -114,6 +114,7 @@ export class HandlerContext
   /** With the handler's timers and tasks. */
   #record: ActorRecord
   #isDeleted = false
+  #keepsHistory = false
   #isDeferred = false
   #caught: { readonly error: unknown } | undefined
   #closed = false
@@ -188,6 +189,7 @@ export class HandlerContext
       ...work,
       broadcasts: this.#broadcasts,
       isDeferred: this.#isDeferred,
+      keepsHistory: this.#keepsHistory,
       caught: this.#caught,
       incompatibility,
       excess,
@@ -314,8 +316,9 @@ export class HandlerContext
     this.#record = { ...this.#record, timers: this.#timersExcept(name, id) }
   }
 
-  readonly deleteSelf = (): void => {
+  readonly deleteSelf = (options?: { readonly keepHistory?: boolean }): void => {
     this.#checkWritable()
+    this.#keepsHistory = options?.keepHistory === true
     this.#isDeleted = true
   }
 

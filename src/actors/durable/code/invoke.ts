@@ -14,6 +14,7 @@ import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import { exceptionOf } from './exception.ts'
 import { HandlerContext, type HandlerServices, UNSCHEDULED } from './handler-context.ts'
+import { entriesOf } from './index-entries.ts'
 import { LiveState } from './live-state.ts'
 import { nextDueMs } from './repeat.ts'
 import { loadValue } from './state.ts'
@@ -155,6 +156,9 @@ function run(
   if (isQuery) return { type: 'answered', reply }
   if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
   const reported = caught && { ...exceptionOf(caught.error), stack: stackOf(caught.error) }
+  const isIndexed = changes.record.stateVersion > 0 && !services.isUpgrading
+  const indexed = isIndexed ? entriesOf(actor, changes.record, state, active) : undefined
+  if (indexed !== record.indexed) changes.record = { ...changes.record, indexed }
   return { type: 'returned', reply, reported, ...changes }
 }
 

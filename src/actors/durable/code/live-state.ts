@@ -112,6 +112,18 @@ class Tracker implements ProxyHandler<Members> {
     }
   }
 
+  /** The object as the handler found it. It shares the parts that were not written. */
+  get original(): unknown {
+    const { target, before, changed } = this
+    const copy = Object.assign(Array.isArray(target) ? [] : Object.create(null), target)
+    for (const [key, value] of before) {
+      if (value === ABSENT) delete copy[key]
+      else copy[key] = value
+    }
+    for (const [key, child] of changed) copy[key] = child.original
+    return copy
+  }
+
   /** No proxy sees a write into bytes, so reading them counts as storing a copy. */
   #copyBytes(key: string, bytes: Uint8Array): Uint8Array {
     const copy = this.#copies?.get(key) ?? bytes.slice()
@@ -174,6 +186,18 @@ export class LiveState {
     const run: Run = { phase: 'open', isReadOnly, written: [], defaults: [] }
     this.#current = { run, root: new Tracker(run, this.#value), bytes: this.bytes }
     return this.#current.root.proxy
+  }
+
+  /** For code that reads what a handler has left, before that is committed. */
+  get view(): unknown {
+    const run: Run = { phase: 'open', isReadOnly: true, written: [], defaults: [] }
+    return new Tracker(run, this.#value).proxy
+  }
+
+  /** The state before and after the present handler. Neither may be changed or kept. */
+  get change(): readonly [before: unknown, after: unknown] {
+    const isWritten = this.#current !== undefined && this.#current.run.written.length > 0
+    return [isWritten ? this.#current?.root.original : this.#value, this.#value]
   }
 
   /** The handler has returned. Its reply, which may contain proxies, can still be read. */

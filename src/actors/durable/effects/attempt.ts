@@ -13,6 +13,8 @@ export interface Claim {
   readonly task: Task
   /** The attempt appends to it, if its effect streams. */
   readonly chunks?: ChunkLog | undefined
+  /** Its last report has its duration, for the actor's history. */
+  readonly isTimed?: boolean
 }
 
 /**

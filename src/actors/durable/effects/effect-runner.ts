@@ -279,7 +279,9 @@ export class EffectRunner {
   #report(of: Attempt, afterMs: number | undefined, text: string): void {
     const { actor, task } = of
     const receiver = keyBytes(actorRow(actor))
-    const content = { actor, task: task.id, attempt: task.attempts, afterMs, text }
+    const elapsedMs = Math.round(this.#context.nowMs - of.deadlineMs + of.effect.timeoutMs)
+    const durationMs = of.isTimed && of.abort === undefined ? elapsedMs : undefined
+    const content = { actor, task: task.id, attempt: task.attempts, afterMs, text, durationMs }
     of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
     this.#send(of.latest)
   }

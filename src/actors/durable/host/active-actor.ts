@@ -57,6 +57,8 @@ export interface QueuedJob {
 
 /** What a deletion may add, so that it can have an idempotency key and a small event. */
 const FREE_WORK_BYTES = 256
+/** Any call writes these, and they expire. */
+const BOUNDED_ROWS = ['session', 'history']
 
 export class ActiveActor implements LoadedActor {
   readonly row: KeyText
@@ -128,12 +130,12 @@ export class ActiveActor implements LoadedActor {
     const { from } = collectionRange(this.row, 0)
     const { to } = collectionRange(this.row, record.lastCollectionId)
     const isData = (row: KeyText): boolean => row >= from && row < to
-    const isSession = (row: KeyText): boolean => parseRow(keyBytes(row)).type === 'session'
+    const isBounded = (row: KeyText): boolean => BOUNDED_ROWS.includes(parseRow(keyBytes(row)).type)
     const growth = this.#rows?.growth(isData) ?? 0
     if (growth <= 0 && filledCollections(record) < filledCollections(before)) return true
     let workBytes = pendingBytes(record) - pendingBytes(before)
     for (const [row, value] of writes) {
-      if (row !== this.row && !isData(row) && !isSession(row)) workBytes += value?.length ?? 0
+      if (row !== this.row && !isData(row) && !isBounded(row)) workBytes += value?.length ?? 0
     }
     return dataBytes(record) + growth + Math.max(0, workBytes - FREE_WORK_BYTES) < dataBytes(before)
   }
@@ -154,4 +156,11 @@ const filledCollections = ({ collections }: ActorRecord): number =>
 
 /** Of its timers and unsent messages. */
 const pendingBytes = (record: ActorRecord): number =>
-  recordBytes({ ...record, sessions: [], failures: [], queues: [], sweepFrom: undefined })
+  recordBytes({
+    ...record,
+    sessions: [],
+    failures: [],
+    queues: [],
+    sweepFrom: undefined,
+    indexed: undefined,
+  })

@@ -4,7 +4,7 @@
  */
 
 import { VERSION_0_3 } from '../../../base/versions.ts'
-import { headerRow } from '../../../core/durable/keys.ts'
+import { builtRow, headerRow } from '../../../core/durable/keys.ts'
 import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
 import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
@@ -167,7 +167,7 @@ class HostActor implements Actor<HostProtocol> {
     const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
     const row = headerRow(region.from)
     const readHeader = (): void =>
-      region.get([row], (rows) => {
+      region.get([row, builtRow(region.from)], (rows) => {
         if (!rows.ok && GONE.includes(rows.problem.reason)) this.#close(id)
         else if (!rows.ok || this.#date.isPending(context)) reopen()
         else {
@@ -176,6 +176,7 @@ class HostActor implements Actor<HostProtocol> {
             context,
             region,
             header: rows.value.get(row),
+            built: rows.value.get(builtRow(region.from)),
             onWork: (actor, us) => this.#meter.add(id, actor, us),
             onStale: reopen,
           })

@@ -1,12 +1,13 @@
 /**
  * The work that an actor's record leaves for later, one step per commit: moving overflow rows back into
- * the outbox, and deleting the rows of dropped collections and dead letters. The wake-up index offers an actor again after a failure.
+ * the outbox, and deleting the rows of dropped collections, dead letters and history entries. The wake-up index offers an actor again after a failure.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { Batch, LoadedActor } from '../../../core/durable/batch.ts'
 import { sweep } from '../../../core/durable/collections.ts'
 import { lastReply } from '../../../core/durable/deferred.ts'
+import { hasDroppedEntries, sweepHistory } from '../../../core/durable/history.ts'
 import { overflowRow } from '../../../core/durable/keys.ts'
 import { canRefill, enqueue, placeSends, refill } from '../../../core/durable/outbox.ts'
 import { overflowRecord } from '../../../core/durable/record.ts'
@@ -31,7 +32,8 @@ export class Chores {
   /** Call it after each commit of an actor's record. */
   offer({ row, record }: LoadedActor): void {
     const actors = this.#actors
-    if (record.sweepFrom === undefined && !canRefill(record, this.#environment.limits)) return
+    const hasGarbage = record.sweepFrom !== undefined || hasDroppedEntries(record)
+    if (!hasGarbage && !canRefill(record, this.#environment.limits)) return
     if (actors.has(row) || actors.size === MAX_ACTORS) return
     actors.add(row)
     this.#submit({
@@ -52,6 +54,8 @@ export class Chores {
       if (value === undefined) return
       rows.set(row, undefined)
       batch.setRecord(actor, refill(actor.row, record, overflowRecord.decode(value), nowMs))
+    } else if (hasDroppedEntries(record)) {
+      batch.setRecord(actor, sweepHistory(record, SWEEP_ROWS, this.#environment))
     } else {
       const sweepFrom = sweep(actor.row, record, rows, Math.min(SWEEP_ROWS, limits.pageRows))
       if (rows.hasMissed) return

@@ -13,6 +13,8 @@ import {
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
+import { HISTORY_DEFAULTS, type KeptHistory } from '../../../core/durable/history.ts'
+import type { RunEntry } from '../../../core/durable/history-entry.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type {
@@ -28,6 +30,7 @@ import type { ActorId } from '../../../core/durable/types.ts'
 import { authorize, refusal } from '../code/authorize.ts'
 import { invoke, type UserCode } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
+import { runEntry } from '../code/run-entry.ts'
 import type { Claims } from '../effects/claims.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import type { HostContext } from './host-context.ts'
@@ -88,6 +91,7 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly #logged = new Set<string>()
   #loggedUntilMs = 0
   readonly #largeKinds = new Set<string>()
+  #lastRunUs = 0
 
   constructor(context: HostContext, shared: Shared, claims: Claims) {
     const { code, limits, scheduler, region } = shared
@@ -146,7 +150,8 @@ export class HostEnvironment implements Environment, Authorizer {
     const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
-    const seconds = (context.stopwatchUs() - startUs) / 1e6
+    this.#lastRunUs = context.stopwatchUs() - startUs
+    const seconds = this.#lastRunUs / 1e6
     context.meter.observe(
       `plasma_actor_handler_seconds{kind="${this.#label(invocation)}"}`,
       seconds,
@@ -216,8 +221,30 @@ export class HostEnvironment implements Environment, Authorizer {
     queued.actor.rows.commit(batch.write)
   }
 
-  write(row: KeyText, value: Bytes | undefined): void {
-    this.#running.batch.write(row, value)
+  write(row: KeyText, value: Bytes | undefined, ttlMs?: number): void {
+    this.#running.batch.write(row, value, ttlMs)
+  }
+
+  historyOf(kind: string): KeptHistory | undefined {
+    const history = this.#code.kinds.get(kind)?.history ?? this.limits.keepsHistory
+    if (!history || !this.hasClusterVersion(VERSION_0_3)) return undefined
+    return history === true ? HISTORY_DEFAULTS : { ...HISTORY_DEFAULTS, ...history }
+  }
+
+  effectNameOf(kind: string, resultHandler: string): string {
+    return this.#code.kinds.get(kind)?.handlers[resultHandler]?.effect?.name ?? resultHandler
+  }
+
+  describe(
+    invocation: Invocation,
+    record: ActorRecord,
+    result: InvocationResult,
+    { omit }: KeptHistory,
+  ): RunEntry {
+    const { actor } = this.#running.queued
+    const definition = this.#code.kinds.get(invocation.kind)
+    const times = { nowMs: this.nowMs, durationMs: Math.round(this.#lastRunUs) / 1000 }
+    return runEntry({ invocation, record, actor, definition, ...times }, result, omit)
   }
 
   iamVersion(kind: string): number | undefined {
@@ -256,6 +283,7 @@ export class HostEnvironment implements Environment, Authorizer {
       actor,
       task,
       chunks: canStream ? new ChunkLog() : undefined,
+      isTimed: this.historyOf(kind) !== undefined,
     })
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim

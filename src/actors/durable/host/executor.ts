@@ -12,7 +12,7 @@
 
 import type { KeyText } from '../../../base/bytes.ts'
 import { Heap } from '../../../base/heap.ts'
-import { Batch } from '../../../core/durable/batch.ts'
+import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
 import { type ActorRecord, NEW_RECORD, numberRecord } from '../../../core/durable/record.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
@@ -42,6 +42,8 @@ export interface ExecutorOptions {
   readonly headerVersion: Timestamp
   /** The header's value, unless a job writes another. */
   headerValue(): number
+  /** No commit may precede these. The executor removes them once they are stored. */
+  readonly firstWrites: RowWrites
   /** An actor's job has taken this long. */
   onWork(actor: KeyText, us: number): void
   /** Called after the jobs of a committed batch are done. */
@@ -170,7 +172,7 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region } = this.#options
-    const batch = new Batch(region.from)
+    const batch = new Batch(region.from, region.descriptor.epoch.version)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()
@@ -254,8 +256,10 @@ export class Executor implements Runnable {
     }
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
+    const { firstWrites } = this.#options
+    for (const [row, value] of firstWrites) if (!writes.has(row)) writes.set(row, value)
     const fence = { row, version: this.#headerVersion }
-    region.write(writes, fence, freesSpace, (result) => {
+    const onWritten: Parameters<RegionClient['write']>[3] = (result) => {
       if (!result.ok && result.problem.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()
@@ -269,10 +273,12 @@ export class Executor implements Runnable {
         onStale()
       } else {
         this.#headerVersion = result.value
+        firstWrites.clear()
         end(undefined)
         this.#finish(queries, used, undefined)
       }
-    })
+    }
+    region.write(writes, fence, freesSpace, onWritten, batch.ttlsMs)
   }
 
   #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {

@@ -26,6 +26,7 @@ import { HostEnvironment } from './environment.ts'
 import { EventNotices } from './event-notices.ts'
 import { Executor } from './executor.ts'
 import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
+import { IndexBuilder } from './index-builder.ts'
 import { runDelivery } from './jobs.ts'
 import { MessageSender } from './message-sender.ts'
 import { NOT_READY, type RegionClient } from './region-client.ts'
@@ -61,6 +62,7 @@ export interface HostOptions extends HostServices {
   readonly context: Context
   readonly region: RegionClient
   readonly header: ResultRow | undefined
+  readonly built: ResultRow | undefined
   onWork(actor: KeyText, us: number): void
   /** The host no longer knows what is committed, and must be replaced. */
   onStale(): void
@@ -90,8 +92,10 @@ export class Host {
       }),
     )
     const environment = new HostEnvironment(context, options, this.#claims)
-    const executor = new Executor({
+    const builder = new IndexBuilder({ ...options, environment, submit: (job) => submit(job) })
+    const executor: Executor = new Executor({
       ...options,
+      firstWrites: builder.firstWrites,
       environment,
       headerVersion: header?.version ?? NO_TS,
       headerValue: () => this.#index.indexedVersion,
@@ -103,7 +107,10 @@ export class Host {
     this.#environment = environment
     this.#executor = executor
     const audiences = new Audiences({ ...options, environment, submit })
-    const onIndexed = (): void => this.leases.onIndexed()
+    const onIndexed = (): void => {
+      this.leases.onIndexed()
+      builder.step()
+    }
     this.#audiences = audiences
     this.leases = new Leases({ ...options, audiences, submit })
     this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit, onIndexed })

@@ -101,10 +101,12 @@ export class RegionClient {
     fence: { readonly row: KeyText; readonly version: Timestamp },
     freesSpace: boolean,
     done: (result: RegionResult<Timestamp | undefined>) => void,
+    ttlsMs?: ReadonlyMap<KeyText, number>,
   ): void {
     const ops: WriteOp[] = []
     for (const [row, value] of writes) {
-      ops.push(writeOp(row, value, row === fence.row ? fence.version : undefined))
+      const expect = row === fence.row ? fence.version : undefined
+      ops.push(writeOp(row, value, expect, ttlsMs?.get(row) ?? ttlMsOf(row)))
     }
     const { epoch } = this.descriptor
     const request = { kind: 'commit-rows', epoch, ops, unused: false, freesSpace } as const
@@ -153,10 +155,11 @@ const writeOp = (
   row: KeyText,
   value: Bytes | undefined,
   expect: Timestamp | undefined,
+  ttlMs: number,
 ): WriteOp => ({
   key: keyBytes(row),
   action: value === undefined ? 'delete' : 'put',
   value: value ?? EMPTY,
-  ttlMs: value === undefined ? 0 : ttlMsOf(row),
+  ttlMs: value === undefined ? 0 : ttlMs,
   expect,
 })

@@ -9,6 +9,7 @@
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
 import { hasConnections } from '../../../core/durable/connections.ts'
+import { entriesPrefix } from '../../../core/durable/indexes.ts'
 import {
   afterType,
   dueOf,
@@ -206,7 +207,11 @@ export class WakeIndex {
       return entries.join('').length
     }
     if (!('start' in row)) return 0
-    if (row.start === region.from && (row.type === 'header' || region.contains(row.actor))) return 0
+    const isOwn =
+      row.type === 'entry'
+        ? keyText(key).startsWith(entriesPrefix(region.from, region.descriptor.epoch.version))
+        : row.start === region.from && (!('actor' in row) || region.contains(row.actor))
+    if (isOwn) return 0
     writes.set(keyText(key), undefined)
     return key.length
   }
@@ -243,7 +248,7 @@ export class WakeIndex {
 }
 
 /** An actor can have very many rows of one type. */
-function skipRows(key: KeyText): KeyText {
+export function skipRows(key: KeyText): KeyText {
   const row = parseRow(keyBytes(key))
   return row.type === 'record' || 'start' in row ? key : afterType(key)
 }

@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { fellBehind } from '../../../core/durable/events.ts'
-import { snapshotOf } from '../../../formats/actors.ts'
+import { jsonOrText, snapshotOf } from '../../../formats/actors.ts'
 import { encodeFields } from '../../../rpc/grpc/service.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
 import type { HttpResponse } from '../../../rpc/http.ts'
@@ -18,6 +18,8 @@ import {
   ListActorKindsResponse,
   ListActorsRequest,
   ListActorsResponse,
+  SearchActorsRequest,
+  SearchActorsResponse,
   SubscribeActorRequest,
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { decodeMessage } from '../../../rpc/protobuf.ts'
@@ -111,6 +113,16 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
           succeed(JSON.stringify(decodeMessage(ListActorsResponse, message)), headers),
       },
       {
+        ...route('GET', 'kinds/*', 'Search', searchRequest),
+        response(message, { headers }) {
+          const { entries, count, more } = decodeMessage(SearchActorsResponse, message)
+          const next = more ? JSON.stringify(JSON.parse(entries).at(-1)) : undefined
+          const isCount = queryOf(headers).get('count') === 'true'
+          const page = isCount ? { count } : { entries: JSON.parse(entries) }
+          return succeed(JSON.stringify({ ...page, next }), headers)
+        },
+      },
+      {
         // The call only admits the request.
         ...route('GET', 'openapi.json', 'ListKinds', () => EMPTY),
         response(_, { headers }) {
@@ -193,6 +205,19 @@ function listRequest({ id: kind, headers }: RoutedRequest): Bytes | Status {
   } = Object.fromEntries(queryOf(headers))
   if (!/^(true|false)$/.test(only)) return invalid('"withDeadLetters" must be true or false')
   return encodeFields(ListActorsRequest, { kind, prefix, after, withDeadLetters: only === 'true' })
+}
+
+function searchRequest({ id, headers }: RoutedRequest): Bytes | Status {
+  const parts = split(/^([^/]+)\/indexes\/([^/]+)$/, id)
+  if (parts instanceof Status) return parts
+  const [kind = '', index = ''] = parts
+  const { limit = '0', count = 'false', prefix, ...others } = Object.fromEntries(queryOf(headers))
+  if (!/^\d{1,9}$/.test(limit)) return invalid('"limit" must be a number of entries')
+  if (!/^(true|false)$/.test(count)) return invalid('"count" must be true or false')
+  const values = Object.entries(others).map(([name, text]) => [name, jsonOrText(text)])
+  const options = JSON.stringify({ prefix, ...Object.fromEntries(values) })
+  const page = { limit: Number(limit), countOnly: count === 'true' }
+  return encodeFields(SearchActorsRequest, { kind, index, options, ...page })
 }
 
 /** `URLSearchParams` would replace the bytes that are not UTF-8. */

@@ -108,7 +108,7 @@ export interface InspectActorRequest {
 }
 
 export interface ActorRowSelection {
-  /** Or `$tasks` or `$dead-letters`, whose keys are IDs. */
+  /** Or `$tasks`, `$dead-letters` or `$history`, whose keys are IDs. */
   readonly collection: string;
   /** A key as JSON. Selects only greater keys. */
   readonly after: string;
@@ -189,6 +189,24 @@ export interface ListActorsResponse {
   readonly more: boolean;
 }
 
+export interface SearchActorsRequest {
+  readonly kind: string;
+  readonly index: string;
+  /** A JSON object with any of `equals`, `prefix`, `from`, `to`, `reverse`, and `after`, which is an entry. */
+  readonly options: string;
+  /** At most 1000, and 100 if 0. */
+  readonly limit: number;
+  /** Counts up to 20,000 entries, and returns only the last. */
+  readonly countOnly: boolean;
+}
+
+export interface SearchActorsResponse {
+  /** As JSON: [{"key": KEY, "value": V}]. */
+  readonly entries: string;
+  readonly count: number;
+  readonly more: boolean;
+}
+
 export interface ListActorKindsRequest {
 }
 
@@ -201,6 +219,7 @@ export interface ActorKind {
   /** Always true since 0.3. */
   readonly durable: boolean;
   readonly handlers: readonly string[];
+  readonly indexes: readonly string[];
 }
 
 function createBaseCallBatchRequest(): CallBatchRequest {
@@ -1802,6 +1821,164 @@ export const ListActorsResponse: MessageFns<ListActorsResponse> = {
   },
 };
 
+function createBaseSearchActorsRequest(): SearchActorsRequest {
+  return { kind: "", index: "", options: "", limit: 0, countOnly: false };
+}
+
+export const SearchActorsRequest: MessageFns<SearchActorsRequest> = {
+  encode(message: SearchActorsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.index !== "") {
+      writer.uint32(18).string(message.index);
+    }
+    if (message.options !== "") {
+      writer.uint32(26).string(message.options);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(32).uint32(message.limit);
+    }
+    if (message.countOnly !== false) {
+      writer.uint32(40).bool(message.countOnly);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SearchActorsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSearchActorsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.index = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.options = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.countOnly = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSearchActorsResponse(): SearchActorsResponse {
+  return { entries: "", count: 0, more: false };
+}
+
+export const SearchActorsResponse: MessageFns<SearchActorsResponse> = {
+  encode(message: SearchActorsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.entries !== "") {
+      writer.uint32(10).string(message.entries);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    if (message.more !== false) {
+      writer.uint32(24).bool(message.more);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SearchActorsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSearchActorsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.more = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseListActorKindsRequest(): ListActorKindsRequest {
   return {};
 }
@@ -1884,7 +2061,7 @@ export const ListActorKindsResponse: MessageFns<ListActorKindsResponse> = {
 };
 
 function createBaseActorKind(): ActorKind {
-  return { kind: "", durable: false, handlers: [] };
+  return { kind: "", durable: false, handlers: [], indexes: [] };
 }
 
 export const ActorKind: MessageFns<ActorKind> = {
@@ -1897,6 +2074,9 @@ export const ActorKind: MessageFns<ActorKind> = {
     }
     for (const v of message.handlers) {
       writer.uint32(26).string(v!);
+    }
+    for (const v of message.indexes) {
+      writer.uint32(34).string(v!);
     }
     return writer;
   },
@@ -1936,6 +2116,14 @@ export const ActorKind: MessageFns<ActorKind> = {
             }
 
             message.handlers.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.indexes.push(reader.string());
             continue;
           }
         }
@@ -2013,6 +2201,15 @@ export const ActorsDefinition = {
       requestType: ListActorsRequest as typeof ListActorsRequest,
       requestStream: false,
       responseType: ListActorsResponse as typeof ListActorsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Since 0.3. Reads one page of an index, in order, without the actors that the caller may not inspect. */
+    search: {
+      name: "Search",
+      requestType: SearchActorsRequest as typeof SearchActorsRequest,
+      requestStream: false,
+      responseType: SearchActorsResponse as typeof SearchActorsResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,86 @@
+/** Runs the functions of a kind's indexes. */
+
+import { sha256OfText } from '../../../base/crypto.ts'
+import { encodeValue, type IndexIds, type IndexValue } from '../../../core/durable/indexes.ts'
+import { actorOfRow } from '../../../core/durable/keys.ts'
+import { MAX_INDEX_ENTRIES } from '../../../core/durable/limits.ts'
+import type { ActorRecord } from '../../../core/durable/record.ts'
+import type { DurableActor } from '../definition.ts'
+import type { ActiveActor } from '../host/active-actor.ts'
+import { exceptionOf } from './exception.ts'
+import type { LiveState } from './live-state.ts'
+import { RowAccess } from './row-access.ts'
+
+interface KindIndexes {
+  readonly ids: IndexIds
+  /** Changes with any of them. */
+  readonly signature: string
+}
+
+const known = new WeakMap<DurableActor, KindIndexes>()
+const digest = (text: string): string => sha256OfText(text).slice(0, 8)
+
+export function indexesOf(definition: DurableActor): KindIndexes {
+  const cached = known.get(definition)
+  if (cached !== undefined) return cached
+  const { kind, version, iam, indexes = {} } = definition
+  const ids: Record<string, string> = {}
+  for (const [name, index] of Object.entries(indexes))
+    ids[name] = `${kind}/${name}/${digest(`${version} ${iam !== undefined} ${index}`)}`
+  const all = { ids, signature: digest(Object.values(ids).join()) }
+  known.set(definition, all)
+  return all
+}
+
+/** Returns the record's own entries if they have not changed. Throws what a function throws. It may miss rows. */
+export function entriesOf(
+  definition: DurableActor,
+  record: ActorRecord,
+  state: LiveState,
+  actor: Pick<ActiveActor, 'row' | 'rows'>,
+): ActorRecord['indexed'] {
+  const { indexes } = definition
+  if (indexes === undefined) return undefined
+  const { ids, signature } = indexesOf(definition)
+  const { view } = state
+  let access: RowAccess | undefined
+  const context = {
+    get key() {
+      return actorOfRow(actor.row).key
+    },
+    get collections() {
+      access ??= new RowAccess({ definition, actor, table: record, check: refuseWrites })
+      return access.collections
+    },
+  }
+  const entries = new Set<string>()
+  for (const [name, index] of Object.entries(indexes)) {
+    for (const value of encoded(name, () => index(view as never, context as never)))
+      entries.add(ids[name] + value)
+  }
+  const problem = access?.incompatibility ?? access?.excess?.message
+  if (problem !== undefined) throw new Error(`an index cannot read its rows: ${problem}`)
+  if (entries.size > MAX_INDEX_ENTRIES)
+    throw new RangeError(`an actor has at most ${MAX_INDEX_ENTRIES} values in all its indexes`)
+  const old = record.indexed
+  const isSame =
+    old?.entries.length === entries.size && old.entries.every((each) => entries.has(each))
+  return isSame && old.signature === signature ? old : { signature, entries: [...entries] }
+}
+
+function encoded(name: string, run: () => unknown): string[] {
+  try {
+    const result = run()
+    const values = result instanceof Set ? [...result] : [result]
+    return values.flatMap((value) => (value == null ? [] : encodeValue(value as IndexValue)))
+  } catch (error) {
+    // Not an `ApplicationError`, which would tell the caller that its request was wrong.
+    const message = exceptionOf(error).message.replace("a row's key", 'its value')
+    const named = new TypeError(`the index ${name} has failed: ${message}`)
+    throw error instanceof Error ? Object.assign(named, { stack: error.stack }) : named
+  }
+}
+
+function refuseWrites(isWrite: boolean): void {
+  if (isWrite) throw new TypeError('an index can only read')
+}

@@ -1,0 +1,159 @@
+/** Makes an entry of a history from a run that is not settled yet. The simulator's reports are made of the same. */
+
+import { type Bytes, keyBytes } from '../../../base/bytes.ts'
+import { parseJson } from '../../../base/json.ts'
+import { changesOf, quote } from '../../../core/durable/changes.ts'
+import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
+import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
+import { PROBE } from '../../../core/durable/deletion.ts'
+import type { HistoryAction, RunEntry } from '../../../core/durable/history-entry.ts'
+import { collectionRange, parseRow } from '../../../core/durable/keys.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
+import {
+  type ActorRecord,
+  eventRecord,
+  type PendingTimer,
+  rowRecord,
+  taskRecord,
+} from '../../../core/durable/record.ts'
+import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
+import type { Connection } from '../../../core/durable/types.ts'
+import type { DurableActor } from '../definition.ts'
+import type { ActiveActor } from '../host/active-actor.ts'
+import { Excerpts } from './excerpt.ts'
+
+/** Of the changes, and of the other actions, so that many of the one do not hide the other. */
+const MAX_ACTIONS = 32
+const MAX_PATH_LENGTH = 200
+
+type Returned = Extract<InvocationResult, { type: 'returned' }>
+
+export interface Run {
+  readonly invocation: Invocation
+  /** As the handler found it. */
+  readonly record: ActorRecord
+  readonly actor: ActiveActor
+  readonly nowMs: number
+  readonly durationMs: number
+  readonly definition: DurableActor | undefined
+  /** The simulator compares the states itself. */
+  readonly omitsState?: boolean
+}
+
+export function runEntry(run: Run, result: InvocationResult, omit: readonly string[]): RunEntry {
+  const { invocation, definition, nowMs: atMs, durationMs } = run
+  const { source, handler, caller, task } = invocation
+  const values = new Excerpts(omit)
+  const effect = source === 'result' ? definition?.handlers[handler]?.effect?.name : undefined
+  const from = { actor: caller.actor, principal: caller.principal, user: caller.user?.id, effect }
+  const input = inputOf(invocation, values, effect)
+  const entry = { type: 'run', atMs, durationMs, source, handler, input, from, task } as const
+  if (result.type === 'threw') {
+    const { name, message, code, stack } = result
+    return { ...entry, error: { name, message, code, stack }, actions: [] }
+  }
+  if (result.type === 'rejected')
+    return { ...entry, error: { name: 'TypeError', message: result.text }, actions: [] }
+  const reply = 'reply' in result ? values.ofJson(result.reply, handler) : undefined
+  if (result.type !== 'returned') return { ...entry, reply, actions: [] }
+  const changes = first(changeActions(run, result, values), values)
+  return { ...entry, reply, actions: [...changes, ...first(workActions(run, result, values))] }
+}
+
+function inputOf({ source, handler, input }: Invocation, values: Excerpts, effect?: string) {
+  if (source === 'timer') return values.of(input || undefined, handler)
+  if (handler === CONNECT || handler === DISCONNECT) {
+    const { id, user, principal } = JSON.parse(input) as Connection
+    return { id, user: user?.id ?? principal }
+  }
+  try {
+    return values.ofJson(input, handler, effect)
+  } catch {
+    return values.of(input, handler)
+  }
+}
+
+function first(actions: Iterable<HistoryAction>, values?: Excerpts): HistoryAction[] {
+  const kept: HistoryAction[] = []
+  for (const action of actions) {
+    if (kept.length === MAX_ACTIONS || values?.isFull) return [...kept, { type: 'more' }]
+    kept.push(action)
+  }
+  return kept
+}
+
+function* changeActions({ actor, record, omitsState }: Run, after: Returned, values: Excerpts) {
+  function* changes(...compared: Parameters<typeof changesOf>): Generator<HistoryAction> {
+    for (const { path, names, before, after } of changesOf(...compared)) {
+      const shown = { before: values.of(before, ...names), after: values.of(after, ...names) }
+      yield {
+        type: 'change',
+        path: abbreviate(values.pathOf(path, names), MAX_PATH_LENGTH),
+        ...shown,
+      }
+    }
+  }
+  const [from, to] = [record.stateVersion, after.record.stateVersion]
+  if (from > 0 && to > from) yield { type: 'migrate', from, to } as const
+  if (to === 0) yield { type: 'delete' } as const
+  else if (actor.state !== undefined && !omitsState) yield* changes(...actor.state.change)
+  // Those with `$` are the runtime's.
+  const own = ({ collections }: ActorRecord) => collections.filter(({ name }) => name[0] !== '$')
+  for (const { name, id } of own(record)) {
+    if (!after.record.collections.some((each) => each.id === id))
+      yield { type: 'clear', collection: name } as const
+  }
+  for (const { name, id } of own(after.record)) {
+    const { from } = collectionRange(actor.row, id)
+    for (const [row, old, value] of actor.usedRows?.changes() ?? []) {
+      if (!row.startsWith(from)) continue
+      const path = `${name}[${quote(decodeRowKey(row.slice(from.length)))}]`
+      yield* changes(parseRowValue(old), parseRowValue(value), path, [name])
+    }
+  }
+}
+
+const parseRowValue = (stored: Bytes | undefined): unknown =>
+  stored && parseJson(rowRecord.decode(stored).json)
+
+function* workActions(run: Run, result: Returned, values: Excerpts): Generator<HistoryAction> {
+  for (const [row, , value] of run.actor.usedRows?.changes() ?? []) {
+    if (value === undefined || parseRow(keyBytes(row)).type !== 'task') continue
+    const { type, handler, input, id } = taskRecord.decode(value)
+    const name = run.definition?.handlers[handler]?.effect?.name ?? handler
+    if (type === 'effect') yield { type, name, input: values.ofJson(input, name), task: id }
+    if (type === 'result') yield { type: 'cancel', handler }
+  }
+  yield* timerActions(run.record.timers, result.record.timers)
+  for (const { to, handler, input, task } of result.sends) {
+    if (handler === '' || handler === PROBE) yield { type: handler ? 'probe' : 'reply', to }
+    else {
+      const sent = { to, handler, input: values.ofJson(input, handler) }
+      yield task === 0 ? { type: 'send', ...sent } : { type: 'request', ...sent, task }
+    }
+  }
+  for (const { data: json, to: connection } of result.broadcasts) {
+    const { name, data } = parseJson(json) as { name: string; data: unknown }
+    yield { type: 'broadcast', name, data: values.of(data, name), connection }
+  }
+  for (const event of result.events) {
+    const { name, data } = eventRecord.decode(event)
+    yield { type: 'emit', name, data: values.ofJson(data, name) }
+  }
+}
+
+function* timerActions(
+  before: readonly PendingTimer[],
+  after: readonly PendingTimer[],
+): Generator<HistoryAction> {
+  if (before === after) return
+  for (const { name, id } of before) {
+    if (!after.some((each) => each.name === name && each.id === id))
+      yield { type: 'cancel-timer', name, id }
+  }
+  for (const timer of after) {
+    const { name, id, dueMs, repeat } = timer
+    if (!before.includes(timer))
+      yield { type: 'set-timer', name, id, dueMs, repeats: repeat !== '' }
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Builds the kinds' indexes that a region lacks: new or changed ones, and all after a split or a merge. It gives each actor
+ * a job, so that it takes turns with the handlers, which maintain the entries from the start.
+ */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
+import type { Batch, RowWrites } from '../../../core/durable/batch.ts'
+import { checkStoredIam } from '../../../core/durable/iam.ts'
+import { actorOfRow, builtRow, listRange, parseRow } from '../../../core/durable/keys.ts'
+import { MAX_RUNS } from '../../../core/durable/limits.ts'
+import { type ActorRecord, builtRecord } from '../../../core/durable/record.ts'
+import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import { exceptionOf } from '../code/exception.ts'
+import { entriesOf, indexesOf } from '../code/index-entries.ts'
+import { checkVersion, loadState, type UserCode } from '../code/invoke.ts'
+import type { DurableActor } from '../definition.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
+import type { HostEnvironment } from './environment.ts'
+import type { RegionClient } from './region-client.ts'
+import { skipRows } from './wake-index.ts'
+
+const RETRY_MS = 500
+
+export interface IndexBuilderOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly environment: HostEnvironment
+  readonly code: UserCode
+  /** Read together with the header. */
+  readonly built: ResultRow | undefined
+  submit(job: Job): void
+}
+
+const kindOf = (id: string): string => id.slice(0, id.indexOf('/'))
+
+export class IndexBuilder {
+  /** Withdraws the indexes that this host will not maintain. */
+  readonly firstWrites: RowWrites = new Map()
+  readonly #options: IndexBuilderOptions
+  readonly #timer: Timer
+  /** The IDs of the code's indexes, and of those that are complete. */
+  readonly #wanted: readonly string[]
+  #built: readonly string[]
+  /** Those whose actors have entries to add or to delete. The first is in progress. */
+  readonly #kinds: string[]
+  /** The next row of that kind. */
+  #position: KeyText = ''
+  #hasLogged = false
+
+  constructor(options: IndexBuilderOptions) {
+    const { context, region, environment, code, built } = options
+    const stored = built && builtRecord.decode(built.value)
+    const found = stored?.version === region.descriptor.epoch.version ? stored.ids : []
+    const isMaintained = environment.hasClusterVersion(VERSION_0_3)
+    this.#options = options
+    this.#wanted = [...code.kinds.values()].flatMap((each) => Object.values(indexesOf(each).ids))
+    // Without its kind's code, the host can only delete an actor, which deletes its entries.
+    const isKept = (id: string) =>
+      !code.kinds.has(kindOf(id)) || (isMaintained && this.#wanted.includes(id))
+    this.#built = found.filter(isKept)
+    const changed = [...found, ...this.#wanted].filter((id) => !this.#built.includes(id))
+    this.#kinds = [...new Set(changed.map(kindOf))]
+    this.#timer = context.createTimer(() => this.step())
+    if (this.#built.length < found.length)
+      this.firstWrites.set(builtRow(region.from), this.#encode(this.#built))
+  }
+
+  /** Call it after the host's first commit, so that the scan sees every actor that it does not maintain itself. */
+  step(): void {
+    const { region, environment } = this.#options
+    const [kind] = this.#kinds
+    if (kind === undefined) return
+    const range = listRange(kind, '')
+    const from = [range.from, region.from, this.#position].sort()[2] as KeyText
+    const to = region.to !== '' && region.to < range.to ? region.to : range.to
+    if (!environment.hasClusterVersion(VERSION_0_3)) this.#timer.start(RETRY_MS)
+    else if (from >= to) this.#finish(kind)
+    else {
+      region.scan({ from, to, limit: environment.limits.pageRows, reverse: false }, (page) => {
+        if (!page.ok) this.#timer.start(RETRY_MS)
+        else this.#visit(page.value.rows, page.value.next ? skipRows(page.value.next) : to)
+      })
+    }
+  }
+
+  #visit(rows: readonly ResultRow[], next: KeyText): void {
+    const actors = rows.map(({ key }) => parseRow(key)).filter((row) => row.type === 'record')
+    let pending = actors.length + 1
+    let hasFailed = false
+    const done: Job['done'] = (error) => {
+      hasFailed ||= error !== undefined
+      if (--pending > 0) return
+      if (!hasFailed) this.#position = next
+      this.#timer.start(hasFailed ? RETRY_MS : 0)
+    }
+    for (const row of actors) {
+      let runs = 0
+      const run: Job['run'] = (batch, actor) => this.#index(batch, actor, ++runs)
+      if ('actor' in row) this.#options.submit({ actor: row.actor, bytes: 0, run, done })
+    }
+    done(undefined)
+  }
+
+  #index(batch: Batch, actor: ActiveActor, runs: number): void {
+    const { record } = actor
+    const definition = this.#options.code.kinds.get(actorOfRow(actor.row).kind)
+    const hasEntries = definition?.indexes !== undefined && record.stateVersion > 0
+    let indexed = hasEntries ? record.indexed : undefined
+    if (hasEntries && indexed?.signature !== indexesOf(definition).signature)
+      indexed = this.#compute(definition, actor, runs)
+    if (actor.usedRows?.hasMissed) return
+    if (indexed !== record.indexed) batch.setRecord(actor, { ...record, indexed })
+    batch.writeAllEntries(actor)
+    batch.needsSpace ||= indexed !== undefined
+  }
+
+  /** An actor that the code cannot index has no entries, so that it does not keep the others from being found. */
+  #compute(definition: DurableActor, actor: ActiveActor, runs: number): ActorRecord['indexed'] {
+    const { context, code } = this.#options
+    const { record } = actor
+    const label = { ...actorOfRow(actor.row), handler: 'indexes' }
+    const mismatch =
+      checkVersion(definition, label.key, record) ?? checkStoredIam(label.kind, definition, record)
+    let error = mismatch?.text ?? code.suspensionOf?.(label)
+    if (runs > MAX_RUNS) error = `its indexes still needed more rows after ${MAX_RUNS} loads`
+    try {
+      const compute = () => entriesOf(definition, record, loadState(definition, record), actor)
+      if (error === undefined) return code.run(label, compute)
+    } catch (thrown) {
+      error = exceptionOf(thrown).message
+    }
+    if (actor.usedRows?.hasMissed) return undefined
+    context.meter.count(`plasma_actor_reported_errors_total{kind="${label.kind}"}`)
+    if (!this.#hasLogged) context.log.warn({ ...label, error }, 'actor cannot be indexed')
+    this.#hasLogged = true
+    return undefined
+  }
+
+  #finish(kind: string): void {
+    const { context, region, submit } = this.#options
+    const others = this.#built.filter((id) => kindOf(id) !== kind)
+    const ids = [...others, ...this.#wanted.filter((id) => kindOf(id) === kind)]
+    submit({
+      bytes: 0,
+      run: (batch) => batch.write(builtRow(region.from), this.#encode(ids)),
+      done: (error) => {
+        this.#timer.start(error === undefined ? 0 : RETRY_MS)
+        if (error !== undefined) return
+        context.mark('durable.kind-indexed')
+        this.#built = ids
+        this.#kinds.shift()
+        this.#position = ''
+      },
+    })
+  }
+
+  #encode(ids: readonly string[]) {
+    return builtRecord.encode({ version: this.#options.region.descriptor.epoch.version, ids })
+  }
+}

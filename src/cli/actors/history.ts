@@ -1,0 +1,120 @@
+/** Finds actors by their indexes, and shows what has happened to one. */
+
+import type { Command } from 'commander'
+import { stringifyJson } from '../../base/json.ts'
+import type { SearchOptions } from '../../core/durable/indexes.ts'
+import { jsonOrText } from '../../formats/actors.ts'
+import { show, showDuration } from '../../formats/history.ts'
+import type { StepStatus } from '../../workflows/status.ts'
+import { parseCount } from '../flags.ts'
+import { EXIT, escapeText, printNotice } from '../output.ts'
+import {
+  checkLoaded,
+  printTable,
+  type Session,
+  TERMINAL_LIMIT,
+  timeOf,
+  withActors,
+} from './session.ts'
+import { isWorkflow } from './workflow.ts'
+
+const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
+const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+
+/** An entry of a history, or a step of a workflow. */
+interface Shown {
+  readonly atMs: number
+  readonly heading: string
+  readonly notes: readonly string[]
+}
+
+export function defineHistoryCommands(actor: Command): void {
+  actor
+    .command('search <kind> <index> [equals...]')
+    .description(
+      'List the actors whose value in an index begins with these parts, each JSON or text',
+    )
+    .option('--prefix <text>', 'the next part starts with this')
+    .option('--from <value>', 'the next part is at least this, such as 100 or "10m ago"')
+    .option('--to <value>', 'the next part is below this')
+    .option('--reverse', 'begin with the greatest value')
+    .option(
+      '--limit <entries>',
+      `maximum number of entries (default: ${TERMINAL_LIMIT}; all as JSON)`,
+    )
+    .option('--count', 'print only the number of entries')
+    .action(withActors(search))
+  actor
+    .command('history <kind> <key>')
+    .description("Show what an actor's handlers and effects have done, oldest first")
+    .action(withActors(history))
+}
+
+function boundOf(text: string | undefined): unknown {
+  const [, amount, unit = ''] = AGO.exec(text ?? '') ?? []
+  if (amount !== undefined) return Date.now() - Number(amount) * (UNITS_MS[unit] as number)
+  return text === undefined ? undefined : jsonOrText(text)
+}
+
+async function search(session: Session, kind: string, index: string, parts: string[]) {
+  const { actors, out, options } = session
+  const { prefix, reverse, from, to } = options
+  const equals = parts.flatMap((part) => jsonOrText(part))
+  const selection = {
+    equals,
+    prefix,
+    reverse,
+    from: boundOf(from),
+    to: boundOf(to),
+  } as SearchOptions
+  if (options.count) {
+    const count = await actors.count(kind, index, selection)
+    out.result({ count }, `${count}`)
+    return EXIT.ok
+  }
+  const byDefault = out.json ? Number.POSITIVE_INFINITY : TERMINAL_LIMIT
+  const limit = options.limit === undefined ? byDefault : parseCount('--limit', options.limit)
+  const rows: string[][] = []
+  let count = 0
+  for await (const { key, value } of actors.search(kind, index, selection)) {
+    if (++count > limit) break
+    if (out.json) out.line({ kind, key, value })
+    else rows.push([key, stringifyJson(value)])
+  }
+  printTable(out, ['key', index], rows)
+  if (count === 0) out.print('no such actors')
+  if (count > limit) printNotice('more actors available; raise --limit')
+  return EXIT.ok
+}
+
+async function history(session: Session, kind: string, key: string) {
+  const { actors, out } = session
+  const hasSteps = (await actors.kinds()).some((each) => each.kind === kind && isWorkflow(each))
+  const steps = hasSteps ? await actors.workflow(kind, key).steps() : []
+  const all: Shown[] = steps.map(describeStep)
+  for await (const entry of actors.history(kind, key)) all.push(entry)
+  if (hasSteps) all.sort((a, b) => a.atMs - b.atMs)
+  for (const entry of all) {
+    const lines = [
+      `${timeOf(entry.atMs)}  ${entry.heading}`,
+      ...entry.notes.map((note) => `    ${note}`),
+    ]
+    out.result(entry, lines.map(escapeText).join('\n'))
+  }
+  if (all.length > 0) return EXIT.ok
+  await checkLoaded(session, kind)
+  printNotice(
+    `${kind}/${key} has no history${hasSteps ? '' : '; a kind keeps one with `history: true`'}`,
+  )
+  return EXIT.notFound
+}
+
+function describeStep(step: StepStatus) {
+  const { id, type, target, input, status, value, error, startedMs, endedMs } = step
+  const call =
+    target === undefined ? type : `${type} ${target}(${input === undefined ? '' : show(input)})`
+  const after = endedMs === undefined ? '' : ` after ${showDuration(endedMs - startedMs)}`
+  const outcome = error?.message ?? (value === undefined ? '' : show(value))
+  const notes = [`${status}${after}${outcome && `: ${outcome}`}`]
+  return { type: 'step', atMs: startedMs, step, heading: `step "${id}": ${call}`, notes }
+}

@@ -1,0 +1,50 @@
+/** Finds the differences between two JSON values. */
+
+import { stringifyJson } from '../../base/json.ts'
+
+export interface Change {
+  /** Such as `cart.items[2]`. */
+  readonly path: string
+  /** The names of the members on that path. */
+  readonly names: readonly string[]
+  /** Undefined is an absent value. */
+  readonly before: unknown
+  readonly after: unknown
+}
+
+/** A list that fits in this many characters changes as a whole. */
+const SHORT_LIST = 50
+
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !(value instanceof Uint8Array)
+
+/** A key as in JavaScript. */
+export const quote = (key: unknown): string =>
+  typeof key === 'string' ? `'${JSON.stringify(key).slice(1, -1)}'` : JSON.stringify(key)
+
+export function* changesOf(
+  before: unknown,
+  after: unknown,
+  path = '',
+  names: readonly string[] = [],
+): Generator<Change> {
+  const isList = Array.isArray(before)
+  const isAlike = isObject(before) && isObject(after) && isList === Array.isArray(after)
+  if (!isAlike || (isShortList(before) && isShortList(after))) {
+    if (stringifyJson(before) !== stringifyJson(after)) yield { path, names, before, after }
+    return
+  }
+  for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
+    const [from, to] = [memberOf(before, key), memberOf(after, key)]
+    if (from === to) continue
+    const isName = /^[a-z_$][\w$]*$/i.test(key)
+    const step = isName ? `${path && '.'}${key}` : `[${isList ? key : quote(key)}]`
+    yield* changesOf(from, to, path + step, [...names, key])
+  }
+}
+
+const memberOf = (object: Record<string, unknown>, key: string): unknown =>
+  Object.hasOwn(object, key) ? object[key] : undefined
+
+const isShortList = (value: unknown): boolean =>
+  Array.isArray(value) && value.length < SHORT_LIST / 2 && stringifyJson(value).length <= SHORT_LIST

@@ -1,0 +1,115 @@
+/**
+ * The indexes that kinds declare. Each region has the entries of its own actors, written in their commits, and a
+ * search asks all regions. An actor's record lists its entries, so the old ones are known without running code.
+ *
+ * An index's *ID* changes with its function. The rows also have the region's epoch version, so a split or a merge leaves
+ * none that a search could find. A region's *built* row names the indexes that are complete for that version.
+ */
+
+import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
+import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
+import { fromUtf8, toUtf8 } from './keys.ts'
+import type { ActorRecord } from './record.ts'
+import type { RowRange } from './row-cache.ts'
+
+type Part = string | number
+
+/** Values sort like the keys of a collection. An array of one part is the same as that part. */
+export type IndexValue = Part | readonly Part[]
+
+export interface IndexEntry {
+  /** The actor's key. */
+  readonly key: string
+  readonly value: IndexValue
+}
+
+/** Selects entries. `equals` names the leading parts of their values, and the others apply to the parts after those. */
+export interface SearchOptions {
+  readonly equals?: IndexValue | undefined
+  /** Of a string. */
+  readonly prefix?: string | undefined
+  readonly from?: IndexValue | undefined
+  /** Exclusive. */
+  readonly to?: IndexValue | undefined
+  readonly reverse?: boolean | undefined
+  /** Only entries that follow this one. */
+  readonly after?: IndexEntry | undefined
+}
+
+export interface SearchRequest {
+  readonly kind: string
+  readonly index: string
+  /** `SearchOptions` as JSON. */
+  readonly options: string
+  /** The most entries of the page, or 0 for the default. */
+  readonly limit: number
+  /** The page has only its last entry, and is much longer. */
+  readonly countOnly: boolean
+}
+
+export interface SearchPage {
+  /** A list of `IndexEntry` as JSON. */
+  readonly entries: string
+  readonly count: number
+  readonly more: boolean
+}
+
+/** The IDs of a kind's indexes, by name. */
+export type IndexIds = Readonly<Record<string, string>>
+
+/** Begins the rows of a region's entries. */
+export const entriesPrefix = (start: KeyText, epochVersion: number): KeyText =>
+  `${start}\0x${epochVersion}/`
+
+const partsOf = (value: IndexValue | undefined): readonly Part[] =>
+  value === undefined ? [] : Array.isArray(value) ? value : [value as Part]
+
+/** Throws a `TypeError` or a `RangeError`. */
+export const encodeValue = (value: IndexValue): KeyText => encodeRowKey(partsOf(value))
+
+/** Writes the difference between the entries of two records of an actor. Without `before`, it writes all. */
+export function writeEntries(
+  prefix: KeyText,
+  actor: KeyText,
+  [before, after]: readonly [ActorRecord['indexed'], ActorRecord['indexed']],
+  write: (row: KeyText, value: Bytes | undefined) => void,
+): void {
+  const [old, entries] = [before?.entries ?? [], after?.entries ?? []]
+  const key = actor.slice(actor.indexOf('/') + 1)
+  for (const entry of old)
+    if (!entries.includes(entry)) write(`${prefix}${entry}\0${key}`, undefined)
+  for (const entry of entries) if (!old.includes(entry)) write(`${prefix}${entry}\0${key}`, EMPTY)
+}
+
+/** A *position* is what follows the index's ID in the row of an entry. */
+export function entryAt(position: KeyText): IndexEntry {
+  const end = position.lastIndexOf('\0')
+  const parts = decodeRowKey(position.slice(0, end)) as Part[]
+  const value = parts.length === 1 ? (parts[0] as Part) : parts
+  return { key: fromUtf8(position.slice(end + 1)), value }
+}
+
+const OPTIONS = ['equals', 'prefix', 'from', 'to', 'reverse', 'after']
+
+/** The positions that a search selects. Throws if an option is invalid. */
+export function positionsOf(options: SearchOptions): RowRange {
+  const { equals, prefix, from, to, reverse, after } = options
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
+  if (unknown) throw new TypeError(`there is no option ${unknown}; use ${OPTIONS.join(', ')}`)
+  if (prefix !== undefined && typeof prefix !== 'string')
+    throw new TypeError('prefix must be a string')
+  const within = (value: IndexValue) => encodeValue([...partsOf(equals), ...partsOf(value)])
+  const rest = prefixRange(prefix)
+  const starts = [within([]) + rest.from]
+  const ends = [within([]) + rest.to]
+  if (from !== undefined) starts.push(within(from))
+  if (to !== undefined) ends.push(within(to))
+  if (after !== undefined) {
+    if (typeof after?.key !== 'string' || !after.key.isWellFormed())
+      throw new TypeError('after must be an entry, with its key and its value')
+    const position = `${encodeValue(after.value)}\0${toUtf8(after.key)}`
+    if (reverse) ends.push(position)
+    else starts.push(`${position}\0`)
+  }
+  return { from: starts.sort().at(-1) as KeyText, to: ends.sort()[0] as KeyText }
+}
