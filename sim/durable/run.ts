@@ -49,7 +49,7 @@ function generateLimits(random: RandomStream): DurableLimits {
   // The checkers expect that no message fails for lack of space, and that no actor is deleted.
   const small: Omit<
     DurableLimits,
-    'overflowBytes' | 'inlineSessionBytes' | 'resultsMs' | 'attachmentBytes'
+    'overflowBytes' | 'inlineSessionBytes' | 'resultsMs' | 'attachmentBytes' | 'keepsHistory'
   > = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,

@@ -57,6 +57,7 @@ function scripted(...script: (Step | Promise<Step>)[]) {
         lastEvent: 0,
       }),
     subscribe: () => assert.fail('not used'),
+    search: () => assert.fail('not used'),
     list: async (_, { after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
     nowMs: () => nowMs,
