@@ -10,6 +10,7 @@ import type { NodeName } from '../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../src/base/json.ts'
 import { VERSION_0_3 } from '../../src/base/versions.ts'
 import type { ActorTask } from '../../src/client/index.ts'
+import type { DescribedEntry } from '../../src/core/durable/history-entry.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type {
   ActorCall,
@@ -122,14 +123,22 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** The first page of an actor's tasks or dead letters. */
-  async tasks(actor: string, collection: '$tasks' | '$dead-letters'): Promise<ActorTask[]> {
+  tasks(actor: string, collection: '$tasks' | '$dead-letters'): Promise<ActorTask[]> {
+    return this.#values(actor, collection)
+  }
+
+  history(actor: string): Promise<DescribedEntry[]> {
+    return this.#values(actor, '$history')
+  }
+
+  async #values<Value>(actor: string, collection: string): Promise<Value[]> {
     const [kind = '', key = ''] = actor.split('/')
     const request = { kind, key, rows: { collection, after: '', limit: 1000 } }
     const snapshot = unwrap<ActorSnapshot | undefined>(
       await this.request((router, done) => router.inspect(request, done)),
     )
     const { rows = [] } = JSON.parse(snapshot?.page ?? '{}')
-    return rows.map(({ value }: { value: ActorTask }) => value)
+    return rows.map(({ value }: { value: Value }) => value)
   }
 
   /** The letters for the types of an actor's stored rows, other than its cursors. There must be one region. */

@@ -333,9 +333,10 @@ export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown
   }
   // The output of an effect was parsed before it was stored.
   const value = isSchema(source) ? source : z.unknown()
+  const common = { id: z.number(), data, retries: z.number().optional() }
   const result = z.discriminatedUnion('ok', [
-    z.object({ ok: z.literal(true), id: z.number(), data, value }),
-    z.object({ ok: z.literal(false), id: z.number(), data, error: z.unknown() }),
+    z.object({ ok: z.literal(true), ...common, value }),
+    z.object({ ok: z.literal(false), ...common, error: z.unknown() }),
   ])
   const input = z.preprocess(
     (json) => ({ data: undefined, value: undefined, ...Object(json) }),

@@ -5,8 +5,8 @@ import { stringifyJson } from '../../base/json.ts'
 export interface Change {
   /** Such as `cart.items[2]`. */
   readonly path: string
-  /** The names of the members on that path. */
-  readonly names: readonly string[]
+  /** Of the last member on that path. */
+  readonly name: string | undefined
   /** Undefined is an absent value. */
   readonly before: unknown
   readonly after: unknown
@@ -22,16 +22,19 @@ export const isObject = (value: unknown): value is Record<string, unknown> =>
 export const quote = (key: unknown): string =>
   typeof key === 'string' ? `'${JSON.stringify(key).slice(1, -1)}'` : JSON.stringify(key)
 
+/** The members with the names in `whole` change as a whole, so no path has a key from within them. */
 export function* changesOf(
   before: unknown,
   after: unknown,
   path = '',
-  names: readonly string[] = [],
+  whole: readonly string[] = [],
+  name?: string,
 ): Generator<Change> {
   const isList = Array.isArray(before)
   const isAlike = isObject(before) && isObject(after) && isList === Array.isArray(after)
-  if (!isAlike || (isShortList(before) && isShortList(after))) {
-    if (stringifyJson(before) !== stringifyJson(after)) yield { path, names, before, after }
+  const isWhole = name !== undefined && whole.includes(name)
+  if (!isAlike || isWhole || (isShortList(before) && isShortList(after))) {
+    if (stringifyJson(before) !== stringifyJson(after)) yield { path, name, before, after }
     return
   }
   for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
@@ -39,7 +42,7 @@ export function* changesOf(
     if (from === to) continue
     const isName = /^[a-z_$][\w$]*$/i.test(key)
     const step = isName ? `${path && '.'}${key}` : `[${isList ? key : quote(key)}]`
-    yield* changesOf(from, to, path + step, [...names, key])
+    yield* changesOf(from, to, path + step, whole, key)
   }
 }
 

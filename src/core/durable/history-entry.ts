@@ -82,7 +82,7 @@ export interface HistoryOptions {
   readonly keepMs?: number
   /** For each actor. Beyond it, the older half of the entries is deleted. Default: 256 KiB; at most 64 MiB. */
   readonly keepBytes?: number
-  /** The names of members, at any depth, and of handlers, effects, events and collections, whose values are not kept. */
+  /** The names of members, at any depth, and of handlers, timers, effects, events and collections, whose values are not kept. */
   readonly omit?: readonly string[]
   /** `retries` keeps only the attempts of effects that have failed or were repeated. Default: `all`. */
   readonly only?: 'all' | 'retries'

@@ -98,6 +98,8 @@ export function positionsOf(options: SearchOptions): RowRange {
   if (unknown) throw new TypeError(`there is no option ${unknown}; use ${OPTIONS.join(', ')}`)
   if (prefix !== undefined && typeof prefix !== 'string')
     throw new TypeError('prefix must be a string')
+  if (reverse !== undefined && typeof reverse !== 'boolean')
+    throw new TypeError('reverse must be true or false')
   const within = (value: IndexValue) => encodeValue([...partsOf(equals), ...partsOf(value)])
   const rest = prefixRange(prefix)
   const starts = [within([]) + rest.from]

@@ -50,7 +50,7 @@ export class JsonGateway {
     const found = api.routes.filter((route) => idOf(route, path) !== undefined)
     const route = found.find(({ verb }) => verb === headers[':method'])
     if (route === undefined) {
-      const verbs = found.map(({ verb }) => verb)
+      const verbs = [...new Set(found.map(({ verb }) => verb))]
       return reject(stream, api.noRoute(verbs, headers))
     }
     const metadata = route.metadata(headers)
@@ -102,9 +102,11 @@ export class JsonGateway {
 function idOf({ path: pattern }: JsonRoute, path: string): string | undefined {
   const star = pattern.indexOf('*')
   if (star < 0) return path === pattern ? '' : undefined
-  const [start, end] = [pattern.slice(0, star), pattern.slice(star + 1)]
+  const last = pattern.lastIndexOf('*')
+  const [start, end] = [pattern.slice(0, star), pattern.slice(last + 1)]
   const isMatch = path.length >= pattern.length && path.startsWith(start) && path.endsWith(end)
-  return isMatch ? path.slice(star, path.length - end.length) : undefined
+  const id = path.slice(star, path.length - end.length)
+  return isMatch && id.slice(1, -1).includes(pattern.slice(star + 1, last)) ? id : undefined
 }
 
 function reject(stream: TransportStream, response: HttpResponse): StreamReceiver {

@@ -16,7 +16,7 @@ export interface JsonApi {
 
 export interface JsonRoute {
   readonly verb: string
-  /** After the gateway's prefix. One `*` matches any text that is not empty. */
+  /** After the gateway's prefix. Up to two `*` each match any text that is not empty. The first route that matches is taken. */
   readonly path: string
   /** The gRPC method, such as `iam.v1.IamAdmin/List`. */
   readonly rpc: string
@@ -34,7 +34,7 @@ export interface JsonRoute {
 }
 
 export interface RoutedRequest {
-  /** The text matched by the route's `*`, not decoded, or empty. */
+  /** The text from the route's first `*` to its last, not decoded, or empty. */
   readonly id: string
   /** Including `:path`, which has the query. */
   readonly headers: HeaderFields

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkRows } from '../../../src/actors/durable/code/check.ts'
+import { entriesOf } from '../../../src/actors/durable/code/index-entries.ts'
+import { loadState } from '../../../src/actors/durable/code/invoke.ts'
 import {
   collection,
   type DurableActor,
@@ -31,6 +33,7 @@ import {
   type Task,
   taskRecord,
 } from '../../../src/core/durable/record.ts'
+import { RowCache } from '../../../src/core/durable/row-cache.ts'
 import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
 import { packRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
@@ -180,4 +183,26 @@ test("a kind's own check only reads, and reports nothing while it misses rows", 
     /must be synchronous/,
   )
   assert.match(problems([record({ state: '{"n":""}' })], reads), /^state of k: .*$/)
+})
+
+test('an index must work for each actor, and give the same values unless it is built again', () => {
+  const indexing = (factor: number, options = {}) =>
+    define({ indexes: { n: ({ n }: { n: number }) => factor * n || undefined }, ...options })
+  const indexedBy = (actor: DurableActor) => {
+    const stored = { row: 'a/k', rows: new RowCache() }
+    return [record({ indexed: entriesOf(actor, STORED, loadState(actor, STORED), stored) })]
+  }
+  const rows = indexedBy(indexing(1))
+  assert.equal(problems(rows, indexing(1)), '')
+  assert.equal(problems(rows, define({ indexes: { n: () => 'other text' } })), '')
+  assert.equal(
+    problems(rows, indexing(2, { version: 2, migrations: { 1: (old: object) => old } })),
+    '',
+  )
+  const differs = 'indexes of k: the index n would have other values'
+  assert.equal(problems(rows, indexing(2)), differs)
+  assert.equal(problems(rows, indexing(0)), differs)
+  assert.equal(problems(indexedBy(indexing(0)), indexing(1)), differs)
+  const throwing = define({ indexes: { n: () => assert.fail('a bug') } })
+  assert.equal(problems([record()], throwing), 'indexes of k: the index n has failed: a bug')
 })

@@ -152,6 +152,38 @@ for (const key of ['new', 'old']) {
   })
 }
 
+test('a history adds one row to a call, and an index two if its value changes', async (t) => {
+  const define = (kind: string, options: object): DurableActor =>
+    defineDurableActor({
+      kind,
+      state: z.object({ count: z.int().default(0) }),
+      handlers: { call: handler(z.void(), (state) => ++state.count) },
+      ...options,
+    })
+  const budgets = [
+    [define('recorded', { history: true }), [1, 0, 3, 650]],
+    [
+      define('changing', { indexes: { n: ({ count }: { count: number }) => count } }),
+      [1, 0, 4, 550],
+    ],
+    [define('constant', { indexes: { n: () => 1 } }), [1, 0, 2, 450]],
+  ] as const
+  const world = new DurableWorld({ nodes: 1, actors: budgets.map(([actor]) => actor) })
+  for (const [{ kind }] of budgets) await world.call(`${kind}/a`, 'call')
+  await world.cluster.world.advance(1000)
+  const take = countCosts(t)
+  for (const [{ kind }, budget] of budgets) {
+    const call = await world.newCall(`${kind}/a`, 'call')
+    take()
+    unwrap(await world.send(call))
+    const costs = take()
+    assert.ok(
+      costs.every((cost, i) => cost <= (budget[i] as number)),
+      `${kind} costs ${costs}`,
+    )
+  }
+})
+
 /** Each signal is a number of steps. */
 const stepper = defineWorkflow({
   kind: 'stepper',

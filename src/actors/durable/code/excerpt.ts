@@ -11,13 +11,13 @@ const ONE_VALUE_BYTES = HISTORY_VALUE_BYTES / 8
 const MAX_DEPTH = 8
 
 export class Excerpts {
-  readonly #omit: readonly string[]
+  readonly omit: readonly string[]
   #leftBytes = HISTORY_VALUE_BYTES
   /** Of the present value. */
   #budget = 0
 
   constructor(omit: readonly string[]) {
-    this.#omit = omit
+    this.omit = omit
   }
 
   get isFull(): boolean {
@@ -27,17 +27,11 @@ export class Excerpts {
   /** `names` are those of what the value belongs to. */
   of(value: unknown, ...names: readonly (string | undefined)[]): unknown {
     if (value === undefined) return value
-    if (this.#omit.some((name) => names.includes(name))) return OMITTED
+    if (this.omit.some((name) => names.includes(name))) return OMITTED
     this.#budget = ONE_VALUE_BYTES
     const copy = this.#copy(value, 0)
     this.#leftBytes -= ONE_VALUE_BYTES - this.#budget
     return copy
-  }
-
-  /** Ends a path at a member that is omitted, because the keys within that are values too. */
-  pathOf(path: string, names: readonly string[]): string {
-    const at = names.findIndex((name) => this.#omit.includes(name))
-    return at < 0 ? path : names.slice(0, at + 1).join('.')
   }
 
   /** Empty text stands for no value. */
@@ -59,10 +53,7 @@ export class Excerpts {
         break
       }
       const shown = isList ? name : this.#text(name)
-      members.push([
-        shown,
-        this.#omit.includes(name) ? OMITTED : this.#copy(value[name], depth + 1),
-      ])
+      members.push([shown, this.omit.includes(name) ? OMITTED : this.#copy(value[name], depth + 1)])
     }
     return isList ? members.map(([, each]) => each) : Object.fromEntries(members)
   }

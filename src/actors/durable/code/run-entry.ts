@@ -83,14 +83,10 @@ function first(actions: Iterable<HistoryAction>, values?: Excerpts): HistoryActi
 }
 
 function* changeActions({ actor, record, omitsState }: Run, after: Returned, values: Excerpts) {
-  function* changes(...compared: Parameters<typeof changesOf>): Generator<HistoryAction> {
-    for (const { path, names, before, after } of changesOf(...compared)) {
-      const shown = { before: values.of(before, ...names), after: values.of(after, ...names) }
-      yield {
-        type: 'change',
-        path: abbreviate(values.pathOf(path, names), MAX_PATH_LENGTH),
-        ...shown,
-      }
+  function* changes(from: unknown, to: unknown, root = '', of?: string): Generator<HistoryAction> {
+    for (const { path, name, before, after } of changesOf(from, to, root, values.omit, of)) {
+      const shown = { before: values.of(before, name), after: values.of(after, name) }
+      yield { type: 'change', path: abbreviate(path, MAX_PATH_LENGTH), ...shown }
     }
   }
   const [from, to] = [record.stateVersion, after.record.stateVersion]
@@ -107,8 +103,9 @@ function* changeActions({ actor, record, omitsState }: Run, after: Returned, val
     const { from } = collectionRange(actor.row, id)
     for (const [row, old, value] of actor.usedRows?.changes() ?? []) {
       if (!row.startsWith(from)) continue
-      const path = `${name}[${quote(decodeRowKey(row.slice(from.length)))}]`
-      yield* changes(parseRowValue(old), parseRowValue(value), path, [name])
+      const key = quote(decodeRowKey(row.slice(from.length)))
+      const path = values.omit.includes(name) ? name : `${name}[${key}]`
+      yield* changes(parseRowValue(old), parseRowValue(value), path, name)
     }
   }
 }
@@ -124,7 +121,7 @@ function* workActions(run: Run, result: Returned, values: Excerpts): Generator<H
     if (type === 'effect') yield { type, name, input: values.ofJson(input, name), task: id }
     if (type === 'result') yield { type: 'cancel', handler }
   }
-  yield* timerActions(run.record.timers, result.record.timers)
+  yield* timerActions(run.record.timers, result.record.timers, values)
   for (const { to, handler, input, task } of result.sends) {
     if (handler === '' || handler === PROBE) yield { type: handler ? 'probe' : 'reply', to }
     else {
@@ -145,15 +142,17 @@ function* workActions(run: Run, result: Returned, values: Excerpts): Generator<H
 function* timerActions(
   before: readonly PendingTimer[],
   after: readonly PendingTimer[],
+  values: Excerpts,
 ): Generator<HistoryAction> {
   if (before === after) return
+  const shown = (name: string, id: string) => ({ name, id: id && `${values.of(id, name)}` })
   for (const { name, id } of before) {
     if (!after.some((each) => each.name === name && each.id === id))
-      yield { type: 'cancel-timer', name, id }
+      yield { type: 'cancel-timer', ...shown(name, id) }
   }
   for (const timer of after) {
     const { name, id, dueMs, repeat } = timer
     if (!before.includes(timer))
-      yield { type: 'set-timer', name, id, dueMs, repeats: repeat !== '' }
+      yield { type: 'set-timer', ...shown(name, id), dueMs, repeats: repeat !== '' }
   }
 }

@@ -64,12 +64,26 @@ const repair = (name: string) => ({
 })
 const KEYS = inQuery({ prefix: STRING, after: STRING, withDeadLetters: BOOLEAN })
 const ROWS = inQuery({ collection: STRING, after: STRING, limit: NUMBER })
+const INDEX = { ...KEY, name: 'index' }
+const ENTRIES = [
+  ...inQuery({ equals: STRING, prefix: STRING, from: STRING, to: STRING, reverse: BOOLEAN }),
+  ...inQuery({ after: STRING, limit: NUMBER, count: BOOLEAN }),
+]
 
 /** The paths that all kinds have. */
 const COMMON_PATHS = {
   '/v1/kinds': { get: operation('listKinds', 'The loaded `kinds`') },
   '/v1/kinds/{kind}/actors': {
     get: operation('listActors', 'A page of `keys`, and whether there are `more`', KIND, ...KEYS),
+  },
+  '/v1/kinds/{kind}/indexes/{index}': {
+    get: operation(
+      'search',
+      'A page of `entries` or their `count`, and the `next` value of `after`',
+      KIND,
+      INDEX,
+      ...ENTRIES,
+    ),
   },
   '/v1/actors/{kind}/{key}/state': {
     get: operation('inspect', 'The stored actor, and a `page` of a collection', KIND, KEY, ...ROWS),

@@ -108,12 +108,8 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
           succeed(JSON.stringify(decodeMessage(ListActorKindsResponse, message)), headers),
       },
       {
-        ...route('GET', 'kinds/*/actors', 'List', listRequest),
-        response: (message, { headers }) =>
-          succeed(JSON.stringify(decodeMessage(ListActorsResponse, message)), headers),
-      },
-      {
-        ...route('GET', 'kinds/*', 'Search', searchRequest),
+        // Before the list, because an index can have the name `actors`.
+        ...route('GET', 'kinds/*/indexes/*', 'Search', searchRequest),
         response(message, { headers }) {
           const { entries, count, more } = decodeMessage(SearchActorsResponse, message)
           const next = more ? JSON.stringify(JSON.parse(entries).at(-1)) : undefined
@@ -121,6 +117,11 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
           const page = isCount ? { count } : { entries: JSON.parse(entries) }
           return succeed(JSON.stringify({ ...page, next }), headers)
         },
+      },
+      {
+        ...route('GET', 'kinds/*/actors', 'List', listRequest),
+        response: (message, { headers }) =>
+          succeed(JSON.stringify(decodeMessage(ListActorsResponse, message)), headers),
       },
       {
         // The call only admits the request.

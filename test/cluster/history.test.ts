@@ -1,0 +1,119 @@
+/** Searches and histories on a real node with `access: iam`: through the client, HTTP and the command line. */
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { type TestCluster, until } from '../support/cluster.ts'
+import { collect } from '../support/collect.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { order } from '../support/order-actors.ts'
+
+const ACTORS = join(import.meta.dirname, '../support/order-actors.ts')
+const CUSTOMERS = { a1: 'ada', b1: 'bob', a2: 'ada', b2: 'ada' }
+
+const keysOf = (entries: readonly { key: string }[]) => entries.map(({ key }) => key).join()
+
+describe('searches and histories', { timeout: 300_000 }, () => {
+  let cluster: TestCluster
+  let client: PlasmaClient
+  let root: string
+  const connectAs = (token: string) =>
+    connect({ endpoints: cluster.endpoints, token, timeoutMs: 60_000 })
+  before(async () => {
+    const started = await startIamCluster({ nodes: 1, sets: ['shards=0', `actors=["${ACTORS}"]`] })
+    cluster = started.cluster
+    root = await createFirstAdministrator(started)
+    client = connectAs(root)
+    for (const [key, customer] of Object.entries(CUSTOMERS))
+      await client.actors.call('order', key, 'place', { customer, card: '4242' })
+  })
+  after(async () => {
+    client?.close()
+    await cluster?.stop()
+  })
+
+  async function http(path: string, method = 'GET', token = root) {
+    const headers = { authorization: `Bearer ${token}` }
+    const response = await fetch(`http://${cluster.endpoints[0]}/v1/${path}`, { method, headers })
+    const body = JSON.parse(await response.text())
+    return { ...body, status: response.status, allow: response.headers.get('allow') }
+  }
+  const plasma = (command: string, ...more: string[]) =>
+    cluster.run([...command.split(' '), ...more])
+  const linesOf = (text: string) => text.split('\n').map((line) => JSON.parse(line))
+
+  it('through the client', async () => {
+    const { actors } = client
+    const found = await collect(actors.search(order, 'customer', { equals: 'ada' }))
+    assert.equal(keysOf(found), 'a1,a2,b2')
+    assert.equal(await actors.count(order, 'customer', { prefix: 'b' }), 1)
+    await assert.rejects(actors.count(order, 'town'), { code: 'not-found' })
+    const [entry] = await collect(actors.history(order, 'a1'))
+    assert.equal(entry?.heading, "place({ customer: 'ada', card: '(omitted)' }) from user/root")
+  })
+
+  it('over HTTP', async () => {
+    const path = 'kinds/order/indexes/customer?equals=ada'
+    const first = await http(`${path}&limit=2&reverse=true`)
+    const last = await http(`${path}&reverse=true&after=${encodeURIComponent(first.next)}`)
+    assert.deepEqual(
+      [keysOf(first.entries), keysOf(last.entries), last.next],
+      ['b2,a2', 'a1', undefined],
+    )
+    assert.equal((await http(`${path}&count=true`)).count, 3)
+    assert.equal(keysOf((await http('kinds/order/indexes/actors')).entries), 'a1,a2,b2,b1')
+    assert.equal((await http('kinds/order/actors')).keys.length, 4)
+    const { page } = await http('actors/order/a1/state?collection=$history')
+    assert.equal(page.rows[0].value.handler, 'place')
+    const failures = {
+      'GET kinds/order': 404,
+      'POST kinds/order': 404,
+      'GET kinds/order/indexes/': 404,
+      'GET kinds/order/indexes/town': 404,
+      'GET kinds/nothing/indexes/customer': 404,
+      'GET kinds/order/indexes/customer?equal=ada': 400,
+      'GET kinds/order/indexes/customer?after=1': 400,
+      'GET kinds/order/indexes/customer?reverse=no': 400,
+    }
+    for (const [request, status] of Object.entries(failures)) {
+      const [method, target = ''] = request.split(' ')
+      assert.equal((await http(target, method)).status, status, request)
+    }
+    const { status, allow } = await http('kinds/order/indexes/actors', 'POST')
+    assert.deepEqual([status, allow], [405, 'GET'])
+  })
+
+  it('on the command line', async () => {
+    const recent = await plasma('actor search order customer ada --limit 2 --from', '10m ago')
+    assert.equal(keysOf(linesOf(recent)), 'a1,a2')
+    assert.deepEqual(linesOf(await plasma('actor search order customer --count')), [{ count: 4 }])
+    assert.equal(linesOf(await plasma('actor history order b1'))[0].notes[0].includes('→'), true)
+    await assert.rejects(plasma('actor history order nobody'), /has no history/)
+    for (const key of 'xy') await client.actors.call('review', key, 'start')
+    await client.actors.call('review', 'y', 'approve')
+    assert.equal(keysOf(linesOf(await plasma('workflow list review --status running'))), 'x')
+    assert.match(linesOf(await plasma('actor history review y'))[0].heading, /^step "approve/)
+  })
+
+  it('show only the actors that the caller may inspect', async (t) => {
+    await plasma('iam user create eve')
+    await plasma('iam role create some --allow actor:durable:read --on actor/order/b*')
+    await plasma('iam bind user/eve some')
+    const token = await plasma('iam key create user/eve')
+    await until(
+      30_000,
+      () => 'the key is not accepted',
+      async () => (await http('kinds', 'GET', token)).status === 200,
+    )
+    const eve = connectAs(token)
+    t.after(() => eve.close())
+    assert.equal(keysOf(await collect(eve.actors.search(order, 'customer'))), 'b2,b1')
+    assert.equal(await eve.actors.count(order, 'customer', { equals: 'ada' }), 1)
+    const { next } = await http('kinds/order/indexes/customer?equals=ada&limit=1', 'GET', token)
+    assert.equal(next, undefined)
+    assert.equal((await collect(eve.actors.history(order, 'b1'))).length, 1)
+    await assert.rejects(collect(eve.actors.history(order, 'a1')), { code: 'permission-denied' })
+    assert.equal((await http('kinds/order/indexes/customer', 'GET', 'wrong')).status, 401)
+  })
+})

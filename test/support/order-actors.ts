@@ -1,0 +1,32 @@
+/** Durable actors with histories and indexes. */
+
+import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
+import { defineWorkflow } from 'plasma-cluster/workflows'
+
+export const order = defineDurableActor({
+  kind: 'order',
+  state: z.object({ customer: z.string().optional(), sinceMs: z.number().default(0) }),
+  history: { omit: ['card'] },
+  indexes: {
+    customer: (state) => state.customer && [state.customer, state.sinceMs],
+    actors: (state) => state.customer,
+  },
+  handlers: {
+    place: handler(
+      z.object({ customer: z.string(), card: z.string() }),
+      (state, input, { nowMs }) => {
+        state.customer = input.customer
+        state.sinceMs = nowMs
+      },
+    ),
+  },
+})
+
+export const review = defineWorkflow({
+  kind: 'review',
+  input: z.void(),
+  signals: { approve: z.void() },
+  *run(_, flow) {
+    yield* flow.signal('approve')
+  },
+})
