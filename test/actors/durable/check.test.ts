@@ -178,7 +178,7 @@ test("a kind's own check only reads, and reports nothing while it misses rows", 
   assert.match(
     problems(
       rows,
-      own(async () => {}),
+      own(() => Promise.resolve()),
     ),
     /must be synchronous/,
   )

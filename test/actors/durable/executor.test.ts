@@ -17,10 +17,11 @@ function createExecutor() {
     context: { wallMs: 0, mark: ignore },
     region: {
       from: '',
+      descriptor: { epoch: { version: 1 } },
       get: (rows: string[], done: Done) =>
         replies.push(() => done({ ok: true, value: new Map(rows.map((row) => [row, undefined])) })),
       confirm: (_: string, done: Done) => done({ ok: true, value: undefined }),
-      write: (...args: Done[]) => args.at(-1)?.({ ok: false, problem: { reason: 'no-space' } }),
+      write: (...args: Done[]) => args[3]?.({ ok: false, problem: { reason: 'no-space' } }),
     },
     environment: {
       limits: DURABLE_LIMITS,
@@ -38,6 +39,7 @@ function createExecutor() {
     cache: { touch: ignore, evict: ignore },
     headerVersion: NO_TS,
     headerValue: () => 0,
+    firstWrites: new Map(),
     onWork: ignore,
     onCommitted: ignore,
   } as never)

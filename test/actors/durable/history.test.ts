@@ -131,15 +131,16 @@ test('a call that is sent twice, or run again for its rows, has one entry', asyn
 test('an entry has the changes of the state and of the rows', async () => {
   const { notesOf } = setUp()
   const long = (n: number) => ({ n, text: 'x'.repeat(60) })
+  const set = (members: object) => (state: object) => void Object.assign(state, members)
   const cases: [Script, ...string[]][] = [
-    [(state) => void (state.list = [3, 1, 2]), 'list: none → [ 3, 1, 2 ]'],
+    [set({ list: [3, 1, 2] }), 'list: none → [ 3, 1, 2 ]'],
     [(state) => void state.list.sort(), 'list: [ 3, 1, 2 ] → [ 1, 2, 3 ]'],
     [(state) => void state.list.shift(), 'list: [ 1, 2, 3 ] → [ 2, 3 ]'],
     [(state) => void state.list.push(4, 5), 'list: [ 2, 3 ] → [ 2, 3, 4, 5 ]'],
-    [(state) => void (state.list.length = 1), 'list: [ 2, 3, 4, 5 ] → [ 2 ]'],
-    [(state) => void (state.list = [2])],
+    [(state) => void Object.assign(state.list, { length: 1 }), 'list: [ 2, 3, 4, 5 ] → [ 2 ]'],
+    [set({ list: [2] })],
     [(state) => void delete state.list, 'list: [ 2 ] → none'],
-    [(state) => void (state.a = { b: { c: 1 } }), 'a: none → { b: { c: 1 } }'],
+    [set({ a: { b: { c: 1 } } }), 'a: none → { b: { c: 1 } }'],
     [
       (state) => {
         state.a.b.c = 2
@@ -148,14 +149,14 @@ test('an entry has the changes of the state and of the rows', async () => {
       'a.b.c: 1 → 3',
       "a['x y']: none → 1",
     ],
-    [(state) => void (state.a = new Uint8Array(2)), "a: { b: { c: 3 }, 'x y': 1 } → '(2 bytes)'"],
+    [set({ a: new Uint8Array(2) }), "a: { b: { c: 3 }, 'x y': 1 } → '(2 bytes)'"],
     [(state) => void state.a.length],
     [(_, { collections }) => collections.items.put('k', { n: 1 }), "items['k']: none → { n: 1 }"],
     [(_, { collections }) => collections.items.put('k', { n: 2 }), "items['k'].n: 1 → 2"],
     [(_, { collections }) => void collections.items.clear(), 'clears items'],
   ]
   for (const [script, ...notes] of cases) assert.deepEqual(await notesOf(script), notes)
-  await notesOf((state) => void (state.list = [long(1), long(2), long(3)]))
+  await notesOf(set({ list: [long(1), long(2), long(3 })]))
   const moved = await notesOf((state) => {
     state.list.shift()
     state.list[0].n = 9
