@@ -125,6 +125,7 @@ describe('end users', { timeout: 300_000 }, () => {
       'actors/room/ada/state',
       'kinds',
       'kinds/room/actors',
+      'kinds/room/indexes/any',
       'openapi.json',
     ]
     for (const path of paths) assert.match(await http(token, `/v1/${path}`, 'GET'), /^403 /, path)

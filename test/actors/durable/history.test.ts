@@ -156,7 +156,7 @@ test('an entry has the changes of the state and of the rows', async () => {
     [(_, { collections }) => void collections.items.clear(), 'clears items'],
   ]
   for (const [script, ...notes] of cases) assert.deepEqual(await notesOf(script), notes)
-  await notesOf(set({ list: [long(1), long(2), long(3 })]))
+  await notesOf(set({ list: [long(1), long(2), long(3)] }))
   const moved = await notesOf((state) => {
     state.list.shift()
     state.list[0].n = 9
