@@ -113,7 +113,7 @@ describe('searches and histories', { timeout: 300_000 }, () => {
     const { next } = await http('kinds/order/indexes/customer?equals=ada&limit=1', 'GET', token)
     assert.equal(next, undefined)
     assert.equal((await collect(eve.actors.history(order, 'b1'))).length, 1)
-    await assert.rejects(collect(eve.actors.history(order, 'a1')), { code: 'permission-denied' })
+    await assert.rejects(collect(eve.actors.history(order, 'a1')), { code: 'denied' })
     assert.equal((await http('kinds/order/indexes/customer', 'GET', 'wrong')).status, 401)
   })
 })
