@@ -97,7 +97,7 @@ test('an effect runs after the commit, and is retried with one key until it retu
   assert.deepEqual([again?.attempt, again?.idempotencyKey], [2, first?.idempotencyKey])
   assert.notEqual(second?.idempotencyKey, first?.idempotencyKey)
   again?.resolve({ id: 7 })
-  assert.deepEqual(await results(), [{ ok: true, value: { id: 7 }, data: 'x' }])
+  assert.deepEqual(await results(), [{ ok: true, value: { id: 7 }, data: 'x', retries: 1 }])
   assert.equal((await world.snapshot('worker/a'))?.tasks, 1)
 })
 
