@@ -272,6 +272,14 @@ deployments:
           hash: text 64
           iamVersion: { (optional): count }
       bundles: { (list 280): { hash: text 64, bytes: count } }
+"durable actor: built indexes":
+  (sample): { (key): "start\0i", (value): "0x01920191a27432" }
+  (schemas): [ { version: count, ids: { (list 100000): text 256 } } ]
+"durable actor: entry of a history": { (sample): { (key): "kind/kÃ©\0l0000000000000c", (value): "0x01a27b7d" } }
+"durable actor: entry of an index":
+  (sample):
+    (signature): AGyCZFoJ
+    (rows): [ "start\0x12/kind/name/KlYYtQdltsÃ©\0n@\aÿÿÿÿÿÿ\0kÃ©" ]
 "durable actor: event":
   (sample): { (key): "kind/kÃ©\0e0000000000000c", (value): "0x0192a27431a27432" }
   (schemas): [ { name: text 63, data: text 65536 } ]
@@ -407,6 +415,9 @@ deployments:
           isUsed: bool
           endMs: count
           sweepFrom: id
+      history:
+        (added): { swept: count, first: count, half: count, next: count, bytes: count }
+      indexed: { (added): { signature: text 63, entries: { (list 64): text 2048 } } }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"

@@ -217,6 +217,7 @@
           texts: { (list 32768): text 65536 }
           isWhole: bool
           isDone: bool
+      durationMs: { (added): count }
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
@@ -546,6 +547,7 @@
               texts: { (list 32768): text 65536 }
               isWhole: bool
               isDone: bool
+          durationMs: { (added): count }
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"
@@ -5143,6 +5145,7 @@
               texts: { (list 32768): text 65536 }
               isWhole: bool
               isDone: bool
+          durationMs: { (added): count }
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"

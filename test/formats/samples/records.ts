@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import * as flare from '../../../src/actors/flaredb/system-records.ts'
 import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
 import * as iam from '../../../src/actors/iam/rows.ts'
@@ -20,11 +22,14 @@ import {
 import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { encodeValue, entriesPrefix, writeEntries } from '../../../src/core/durable/indexes.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import {
   actorRecord,
+  builtRecord,
   eventRecord,
+  historyRecord,
   keyRecord,
   numberRecord,
   overflowRecord,
@@ -186,4 +191,20 @@ records.output('durable actor: other keys', () => ({
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),
 }))
+records.sample(
+  'durable actor: entry of a history',
+  '{}',
+  (json) => ({ key: durableKeys.historyRow(actor, 12), value: historyRecord.encode(json) }),
+  (stored) => historyRecord.decode(stored.value),
+)
+row('durable actor: built indexes', durableKeys.builtRow('start'), builtRecord)
+records.output('durable actor: entry of an index', () => {
+  // Only the text of the function counts.
+  const definition = { kind: 'kind', version: 2, indexes: { name: '() => 1' } }
+  const { ids, signature } = indexesOf(definition as unknown as DurableActor)
+  const indexed = { signature, entries: [ids.name + encodeValue(['é', -1.5])] }
+  const rows: string[] = []
+  writeEntries(entriesPrefix('start', 12), actor, [undefined, indexed], (key) => rows.push(key))
+  return { signature, rows }
+})
 records.output('workflow: summary of an input', () => summarize({ a: 1, b: ['é'.repeat(100)] }))
