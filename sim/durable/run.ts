@@ -3,6 +3,7 @@
  * checkers of the history.
  */
 
+import type { DurableActor } from '../../src/actors/index.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
@@ -26,9 +27,11 @@ import {
   hasCauses,
 } from './checkers/effects.ts'
 import { checkEvents } from './checkers/events.ts'
+import { checkEntries, checkKeptHistory, checkSearches } from './checkers/indexes.ts'
 import { checkRows } from './checkers/rows.ts'
 import { checkNoLoss, checkRepeats, checkResults } from './checkers/tasks.ts'
 import { createFake } from './effects.ts'
+import { INDEXES, indexValue, StoredRows, withHistory, withIndexes } from './indexes.ts'
 import { type LedgerState, ledgerV1, ledgerV2, TICKS } from './ledger.ts'
 import { COLLECTIONS } from './rows.ts'
 import { FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'
@@ -40,6 +43,9 @@ const BACKUP_PACE = { restUs: 700_000, firstPauseUs: 300_000 }
 const MAX_SKEW_MS = 1_100_000
 /** Longer than any retry or timer of the ledger. */
 const MAX_DELAY_MS = 31_000
+
+/** After the faults, for rows that are deleted in the background. */
+const CLEAN_UP_MS = 30_000
 
 /** The final state of each actor that the cluster lists, by key. */
 type FinalStates = Map<string, LedgerState>
@@ -89,6 +95,33 @@ async function readFinalStates(
   }
 }
 
+/** Compares the indexes and the histories with the final states. */
+async function checkDerived(
+  { cluster }: CheckContext<undefined>,
+  finals: FinalStates,
+  { features }: Plan,
+  stored: StoredRows,
+): Promise<Violation[]> {
+  const found: Violation[] = []
+  for (const index of features.includes('indexes') ? INDEXES : []) {
+    const expected = [...finals].map(([key, state]) => ({
+      key,
+      value: indexValue(index, ledgerV2.version, logOf(state).length),
+    }))
+    const entries = await Array.fromAsync(cluster.search('ledger', index))
+    const rows = stored.entries(index)
+    found.push(
+      ...checkEntries('durable.search', `the last search of ${index}`, entries, expected),
+      ...checkEntries('durable.stored-entries', `the stored index ${index}`, rows, expected),
+    )
+  }
+  for (const [key, state] of features.includes('history') ? finals : []) {
+    const entries = await Array.fromAsync(cluster.history('ledger', key))
+    found.push(...checkKeptHistory(key, logOf(state), entries, stored.countHistory(key)))
+  }
+  return found
+}
+
 export class DurableSuite extends UserSuite<undefined> {
   override readonly boundsWork = true
   readonly #plan: Plan
@@ -97,6 +130,9 @@ export class DurableSuite extends UserSuite<undefined> {
   readonly #versions = new CausalVersions()
   readonly #outboxes = new CausalOutboxes()
   readonly #finals: FinalStates
+  /** What `checkDerived` has found. */
+  readonly #derived: readonly Violation[]
+  readonly #ledgers: Record<'old' | 'next', DurableActor>
   readonly #limits: DurableLimits
   /** Shards that start after this time run version 2. */
   #upgradeUs: number
@@ -111,24 +147,33 @@ export class DurableSuite extends UserSuite<undefined> {
       readers: sim.schedule.workload.readers ?? 0,
       features: FEATURES.filter(() => choices.below(2) === 0),
       subscribers: [],
+      searches: [],
       deadLetters: { kept: [], discarded: [], perhapsDiscarded: [] },
       crowded: () => {
         const isSmall = this.#limits.taskBytes < DURABLE_LIMITS.taskBytes
         return KEYS.filter((key) => isSmall && committed(key)?.record.deadLetters)
       },
       lastEventOf: (key) => committed(key)?.record.lastEvent ?? 0,
+      nowUs: () => sim.world.scheduler.nowUs,
     }
+    const withFeatures = (ledger: DurableActor): DurableActor => {
+      const indexed = plan.features.includes('indexes') ? withIndexes(ledger) : ledger
+      return plan.features.includes('history') ? withHistory(indexed) : indexed
+    }
+    const ledgers = { old: withFeatures(ledgerV1), next: withFeatures(ledgerV2) }
+    const stored = new StoredRows()
+    const derived: Violation[] = []
     const attempts: Attempt[] = []
     const committedLog = (key: string) => logOf((committed(key)?.state ?? {}) as LedgerState)
     super(sim, {
-      actors: [ledgerV2],
+      actors: [ledgers.next],
       workload: (context) => workload(context, plan),
       effects: {
         narrow: createFake('narrow', attempts, committedLog),
         wide: createFake('wide', attempts, committedLog),
       },
       invariants: {
-        causal: ({ states }) => hasCauses(logsOf(states(ledgerV2) as FinalStates)),
+        causal: ({ states }) => hasCauses(logsOf(states(ledgers.next) as FinalStates)),
       },
       // An undetermined call may still be applied while the states are read.
       check: async (context) => {
@@ -138,16 +183,27 @@ export class DurableSuite extends UserSuite<undefined> {
           before = lengths()
           plan.deadLetters.kept.length = 0
           await readFinalStates(context, finals, plan)
+          for (let waitMs = 100; waitMs < CLEAN_UP_MS; waitMs *= 2) {
+            derived.splice(0, Infinity, ...(await checkDerived(context, finals, plan, stored)))
+            // A wrong search gets no second chance, unless the states have changed.
+            if (derived.length === 0 || derived.some(isSearch) || before !== lengths()) break
+            await context.sleep(waitMs)
+          }
         }
       },
     })
     const random = sim.world.randomness.stream('durable', 'limits')
     this.#finals = finals
+    this.#derived = derived
+    this.#ledgers = ledgers
     this.#plan = plan
     this.#attempts = attempts
     this.#limits = generateLimits(random)
     this.#upgradeUs = random.pick([0, 1, 1]) * random.between(1, 10_000_000)
-    this.committed.onWrite = (...stored) => decodeWrite(stored, this.#outboxes)
+    this.committed.onWrite = (...row) => {
+      decodeWrite(row, this.#outboxes)
+      stored.add(row)
+    }
     this.committed.onVersion = (key, commitTs, state) =>
       this.#versions.add(key, commitTs, state as LedgerState)
     if (sim.schedule.workload.flareBackups)
@@ -164,8 +220,14 @@ export class DurableSuite extends UserSuite<undefined> {
     const isOld = world.scheduler.nowUs < this.#upgradeUs
     if (isOld) this.#oldProcesses.set(options.node, world.node(options.node).process)
     return super.defineActors({ ...options, durable: this.#limits }, deps, [
-      isOld ? ledgerV1 : ledgerV2,
+      isOld ? this.#ledgers.old : this.#ledgers.next,
     ])
+  }
+
+  /** A node searches the indexes of its own code. */
+  protected override routedOn(node: string): DurableActor[] {
+    const isOld = this.#oldProcesses.get(node) === this.sim.world.node(node).process
+    return [isOld ? this.#ledgers.old : this.#ledgers.next]
   }
 
   /** Completes the upgrade. Healing starts the nodes again. */
@@ -250,6 +312,8 @@ export class DurableSuite extends UserSuite<undefined> {
         const calls = this.clients.history.filter(({ actor }) => actor === name)
         return checkRows(name, log, calls, this.committed.countRows(name))
       }),
+      ...checkSearches(this.#plan.searches, history, logs),
+      ...this.#derived,
       ...checkMessages(logs),
       ...checkBackups(decodeBackups(this.#backups?.completed ?? []), history),
       ...this.#versions.check(),
@@ -262,6 +326,8 @@ export class DurableSuite extends UserSuite<undefined> {
     ]
   }
 }
+
+const isSearch = ({ invariant }: Violation): boolean => invariant === 'durable.search'
 
 const logsOf = (states: FinalStates) =>
   new Map(KEYS.map((key) => [key, states.has(key) ? logOf(states.get(key) as LedgerState) : []]))

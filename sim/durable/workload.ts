@@ -2,9 +2,12 @@
 
 import type { ActorTask } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
+import { FAULT_ERRORS } from '../user/tasks.ts'
 import type { SimulatedRandom, WorkloadContext } from '../user/types.ts'
 import type { Subscriber } from './checkers/events.ts'
+import type { RecordedSearch } from './checkers/indexes.ts'
 import type { DeadLetters } from './checkers/tasks.ts'
+import { INDEXES } from './indexes.ts'
 import { type Action, type Answer, FAILS } from './ledger.ts'
 
 /** Some keys are prefixes of others, so that the rows of different actors are adjacent. */
@@ -12,8 +15,18 @@ export const KEYS = ['a', 'a/', 'a/b', 'aa', 'b', 'c', 'm', 'm0', 'y', 'z']
 const TIMER_IDS = ['x', 'y', 'z', 'x', 'y', 'z', FAILS]
 const TIMER_DELAYS_MS = [0, 5, 100, 700, 3000]
 const MAX_RETRIES = 4
+const SEARCHERS = 2
 
-export const FEATURES = ['effects', 'requests', 'retries', 'repeats', 'events', 'keys'] as const
+export const FEATURES = [
+  'effects',
+  'requests',
+  'retries',
+  'repeats',
+  'events',
+  'keys',
+  'indexes',
+  'history',
+] as const
 
 /** What the clients of one run share. */
 export interface Plan {
@@ -21,10 +34,12 @@ export interface Plan {
   readonly readers: number
   readonly features: readonly (typeof FEATURES)[number][]
   readonly subscribers: Subscriber[]
+  readonly searches: RecordedSearch[]
   readonly deadLetters: DeadLetters
   /** The keys of the actors whose dead letters must go, to make space for others. */
   crowded(): string[]
   lastEventOf(key: string): number
+  nowUs(): number
 }
 
 type Context = WorkloadContext<unknown>
@@ -94,12 +109,16 @@ export async function workload(context: Context, plan: Plan): Promise<void> {
   const background: Promise<void>[] = []
   if (plan.features.includes('events')) background.push(subscribe(context, plan))
   if (client === 0) background.push(makeSpace(context, plan))
+  let isWorking = true
+  if (client < SEARCHERS && plan.features.includes('indexes'))
+    background.push(search(context, plan, () => isWorking))
   const work = async (): Promise<void> => {
     while (running()) {
       const key = random.pick(KEYS)
       const batch = Array.from({ length: random.pick([1, 1, 1, 3]) }, () => request(key))
       await Promise.all(batch.map((result) => finish(result, random.below(MAX_RETRIES))))
     }
+    isWorking = false
   }
   await Promise.race([work(), ...background])
 }
@@ -130,6 +149,22 @@ async function makeSpace(context: Context, plan: Plan): Promise<never> {
   for (;;) {
     await context.sleep(1000)
     await Promise.all(plan.crowded().map((key) => finish(repair(context, plan, key, 1), 0)))
+  }
+}
+
+/** Runs beside the calls, which would otherwise wait whenever an index is being built. */
+async function search({ cluster, random, sleep }: Context, plan: Plan, isWorking: () => boolean) {
+  while (isWorking()) {
+    await sleep(random.below(500))
+    const index = random.pick(INDEXES)
+    const invokeUs = plan.nowUs()
+    try {
+      const options = { reverse: random() < 0.3 }
+      const entries = await Array.fromAsync(cluster.search('ledger', index, options))
+      plan.searches.push({ index, invokeUs, entries })
+    } catch (error) {
+      if (!FAULT_ERRORS.includes((error as ActorError).code)) throw error
+    }
   }
 }
 

@@ -96,6 +96,7 @@ const ACTOR_MARKS = [
   'durable.evicted',
   'durable.host-moved',
   'durable.index-rebuilt',
+  'durable.kind-indexed',
   'durable.late-outcome',
   'durable.load-failed',
   'durable.message-postponed',

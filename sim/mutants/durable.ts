@@ -243,4 +243,24 @@ export const DURABLE = [
     'calls with one idempotency key are applied once',
     edit('core/durable/apply.ts', 'if (once !== undefined || needsRow)', 'if (needsRow)'),
   ),
+  mutant(
+    'actor-entry-kept',
+    'an index has only the current values of an actor',
+    edit('core/durable/indexes.ts', 'if (!entries.includes(entry))', 'if (false)'),
+  ),
+  mutant(
+    'actor-built-row-kept',
+    'a search does not use an index that its host no longer maintains',
+    edit('actors/durable/host/index-builder.ts', 'this.#built.length < found.length', 'false'),
+  ),
+  mutant(
+    'actor-entries-not-rebuilt',
+    'a search finds the actors that have not changed since a split or a merge',
+    edit('actors/durable/host/index-builder.ts', 'batch.writeAllEntries(actor)', ''),
+  ),
+  mutant(
+    'actor-built-version-ignored',
+    'a search waits until a region has rebuilt the index after a split or a merge',
+    edit('api/durable/index-reader.ts', 'built?.version === epoch.version &&', 'built &&'),
+  ),
 ]

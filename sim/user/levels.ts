@@ -15,7 +15,7 @@ import { Model } from './model/model.ts'
 import { modelRouter } from './model/router.ts'
 import { ModelTransport } from './model/transport.ts'
 import { type CommittedStates, nameOf } from './states.ts'
-import { routerOf, SimulatedTransport } from './transport.ts'
+import { type ActorsOn, routerOf, SimulatedTransport } from './transport.ts'
 import type { Upgrade } from './upgrade.ts'
 
 const POLL_US = 100_000
@@ -97,11 +97,12 @@ export function actorLevel(options: LevelOptions): Level {
 
 /** `transports` receives the clients' connections. */
 export function clusterLevel(
-  { sim, tasks, upgrade }: LevelOptions,
+  { sim, tasks }: LevelOptions,
   transports: SimulatedTransport[],
+  actorsOn: ActorsOn,
 ): Level {
   const connect = (client: string): SimulatedTransport => {
-    const transport = new SimulatedTransport(sim, tasks, client, upgrade.merged)
+    const transport = new SimulatedTransport(sim, tasks, client, actorsOn)
     transports.push(transport)
     return transport
   }
@@ -115,7 +116,7 @@ export function clusterLevel(
       const session = sessions.get(shard) ?? new SharedSession(() => shard.external.nowMs())
       const isRunning = (): boolean => sim.world.node(node).shards[number] === shard
       sessions.set(shard, session)
-      return { router: routerOf(target, upgrade.merged).within(CALL_MS), session, isRunning }
+      return { router: routerOf(target, actorsOn(node)).within(CALL_MS), session, isRunning }
     },
     pushUs: PUSH_US.nodes,
     onUpgraded() {},

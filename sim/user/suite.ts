@@ -156,7 +156,9 @@ export class UserSuite<Shared> implements Suite {
     this.#runs = runs
     this.#fakes = fakes
     this.#code = code
-    this.#level = hasNodes ? clusterLevel(parts, this.#transports) : actorLevel(parts)
+    this.#level = hasNodes
+      ? clusterLevel(parts, this.#transports, (node) => this.routedOn(node))
+      : actorLevel(parts)
     this.checks = new Checks(options, upgrade.definitions, committed, tasks)
     this.#browsers = new Browsers({ ...services, world, committed, level: this.#level })
     this.clients = new Clients({
@@ -171,6 +173,10 @@ export class UserSuite<Shared> implements Suite {
       () => this.splitKeys(),
       () => this.anyRouter(),
     )
+  }
+
+  protected routedOn(_node: string): readonly DurableActor[] {
+    return this.#upgrade.merged
   }
 
   protected anyRouter(): FlareRouter | undefined {

@@ -4,7 +4,6 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { Subscription } from '../../src/api/durable/subscriptions.ts'
 import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
-import { manifestOf } from '../../src/node/actors/manifest.ts'
 import type { SearchRequest } from '../../src/core/durable/indexes.ts'
 import type {
   ActorCall,
@@ -13,6 +12,7 @@ import type {
   ListOptions,
   SubscribeRequest,
 } from '../../src/core/durable/types.ts'
+import { manifestOf } from '../../src/node/actors/manifest.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -25,6 +25,9 @@ const HEARTBEAT_MS = 15_000
 type Done<T> = (outcome: TransportOutcome<T>) => void
 type Send<T> = (target: ShardTarget, timeoutMs: number, done: Done<T>) => void
 type Result<Method extends keyof ActorTransport> = ReturnType<ActorTransport[Method]>
+
+/** The kinds that a node's routers know. */
+export type ActorsOn = (node: string) => readonly DurableActor[]
 
 interface Attempt {
   readonly target: ShardTarget
@@ -50,13 +53,13 @@ export class SimulatedTransport implements ActorTransport {
   readonly #sim: Simulation
   readonly #tasks: Tasks
   readonly #name: string
-  readonly #actors: readonly DurableActor[]
+  readonly #actorsOn: ActorsOn
   readonly #random: RandomStream
   readonly #attempts = new Set<Attempt>()
   #target: ShardTarget | undefined
 
-  constructor(sim: Simulation, tasks: Tasks, name: string, actors: readonly DurableActor[]) {
-    this.#actors = actors
+  constructor(sim: Simulation, tasks: Tasks, name: string, actorsOn: ActorsOn) {
+    this.#actorsOn = actorsOn
     this.#sim = sim
     this.#tasks = tasks
     this.#name = name
@@ -145,7 +148,7 @@ export class SimulatedTransport implements ActorTransport {
   }
 
   #router(target: ShardTarget, timeoutMs: number): DurableRouter {
-    return routerOf(target, this.#actors).within(timeoutMs)
+    return routerOf(target, this.#actorsOn(target.node)).within(timeoutMs)
   }
 
   /** `code` is the outcome if the request was sent and no reply arrives. */
