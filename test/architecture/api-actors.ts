@@ -22,6 +22,7 @@ export const OUTLINE = {
     'RowKey',
     'KeyPart',
   ],
+  'History and indexes': ['HistoryOptions', 'Indexed', 'IndexValue'],
   Values: ['bytes', 'parseJson', 'stringifyJson'],
   'For libraries': ['ActorMemory', 'Requester', 'strictJson'],
   'Types of an actor': ['StateOf', 'EventOf', 'BroadcastOf'],
