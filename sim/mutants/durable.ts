@@ -254,6 +254,11 @@ export const DURABLE = [
     edit('actors/durable/host/index-builder.ts', 'this.#built.length < found.length', 'false'),
   ),
   mutant(
+    'actor-newer-state-unindexed',
+    'a search by old code does not miss the actors with a newer state',
+    edit('actors/durable/host/index-builder.ts', 'this.#outdated.has(kind)', 'false'),
+  ),
+  mutant(
     'actor-entries-not-rebuilt',
     'a search finds the actors that have not changed since a split or a merge',
     edit('actors/durable/host/index-builder.ts', 'batch.writeAllEntries(actor)', ''),

@@ -47,6 +47,8 @@ export class IndexBuilder {
   readonly #kinds: string[]
   /** The next row of that kind. */
   #position: KeyText = ''
+  /** The kinds with a state that only newer code can read. A search must not succeed without that actor. */
+  readonly #outdated = new Set<string>()
   #hasLogged = false
 
   constructor(options: IndexBuilderOptions) {
@@ -121,8 +123,9 @@ export class IndexBuilder {
     const { context, code } = this.#options
     const { record } = actor
     const label = { ...actorOfRow(actor.row), handler: 'indexes' }
-    const mismatch =
-      checkVersion(definition, label.key, record) ?? checkStoredIam(label.kind, definition, record)
+    const newer = checkVersion(definition, label.key, record)
+    if (newer !== undefined) this.#outdated.add(label.kind)
+    const mismatch = newer ?? checkStoredIam(label.kind, definition, record)
     let error = mismatch?.text ?? code.suspensionOf?.(label)
     if (runs > MAX_RUNS) error = `its indexes still needed more rows after ${MAX_RUNS} loads`
     try {
@@ -141,7 +144,8 @@ export class IndexBuilder {
   #finish(kind: string): void {
     const { context, region, submit } = this.#options
     const others = this.#built.filter((id) => kindOf(id) !== kind)
-    const ids = [...others, ...this.#wanted.filter((id) => kindOf(id) === kind)]
+    const own = this.#outdated.has(kind) ? [] : this.#wanted.filter((id) => kindOf(id) === kind)
+    const ids = [...others, ...own]
     submit({
       bytes: 0,
       run: (batch) => batch.write(builtRow(region.from), this.#encode(ids)),
