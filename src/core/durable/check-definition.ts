@@ -3,6 +3,7 @@
 import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
+import { takesConnections } from './connections.ts'
 import { HISTORY_DEFAULTS } from './history.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
@@ -56,6 +57,9 @@ const RETRY_LIMITS = { attempts: Infinity, backoffMs: 30 * DAY_MS, maxBackoffMs:
 
 const IS_ASYNC = 'is async, but must be synchronous; move that work to an effect'
 
+const IAM_CONNECTIONS =
+  'a kind with iam has no action for connections; move onConnect, onDisconnect and broadcasts to another kind'
+
 const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */
 const RESERVED = new Set(['then', 'toJSON', ...Object.getOwnPropertyNames(Object.prototype)])
@@ -72,6 +76,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkHooks(options) ??
     checkSchemas('broadcasts', options.broadcasts) ??
     checkClientBroadcasts(options.clientBroadcasts, options.broadcasts as object) ??
+    (options.iam && takesConnections(options) ? IAM_CONNECTIONS : undefined) ??
     checkHistory(options.history) ??
     checkIndexes(options.indexes ?? {}) ??
     checkKind(options.kind) ??
