@@ -34,7 +34,7 @@ import { createFake } from './effects.ts'
 import { INDEXES, indexValue, StoredRows, withHistory, withIndexes } from './indexes.ts'
 import { type LedgerState, ledgerV1, ledgerV2, TICKS } from './ledger.ts'
 import { COLLECTIONS } from './rows.ts'
-import { FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'
+import { collect, FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'
 
 /** Long enough for regions to lease timestamps before a backup, and to use them before it reads. */
 const BACKUP_PACE = { restUs: 700_000, firstPauseUs: 300_000 }
@@ -108,7 +108,7 @@ async function checkDerived(
       key,
       value: indexValue(index, ledgerV2.version, logOf(state).length),
     }))
-    const entries = await Array.fromAsync(cluster.search('ledger', index))
+    const entries = await collect(cluster.search('ledger', index))
     const rows = stored.entries(index)
     found.push(
       ...checkEntries('durable.search', `the last search of ${index}`, entries, expected),
@@ -116,7 +116,7 @@ async function checkDerived(
     )
   }
   for (const [key, state] of features.includes('history') ? finals : []) {
-    const entries = await Array.fromAsync(cluster.history('ledger', key))
+    const entries = await collect(cluster.history('ledger', key))
     found.push(...checkKeptHistory(key, logOf(state), entries, stored.countHistory(key)))
   }
   return found

@@ -86,6 +86,12 @@ async function finish(result: Promise<unknown>, retries: number): Promise<unknow
   }
 }
 
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = []
+  for await (const item of items) all.push(item)
+  return all
+}
+
 export async function workload(context: Context, plan: Plan): Promise<void> {
   const { cluster, client, random, running, nowMs } = context
   const hotKey = random.pick(KEYS)
@@ -132,8 +138,7 @@ export function idOfLetter({ handler, type, input }: ActorTask): string {
 
 /** Discards a share of an actor's dead letters, and replays the others. */
 async function repair({ cluster, random }: Context, plan: Plan, key: string, share: number) {
-  const letters: ActorTask[] = []
-  for await (const letter of cluster.deadLetters('ledger', key)) letters.push(letter)
+  const letters = await collect(cluster.deadLetters('ledger', key))
   const handle = async (letter: ActorTask): Promise<unknown> => {
     if (random() >= share) return finish(cluster.replay('ledger', key, letter.id), 0)
     const result = await finish(cluster.discard('ledger', key, letter.id), 0)
@@ -160,7 +165,7 @@ async function search({ cluster, random, sleep }: Context, plan: Plan, isWorking
     const invokeUs = plan.nowUs()
     try {
       const options = { reverse: random() < 0.3 }
-      const entries = await Array.fromAsync(cluster.search('ledger', index, options))
+      const entries = await collect(cluster.search('ledger', index, options))
       plan.searches.push({ index, invokeUs, entries })
     } catch (error) {
       if (!FAULT_ERRORS.includes((error as ActorError).code)) throw error
