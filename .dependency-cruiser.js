@@ -180,6 +180,11 @@ const PACKAGES = {
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   pino: ['src/node'],
+  '@opentelemetry/api': ['src/node/telemetry/otel-tracer.ts'],
+  '@opentelemetry/core': ['src/node/telemetry/otel-tracer.ts'],
+  '@opentelemetry/exporter-trace-otlp-proto': ['src/node/telemetry/otel-tracer.ts'],
+  '@opentelemetry/resources': ['src/node/telemetry/otel-tracer.ts'],
+  '@opentelemetry/sdk-trace-base': ['src/node/telemetry/otel-tracer.ts'],
   yaml: ['src/node/config', 'sim/engine/faults'],
   zod: [
     'src/node/config',

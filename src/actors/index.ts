@@ -70,4 +70,5 @@ export {
   type ResultSource,
   resultHandler,
 } from './durable/handler.ts'
+export type { Logger } from './durable/logger.ts'
 export { declareActor, defineActor, field, message, request } from './user/removed.ts'

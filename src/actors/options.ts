@@ -13,6 +13,7 @@ import type { DeployStep } from './deployer/protocol.ts'
 import type { Intercept, UserCode } from './durable/code/invoke.ts'
 import type { DurableActor } from './durable/definition.ts'
 import type { StartAttempt } from './durable/effects/attempt.ts'
+import type { Telemetry } from './durable/host/run-reports.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {
@@ -81,6 +82,7 @@ export interface NodeActorDeps {
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string
   readonly intercept?: Intercept | undefined
+  readonly telemetry?: Telemetry | undefined
   /** Without it, effects wait. */
   readonly startAttempt?: StartAttempt
 }

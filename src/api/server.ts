@@ -5,6 +5,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Log, Meter, Random } from '../base/ports.ts'
+import type { Tracer } from '../base/tracer.ts'
 import { MAX_INPUT_BYTES } from '../core/durable/limits.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
@@ -67,6 +68,7 @@ export interface ClientServerOptions {
   readonly chainfire: Chainfire
   readonly flare: AsyncFlareRouter
   readonly actors: ActorServiceDeps
+  readonly tracer?: Tracer | undefined
   /** Why this node takes no deployed code. */
   readonly deployRefusal?: string | undefined
   readonly policy: PolicyCache
@@ -148,7 +150,12 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
       membership: deps.membership,
       refusal: deps.deployRefusal,
     }),
-    actorService(deps.actors, authorizer && new ProjectAccess(authorizer, deps.policy), meter),
+    actorService(
+      deps.actors,
+      authorizer && new ProjectAccess(authorizer, deps.policy),
+      meter,
+      deps.tracer,
+    ),
     health,
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))

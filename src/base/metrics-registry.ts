@@ -30,12 +30,15 @@ const FINE_SECONDS = [
   0.000_001, 0.000_002, 0.000_005, 0.000_01, 0.000_02, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.01, 0.1,
   1,
 ]
+/** For what waits on other systems. */
+const LONG_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800]
 const BYTES = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304]
 
 /** The upper bounds of a histogram's buckets, chosen by the suffix of its name. */
 export function bucketBounds(name: string): readonly number[] {
   const plain = name.replace(/\{.*$/, '')
   if (plain.endsWith('_bytes')) return BYTES
+  if (/_(?:effect|timer_lag)_seconds$/.test(plain)) return LONG_SECONDS
   return plain.endsWith('_decision_seconds') ? FINE_SECONDS : SECONDS
 }
 

@@ -63,7 +63,7 @@ export class PlasmaClient {
   actor<A extends DurableActor>(
     definition: A,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey'>,
+    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
   ): Calls<A> {
     return this.actors.actor(definition, key, options)
   }
@@ -72,7 +72,7 @@ export class PlasmaClient {
   workflow<W extends Workflow>(
     definition: W,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey'>,
+    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
   ): WorkflowRun<W> {
     return this.actors.workflow(definition, key, options)
   }

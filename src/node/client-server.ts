@@ -41,6 +41,7 @@ import { applyPendingRecovery } from './offline/recovery.ts'
 import { actorServiceDeps, chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { metricsRequester } from './telemetry/metrics-channel.ts'
+import { openTracer } from './telemetry/tracing.ts'
 
 /** The health checks that depend on the node's disk and role. */
 interface NodeChecks {
@@ -126,6 +127,7 @@ export async function startClientServer(
   const { policy, tokens, audit, catalog } = access
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
+  const tracer = await openTracer(tree.node, log)
   const server = await openClientServer({
     host: spec.clientAddress,
     port: client.port,
@@ -141,6 +143,7 @@ export async function startClientServer(
       secrets: spec.tokens.secrets,
       isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
     }),
+    tracer,
     deployRefusal: spec.deployed.refusal,
     policy,
     tokens,

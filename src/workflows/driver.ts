@@ -16,7 +16,7 @@ import {
 } from 'plasma-cluster/actors'
 import { Execution } from './execution.ts'
 import { type Outcome, withoutStack } from './fiber.ts'
-import { append, type Entry, lineOf, type Start } from './journal.ts'
+import { append, type End, type Entry, lineOf, type Start } from './journal.ts'
 import { isLive, type RunContext, type RunState } from './state.ts'
 import type { RunOutcome } from './status.ts'
 import { StepError } from './step-error.ts'
@@ -106,7 +106,7 @@ class Driver {
   advance(entry: Entry | undefined): void {
     const [context, execution] = [this.#context, this.#execution]
     const { journal } = context.collections
-    const isReplayed = execution.replay(journal) === 'done'
+    const isReplayed = execution.replay(journal, context.log) === 'done'
     context.memory.bytes = execution.bytes
     this.#readAhead()
     if (isReplayed && entry === undefined) this.#cancelTasks()
@@ -258,7 +258,13 @@ class Driver {
     this.#lines.push(line)
     this.#spentBytes += sizeOf(line)
     this.#execution.reader.length += line.length
-    this.#execution.apply(parseJson(line) as Entry)
+    if (entry.entry === 'end') this.#trace(entry)
+    this.#execution.apply(parseJson(line) as Entry, this.#context.log)
+  }
+
+  #trace({ id, error }: End): void {
+    const start = this.#execution.steps.startOf(id)
+    if (start) this.#context.traceStep(`step ${id}`, { startMs: start.atMs, error: error?.message })
   }
 
   #setWakeUp(): void {

@@ -1,6 +1,6 @@
 /** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
 
-import type { ActorMemory } from 'plasma-cluster/actors'
+import type { ActorMemory, Logger } from 'plasma-cluster/actors'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
@@ -29,6 +29,8 @@ export class Execution {
   readonly #identity: Identity
   readonly #scheduler = new Scheduler()
   #root: Fiber | undefined
+  /** Set while the code runs for the first time. */
+  #log: Logger | undefined
 
   /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
   static recall(
@@ -69,12 +71,14 @@ export class Execution {
   }
 
   /** Applies a slice of the rows. A rerun of a handler ends at the same place, so it needs few loads. */
-  replay(journal: JournalRows): 'done' | 'more' | 'missed' {
+  replay(journal: JournalRows, log?: Logger): 'done' | 'more' | 'missed' {
     const { reader } = this
     const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
     if (this.failure !== undefined || reader.row === journal.count()) return 'done'
     for (const entries of reader.read(journal)) {
-      for (const entry of entries) this.apply(entry)
+      // If only the input is recorded, the code has not run yet.
+      const isNew = entries[0]?.entry === 'input' && reader.row === journal.count()
+      for (const entry of entries) this.apply(entry, isNew ? log : undefined)
       if (reader.row === journal.count()) this.steps.verify()
       if (this.failure !== undefined || reader.row === journal.count()) return 'done'
       if (reader.length >= sliceEnd) return 'more'
@@ -82,9 +86,10 @@ export class Execution {
     return 'missed'
   }
 
-  /** Runs the code until it waits again. */
-  apply(entry: Entry): void {
+  /** Runs the code until it waits again. Without `log`, what it logs is discarded. */
+  apply(entry: Entry, log?: Logger): void {
     if (this.failure !== undefined) return
+    this.#log = log
     try {
       this.#dispatch(entry)
     } catch (error) {
@@ -92,6 +97,7 @@ export class Execution {
       this.#scheduler.halt(error)
     }
     this.#scheduler.run()
+    this.#log = undefined
     if (this.#identity.forced !== undefined) this.steps.abandonUnclaimed()
   }
 
@@ -121,7 +127,11 @@ export class Execution {
     const { value, problem } = load(this.#workflow.input, input)
     if (problem)
       this.steps.mismatch(`the input has an old ${problem}`, 'let its schema accept that')
-    const flow = new RunFlow(this.#workflow, this.#key, this.#scheduler, this.steps, end)
+    const at = (level: keyof Logger) => (message: string, fields?: object) =>
+      this.#log?.[level](message, fields)
+    const log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+    const run = { key: this.#key, log }
+    const flow = new RunFlow(this.#workflow, run, this.#scheduler, this.steps, end)
     this.#root = new Fiber(this.#scheduler, '', flow.main(value), end)
   }
 }

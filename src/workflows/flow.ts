@@ -1,6 +1,12 @@
 /** The `flow` that a workflow's function gets. Each of its steps becomes a command, or a group of branches. */
 
-import { type DurableContext, type Effect, parseJson, strictJson } from 'plasma-cluster/actors'
+import {
+  type DurableContext,
+  type Effect,
+  type Logger,
+  parseJson,
+  strictJson,
+} from 'plasma-cluster/actors'
 import { type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import { Group, type GroupOptions } from './group.ts'
 import type { Limiter } from './limiter.ts'
@@ -19,6 +25,7 @@ type Concurrency = { readonly concurrency?: number }
 /** `Flow` has the types and the documentation. */
 export class RunFlow implements Record<keyof Flow, unknown> {
   readonly key: string
+  readonly log: Logger
   readonly #workflow: WorkflowOptions
   readonly #scheduler: Scheduler
   readonly #table: StepTable
@@ -29,12 +36,13 @@ export class RunFlow implements Record<keyof Flow, unknown> {
 
   constructor(
     workflow: WorkflowOptions,
-    key: string,
+    { key, log }: Pick<Flow, 'key' | 'log'>,
     scheduler: Scheduler,
     table: StepTable,
     onCheckpoint: (ending: Ending) => void,
   ) {
     this.key = key
+    this.log = log
     this.#workflow = workflow
     this.#scheduler = scheduler
     this.#table = table

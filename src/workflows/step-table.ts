@@ -107,6 +107,12 @@ export class StepTable {
     this.#endOrder = this.#order
   }
 
+  /** The start of a step that has not ended. */
+  startOf(id: string): Start | undefined {
+    const step = this.#open.get(id)
+    return step?.end === undefined ? step?.start : undefined
+  }
+
   onStart(start: Start): void {
     const { id } = start
     while (!this.#open.has(id) && this.#passChange(id)) this.#scheduler.run()

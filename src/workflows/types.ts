@@ -6,6 +6,7 @@ import type {
   AuthorizeRequest,
   DurableActor,
   Effect,
+  Logger,
   z,
 } from 'plasma-cluster/actors'
 import type { Suspension } from './fiber.ts'
@@ -58,6 +59,8 @@ type Methods<A, Hidden, Fixed = never> = A extends { inputs: infer I }
 export interface Flow<S extends Signals = Record<never, never>, Input = never> {
   /** The key of this run. */
   readonly key: string
+  /** It is silent while the run is replayed. */
+  readonly log: Logger
   /** Runs an effect that the workflow lists in `effects`. */
   run<In extends z.ZodType, Out extends z.ZodType>(
     name: string,

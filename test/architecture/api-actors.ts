@@ -3,8 +3,14 @@
 export const OUTLINE = {
   Actors: ['defineDurableActor', 'DurableActorOptions', 'declareDurableActor', 'ActorIam', 'z'],
   Handlers: ['handler', 'internalHandler', 'query', 'ApplicationError'],
-  Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat'],
-  'End users and connections': ['AuthorizeRequest', 'EndUser', 'Operation', 'Connection', 'Connections'],
+  Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat', 'Logger'],
+  'End users and connections': [
+    'AuthorizeRequest',
+    'EndUser',
+    'Operation',
+    'Connection',
+    'Connections',
+  ],
   Effects: ['defineEffect', 'EffectOptions', 'EffectContext', 'RetryOptions'],
   Results: ['ResultHandler', 'ResultOptions', 'RequestOptions', 'Result', 'ResultError'],
   Collections: [
@@ -60,7 +66,10 @@ const REWRITES: readonly (readonly [RegExp, string])[] = [
   [/\bE\b/g, 'Events'],
   [/broadcasts\?: B\b/g, 'broadcasts?: Record<string, z.ZodType>'],
   [/\bB\b/g, 'Broadcasts'],
-  [generic('ConnectionHandler'), '(state, connection: Connection, context: DurableContext) => void'],
+  [
+    generic('ConnectionHandler'),
+    '(state, connection: Connection, context: DurableContext) => void',
+  ],
   [/readonly name: Name$/gm, 'readonly name: string'],
   [/context: Context\b/g, 'context: DurableContext'],
   [/\bResultSource\b/g, 'Effect | Handler | z.ZodType'],

@@ -3,6 +3,7 @@
 import type { z } from 'zod'
 import { checkEffect } from '../../core/durable/check-definition.ts'
 import type { ActorId, RetryOptions } from '../../core/durable/types.ts'
+import type { Logger } from './logger.ts'
 
 /** What an attempt of an effect gets besides its input. */
 export interface EffectContext<Secret extends string = never, Chunk = unknown> {
@@ -15,6 +16,10 @@ export interface EffectContext<Secret extends string = never, Chunk = unknown> {
   /** The actor that has started the effect. */
   readonly actor: ActorId
   readonly secrets: Readonly<Record<Secret, string>>
+  /** Its lines are written at once, without the effect's secrets. */
+  readonly log: Logger
+  /** If this attempt is traced, the value for the `traceparent` header of its requests. */
+  readonly traceparent: string | undefined
   /** Sends a chunk of up to 64 KiB to the clients that follow this effect. Throws unless it matches the effect's `chunk`. */
   publish(chunk: Chunk): void
 }

@@ -16,6 +16,7 @@ import type {
   ReadonlyCollections,
 } from './collection.ts'
 import type { Effect } from './effect.ts'
+import type { Logger } from './logger.ts'
 
 export type None = Record<never, never>
 export type Schemas = Readonly<Record<string, z.ZodType>>
@@ -52,6 +53,8 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
   readonly lastEvent: number
   readonly memory: ActorMemory
+  /** Its lines are written once this run counts, also if it throws. Up to 64 lines and 32 KiB are kept. */
+  readonly log: Logger
   /** This run has read a row that is not loaded. It will be discarded and repeated, so it may as well return. */
   readonly hasMissedRows: boolean
 }
@@ -165,6 +168,11 @@ export interface DurableContext<
   deleteSelf(): void
   /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
   reportError(error: unknown): void
+  /** If this run is traced, adds a span for work that began at an earlier `nowMs` and ends now, such as a workflow's step. */
+  traceStep(
+    name: string,
+    step: { readonly startMs: number; readonly error?: string | undefined },
+  ): void
 }
 
 /** A function with the schema of its input. */

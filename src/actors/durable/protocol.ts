@@ -46,6 +46,8 @@ import {
   messageFields,
   nameSchema,
   resultSchema,
+  traced,
+  traceSchema,
 } from '../../core/durable/record.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
@@ -81,6 +83,7 @@ const call = struct<RoutedCall>({
   once: optional(struct({ hash: nameSchema, checksum: nameSchema })),
   deployment: optional(count),
   user: added(user),
+  trace: added(traceSchema),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -107,7 +110,7 @@ const attemptResult: Schema<AttemptResult> = union('type', {
 const delivery = struct<Delivery>({
   from: actorIdSchema,
   to: actorIdSchema,
-  messages: list(struct({ sequence: count, ...messageFields }), MAX_MESSAGES_PER_DELIVERY),
+  messages: list(traced({ sequence: count, ...messageFields }), MAX_MESSAGES_PER_DELIVERY),
 })
 
 export const report = struct<AttemptReport>({

@@ -268,6 +268,9 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_batch_seconds: 'Time until a write batch is durable.',
   plasma_actor_active: 'Durable actors in memory.',
   plasma_actor_handler_seconds: 'Run time of a handler or timer of a durable actor.',
+  plasma_actor_effect_seconds: 'Duration of an attempt of an effect.',
+  plasma_actor_timer_lag_seconds:
+    "Time from when an actor's timer was due to the commit of its run.",
   plasma_actor_messages_total: 'Messages to durable actors: returned, threw, postponed or dropped.',
   plasma_actor_timers_total: 'Timers of durable actors: returned, threw, postponed or dropped.',
   plasma_actor_requests_total: 'Requests between durable actors: returned, threw or postponed.',
@@ -276,7 +279,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_actor_dead_letters_total: 'Messages, timers and results that have become dead letters.',
   plasma_actor_reported_errors_total: 'Parked runs of workflows, and other calls of reportError.',
   plasma_actor_sockets_total: 'WebSockets opened on this node.',
-  plasma_actor_users_refused_total: "End users' requests that were refused before they reached an actor.",
+  plasma_actor_users_refused_total:
+    "End users' requests that were refused before they reached an actor.",
   plasma_actor_subscriptions_total: "Subscriptions to actors' events opened on this node.",
   plasma_region_stamp_seconds: 'Time that a region waits for the timestamps of a batch of writes.',
   plasma_region_commit_seconds: 'Time from proposing a region entry to applying it.',

@@ -82,7 +82,7 @@ export function readPage(
 }
 
 function showTask(stored: Bytes): object {
-  const { input, data, ...task } = taskRecord.decode(stored)
+  const { input, data, trace: _, ...task } = taskRecord.decode(stored)
   const parse = (json: string): unknown => (json === '' ? undefined : JSON.parse(json))
   const value = { ...task, input: task.type === 'timer' ? input : parse(input), data: parse(data) }
   return { key: task.id, value, version: 0 }

@@ -81,6 +81,8 @@ export interface DurableRouterOptions {
 export interface ClientCall extends ActorCall, ClientIdentity {
   /** For a kind with the `iam` option: the key's project does not exist. */
   readonly lacksProject?: boolean
+  /** The trace context of the call's span. */
+  readonly trace?: string | undefined
 }
 
 /** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
@@ -177,7 +179,8 @@ export class DurableRouter {
     const access = permission === undefined ? undefined : { permission, lacksProject }
     const deployment = this.#known.deploymentOf(actor.kind) || undefined
     const once = onceOf(request, clientNameOf(request))
-    const call = { actor, handler, input, id, access, principal, user, once, deployment }
+    const trace = request.trace && !this.#shared.isUpgrading?.() ? request.trace : undefined
+    const call = { actor, handler, input, id, access, principal, user, once, deployment, trace }
     const isQuery = roleOf(definition, handler) === 'query'
     this.#begin(checkCall(request) ?? this.#checkFinalized(request), done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),

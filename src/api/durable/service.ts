@@ -4,12 +4,14 @@ import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'no
 import type { Bytes } from '../../base/bytes.ts'
 import { GenerationCache } from '../../base/generation-cache.ts'
 import type { Meter } from '../../base/ports.ts'
+import type { Tracer } from '../../base/tracer.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
 import {
   actionOf,
   callableHandlers,
   missingProject,
   parseProjectKey,
+  roleOf,
 } from '../../core/durable/iam.ts'
 import { NODE_LOCAL_REMOVED } from '../../core/durable/keys.ts'
 import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
@@ -24,6 +26,7 @@ import { identityOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
+import { ActorCallTrace } from './call-trace.ts'
 import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
@@ -74,6 +77,7 @@ export function actorService(
   deps: ActorServiceDeps,
   projects: ProjectAccess | undefined,
   meter: Meter,
+  tracer?: Tracer,
 ): readonly Method[] {
   const signer = new SessionSigner(deps.secrets)
   const shared = new SharedSession()
@@ -96,13 +100,14 @@ export function actorService(
   const routerFor = (call: Call): DurableRouter | Status =>
     deps.durable?.within(budgetMsOf(call)) ?? DISABLED
 
-  function respondToCall(kind: string, start: Start<CallResult>) {
+  function respondToCall(kind: string, trace: ActorCallTrace, start: Start<CallResult>) {
     const counted: Start<CallResult> = (done) =>
       start((outcome) => {
         const result = outcome.ok ? outcome.value.type : 'failed'
         // Only loaded kinds count, or clients could create any label.
         const name = counters.get(kind)?.[result]
         if (name !== undefined) meter.count(name)
+        trace.finish(outcome)
         done(outcome)
       })
     return respond(counted, responseOf)
@@ -129,15 +134,24 @@ export function actorService(
       const iam = catalog.get(kind)?.iam
       const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
       const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
+      const actor = { kind, key }
+      const trace = new ActorCallTrace({ actor, handler })
+      call.trace = trace
       const actorCall = {
-        actor: { kind, key },
+        actor,
         handler,
         input,
         lacksProject,
         ...identity,
         idempotencyKey: request.idempotencyKey || undefined,
+        trace:
+          tracer &&
+          trace.start(tracer, request.traceparent || call.fields.traceparent, {
+            isKnown: roleOf(catalog.get(kind), handler) !== undefined,
+            isEndUser: identity.user !== undefined,
+          }),
       }
-      return respondToCall(kind, (done) => {
+      return respondToCall(kind, trace, (done) => {
         if (session === undefined) return shared.call(router, actorCall, call, done)
         const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
         router.call({ ...actorCall, id }, done)

@@ -29,6 +29,10 @@ export function printLog(line: string, sources: Sources): void {
     console.log(fields.text)
     return
   }
+  if (msg === 'actor log') {
+    printUserLine(level, fields)
+    return
+  }
   if (level < WARN || /^(access is open|slow )/.test(msg)) return
   const { kind, key, handler, effect, attempt, error, stack = '', ...rest } = fields
   const name = effect ? `effect ${effect}, attempt ${attempt},` : handler
@@ -39,6 +43,18 @@ export function printLog(line: string, sources: Sources): void {
   const label = escapeText([subject, phrase].filter(Boolean).join(' '))
   const text = [[reason ?? [], others].flat().join(' '), ...framesOf(stack, sources)]
   printLine(colors.yellow(text[0] ? `${label}:` : label), text.map(escapeText).join('\n'))
+}
+
+/** A line of `context.log`. */
+function printUserLine(level: number, record: Record<string, unknown>): void {
+  const { kind, key, handler, effect, attempt, text, fields = {} } = record
+  const name = effect ? `effect ${effect}, attempt ${attempt}` : handler
+  const isObject = typeof fields === 'object' && fields !== null
+  const pairs = Object.entries(isObject ? fields : { fields }).map(
+    ([name, value]) => `${name}=${JSON.stringify(value)}`,
+  )
+  const color = level > WARN ? colors.red : level === WARN ? colors.yellow : colors.cyan
+  printLine(color(escapeText(`${kind}/${key} ${name}:`)), escapeText([text, ...pairs].join(' ')))
 }
 
 const PHRASES: Readonly<Record<string, string>> = {

@@ -68,10 +68,13 @@ class GrpcActorTransport implements ActorTransport {
     )
   }
 
-  call({ actor, handler, input, id, idempotencyKey = '' }: ActorCall, timeoutMs: number) {
+  call(
+    { actor, handler, input, id, idempotencyKey = '', traceparent }: ActorCall,
+    timeoutMs: number,
+  ) {
     const session = Buffer.from(id.session.toString(16).padStart(2 * SESSION_BYTES, '0'), 'hex')
     const numbers = { sequence: BigInt(id.sequence), ackedBelow: BigInt(id.ackedBelow) }
-    const request = { ...actor, handler, input, session, idempotencyKey, ...numbers }
+    const request = { ...actor, handler, input, session, idempotencyKey, traceparent, ...numbers }
     return outcomeOf(this.#calls.send(request, timeoutMs), resultOf)
   }
 

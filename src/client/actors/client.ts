@@ -38,6 +38,8 @@ export interface CallOptions {
    * input. Any client of the same principal may do so.
    */
   readonly callId?: string | undefined
+  /** Your span as a W3C `traceparent`, which the call's trace continues. An invalid one is ignored. */
+  readonly traceparent?: string | undefined
   /** The handler is a query, so a call without a response is `unavailable`, not `undetermined`. */
   readonly isQuery?: boolean | undefined
 }
@@ -113,7 +115,7 @@ export class ActorClient {
   actor<A extends DurableActor>(
     definition: A,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey'>,
+    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
   ): Calls<A> {
     return methodsFor(definition.handlers, (handler, input) => {
       const isQuery = definition.handlers[handler]?.role === 'query'
@@ -125,7 +127,7 @@ export class ActorClient {
   workflow<W extends Workflow>(
     of: W | string,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey'>,
+    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
   ): WorkflowRun<W> {
     const kind = kindOf(of)
     return runOf({
@@ -143,13 +145,19 @@ export class ActorClient {
     key: string,
     handler: string,
     input?: unknown,
-    { callId, idempotencyKey, isQuery = false }: CallOptions = {},
+    { callId, idempotencyKey, traceparent, isQuery = false }: CallOptions = {},
   ): Promise<unknown> {
     const actor = { kind, key: checkKey(key) }
     const once = idempotencyKey !== undefined && {
       idempotencyKey: checkIdempotencyKey(idempotencyKey),
     }
-    const request = { actor, handler, input: encodeInput(input), ...once }
+    const request = {
+      actor,
+      handler,
+      input: encodeInput(input),
+      ...once,
+      ...(traceparent && { traceparent }),
+    }
     if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
     const deadlineMs = this.#deadlineMs()
     return this.#sequencer.run(`${kind}/${key}`, (number) =>

@@ -70,10 +70,20 @@ export function applyCall(
   isQuery: boolean,
   environment: Environment & Authorizer,
 ): Applied {
-  const { actor, handler, input, id, access, once } = call
+  const { actor, handler, input, id, access, once, trace } = call
   const { kind, key } = actor
   const caller = durableCallerOf(call)
-  const invocation = { kind, key, handler, input, source: 'call', id, caller, access } as const
+  const invocation = {
+    kind,
+    key,
+    handler,
+    input,
+    source: 'call',
+    id,
+    caller,
+    access,
+    trace,
+  } as const
   if (isQuery) {
     const denial = checkCaller(before, call, environment)
     return { record: before, outcome: denial ?? runQuery(before, invocation, environment) }
@@ -243,7 +253,7 @@ export function applyMessages(
 function applyMessage(
   before: ActorRecord,
   { from, to }: Delivery,
-  { handler, input, task, sequence }: Delivery['messages'][number],
+  { handler, input, task, sequence, trace }: Delivery['messages'][number],
   environment: Environment,
 ): Omit<Applied, 'outcome'> | undefined {
   const isFromFormerLife =
@@ -261,6 +271,7 @@ function applyMessage(
     input,
     caller: { actor: from },
     sinceMs: sentMsOf(sequence),
+    trace,
     ...kind,
   }
   const applied = consume(before, invocation, environment)
@@ -318,7 +329,8 @@ function applyTimer(
   const nextMs = timer.repeat === '' ? undefined : environment.nextDueMs(timer)
   const timers =
     nextMs === undefined ? others : [...others, { ...timer, dueMs: nextMs, attempts: 0 }]
-  const invocation = { ...actor, handler, input, source: 'timer', caller: {}, dueMs } as const
+  const cause = { dueMs, trace: timer.trace, isRepeating: timer.repeat !== '' }
+  const invocation = { ...actor, handler, input, source: 'timer', caller: {}, ...cause } as const
   const { record, outcome } = consume({ ...before, timers }, invocation, environment)
   if (outcome.type === 'rejected') return outcome.code
   if (outcome.type === 'missed') return 'missed'

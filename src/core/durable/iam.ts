@@ -25,13 +25,17 @@ export interface CallAccess {
   readonly lacksProject: boolean
 }
 
-export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'>, ClientIdentity {
+export interface RoutedCall
+  extends Omit<ActorCall, 'idempotencyKey' | 'traceparent'>,
+    ClientIdentity {
   /** Hashes of the principal with its idempotency key, and of the handler with its input. */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined
   /** Only a node that runs this deployment, or a later one, may run the call. */
   readonly deployment?: number | undefined
+  /** The trace context of a sampled call. */
+  readonly trace?: string | undefined
 }
 
 /** An action, a space and a kind of resource. */

@@ -20,7 +20,10 @@ import type { ActorId } from './types.ts'
 export interface Delivery {
   readonly from: ActorId
   readonly to: ActorId
-  readonly messages: readonly Pick<OutboxMessage, 'sequence' | 'handler' | 'input' | 'task'>[]
+  readonly messages: readonly Pick<
+    OutboxMessage,
+    'sequence' | 'handler' | 'input' | 'task' | 'trace'
+  >[]
 }
 
 const MESSAGE_OVERHEAD_BYTES = 56

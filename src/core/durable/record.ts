@@ -5,6 +5,7 @@ import {
   added,
   bool,
   count,
+  type Fields,
   type Infer,
   list,
   oneOf,
@@ -14,6 +15,7 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
+import { MAX_TRACE_BYTES } from '../../base/tracer.ts'
 import { NO_TS } from '../flaredb/region/timestamps.ts'
 import { timestampSchema } from '../flaredb/region/types.ts'
 import {
@@ -41,7 +43,17 @@ import {
 } from './limits.ts'
 import type { ActorId, ActorSnapshot, CallResult, Exception } from './types.ts'
 
-export type PendingTimer = ActorSnapshot['timers'][number]
+/** Sampled work has a trace context from cluster version 22 on. See `traces.ts`. */
+export interface Traced {
+  readonly trace?: string | undefined
+}
+export const traceSchema = text(MAX_TRACE_BYTES)
+
+/** A struct that ends with a trace context. */
+export const traced = <T extends object>(fields: Fields<T>) =>
+  struct({ ...fields, trace: added(traceSchema) } as Fields<T & Traced>)
+
+export type PendingTimer = ActorSnapshot['timers'][number] & Traced
 
 export const nameSchema = text(MAX_NAME_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
@@ -79,7 +91,7 @@ const send = {
 export type Send = Omit<OutboxMessage, 'sequence' | 'sentMs'>
 
 export interface OutboxMessage extends Infer<typeof outboxMessage> {}
-const outboxMessage = struct({
+const outboxMessage = traced({
   ...send,
   /** Increases with each message of the sender, whatever its receiver. */
   sequence: count,
@@ -112,7 +124,7 @@ export const actorRecord = recordCodec(
     state: text(MAX_STATE_BYTES),
     stateVersion: count,
     timers: list(
-      struct({
+      traced({
         name: nameSchema,
         id: text(MAX_TIMER_ID_BYTES),
         dueMs: count,
@@ -215,7 +227,7 @@ export const NEW_RECORD: ActorRecord = {
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
 export interface Task extends Infer<typeof taskRecord> {}
 export const taskRecord = recordCodec(
-  struct({
+  traced({
     id: count,
     /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
     type: oneOf('effect', 'request', 'result', 'message', 'timer'),
@@ -250,7 +262,7 @@ export const keyRecord = recordCodec(
 export const rowRecord = recordCodec(struct({ version: count, json: text(MAX_ROW_BYTES) }))
 
 /** The messages that one handler has sent. */
-export const overflowRecord = recordCodec(list(struct(send), MAX_SENDS))
+export const overflowRecord = recordCodec(list(traced(send), MAX_SENDS))
 
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */
 export const numberRecord: RecordCodec<number> = recordCodec(count)
@@ -264,7 +276,8 @@ export function recordBytes(record: ActorRecord): number {
   let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
   bytes += 2 * sweepFrom.length
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
-  for (const { id, repeat } of timers) bytes += 128 + 3 * id.length + repeat.length
+  for (const { id, repeat, trace = '' } of timers)
+    bytes += 128 + 3 * id.length + repeat.length + trace.length
   for (const { results } of sessions) bytes += 128 * (1 + results.length) + sumBytes(results)
   return bytes
 }
@@ -275,8 +288,9 @@ export const exists = ({ state, outbox, tasks, deadLetters }: ActorRecord): bool
 
 /** Returns undefined unless the actor exists or has an exception to show. */
 export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
-  const { state, stateVersion, timers, outbox, failures, tasks, deadLetters, lastEvent } = record
+  const { state, stateVersion, outbox, failures, tasks, deadLetters, lastEvent } = record
   if (!exists(record) && failures.length === 0) return undefined
+  const timers = record.timers.map(({ trace: _, ...timer }) => timer)
   const messages = outbox.map(({ to, handler }) => ({ to, handler }))
   const collections = record.collections.map(({ name, count }) => ({ name, count }))
   const lists = { timers, outbox: messages, failures, collections }

@@ -79,7 +79,8 @@ export function setAside(
   environment: Environment,
 ): ActorRecord {
   const { rows, nowMs } = environment
-  const failed = { ...task, attempts: task.attempts + 1, error: threw.message }
+  const { trace } = invocation
+  const failed = { ...task, attempts: task.attempts + 1, error: threw.message, trace }
   const delayMs = isFinal(threw)
     ? undefined
     : environment.retryDelayMs(invocation.kind, failed.attempts)
@@ -241,6 +242,7 @@ function runTask(
     caller: { actor: peer },
     task: id,
     sinceMs: task.createdMs,
+    trace: task.trace,
   }
   // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
   if (isFormer(before, id) || (task.type === 'result' && before.stateVersion === 0)) {

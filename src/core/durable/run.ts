@@ -14,6 +14,7 @@ import { addOverflow, canRefuseRequest, enqueue, newSend, placeSends } from './o
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 import { outcomeOf, type TaskRows } from './tasks.ts'
+import { tracedRecord, tracedSends } from './traces.ts'
 import type {
   ActorCall,
   ActorProblem,
@@ -39,6 +40,10 @@ export interface Invocation extends UserCodeLabel {
   readonly sinceMs?: number | undefined
   /** The ID of the task that runs, or of the requester's task. */
   readonly task?: number | undefined
+  /** The trace context of its cause, if that was sampled. */
+  readonly trace?: string | undefined
+  /** Of a timer. */
+  readonly isRepeating?: boolean | undefined
 }
 
 export type Threw = Extract<CallResult, { type: 'threw' }>
@@ -79,6 +84,8 @@ export interface Environment extends EffectEnvironment {
   readonly recoveredMs?: number | undefined
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
+  /** Between `invoke` and `settle`: the trace context to store with the work that the handler has started. */
+  readonly trace?: string | undefined
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
   readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed'>
   /** Writes a row that the actor never reads. */
@@ -165,7 +172,7 @@ export function run(
   invocation: Invocation,
   environment: Environment,
 ): Applied {
-  const result = invoke(before, invocation, environment)
+  const result = traced(before, invoke(before, invocation, environment), environment)
   const { source, task } = invocation
   const outcome = outcomeFor(result, invocation)
   if (outcome.type === 'rejected' || outcome.type === 'missed') {
@@ -196,6 +203,12 @@ export function run(
     place === 'outbox' ? enqueue(record, sends, environment.nowMs) : addOverflow(record, sends)
   if (result.type === 'returned' && record.stateVersion === 0) record = endLife(record, environment)
   return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: sends }
+}
+
+function traced(before: ActorRecord, result: InvocationResult, { trace, rows }: Environment) {
+  if (trace === undefined || result.type !== 'returned') return result
+  const record = tracedRecord(before, result, trace, rows)
+  return { ...result, record, sends: tracedSends(result.sends, trace) }
 }
 
 function replyTo({ caller, task }: Invocation, result: CallResult): Send {

@@ -37,7 +37,8 @@ export const NEW_TASK = {
 
 const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handler : HANDLER_QUEUE)
 
-const bytesOf = ({ input, data }: Task): number => TASK_BYTES + input.length + data.length
+const bytesOf = ({ input, data, trace = '' }: Task): number =>
+  TASK_BYTES + input.length + data.length + trace.length
 
 export function readTask(rows: TaskRows, id: number): Task | undefined {
   const value = rows.get(taskRow(rows.actor, id))
@@ -143,8 +144,9 @@ const member = (name: string, json: string): string => json && `,"${name}":${jso
 /** The task that runs the result handler of an effect or a request. */
 export function resultOf(task: Task, outcome: string, nowMs: number): Task {
   const input = `{"id":${task.id}${member('data', task.data)},${outcome.slice(1)}`
-  const { id, handler, peer } = task
-  return { ...NEW_TASK, type: 'result', id, handler, input, peer, createdMs: nowMs, dueMs: nowMs }
+  const { id, handler, peer, trace } = task
+  const times = { createdMs: nowMs, dueMs: nowMs }
+  return { ...NEW_TASK, type: 'result', id, handler, input, peer, ...times, trace }
 }
 
 /** The delay after so many attempts, or undefined after the last. `random` returns an integer below its bound. */

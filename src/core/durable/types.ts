@@ -17,6 +17,8 @@ export interface ActorCall {
   readonly id: IdempotencyKey
   /** Chosen by the caller. Calls with the same key are applied once, also in different sessions. */
   readonly idempotencyKey?: string | undefined
+  /** The caller's span, as a W3C header. */
+  readonly traceparent?: string | undefined
 }
 
 /** A user of your application, as the token of its identity provider says. */

@@ -11,8 +11,10 @@ import {
 } from '../../actors/durable/code/values.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../actors/durable/effects/attempt.ts'
+import { createLogger, type Logger, type UserLog } from '../../actors/durable/logger.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { strictJson } from '../../base/json.ts'
+import { traceIdOf, traceparentOf } from '../../base/tracer.ts'
 import {
   abbreviate,
   checkSize,
@@ -26,6 +28,7 @@ import { Secrets } from './secrets.ts'
 export interface EffectThread {
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
+  readonly userLog?: UserLog | undefined
   /** The attempt has appended chunks to its log. */
   onPublished?(): void
   /** Default: the effect's own `run`. */
@@ -81,6 +84,8 @@ async function perform(
     attempt: task.attempts,
     actor: { ...actor },
     secrets: secrets.values(),
+    log: loggerOf(claim, thread, secrets),
+    traceparent: traceparentOf(claim.trace),
     publish: publisher(claim, thread, secrets),
   }
   const output = await (thread.run?.(effect, input.value, context) ??
@@ -92,6 +97,21 @@ async function perform(
     const { message } = exceptionOf(error, (text) => secrets.hide(text))
     return invalidOutput(`${effect.name} has returned, but its output cannot be stored: ${message}`)
   }
+}
+
+function loggerOf(
+  { effect, actor, task, trace }: Claim,
+  { userLog }: EffectThread,
+  secrets: Secrets,
+): Logger {
+  const origin = {
+    ...actor,
+    effect: effect.name,
+    attempt: task.attempts,
+    traceId: traceIdOf(trace),
+  }
+  const hide = (text: string): string => secrets.hide(text)
+  return createLogger(userLog?.level ?? 'error', (line) => userLog?.write(origin, [line]), hide)
 }
 
 function publisher({ effect, chunks }: Claim, thread: EffectThread, secrets: Secrets) {

@@ -19,6 +19,7 @@ export interface News {
 export interface UserThreadConfig {
   readonly tree: Omit<NodeActorOptions, 'audit'>
   readonly compressLinks: boolean
+  readonly logLevel: NodeSpec['logLevel']
   readonly code: Code
   readonly codeAgeMs: number
   readonly news: News

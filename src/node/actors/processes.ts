@@ -152,11 +152,12 @@ export class ActorProcesses implements UserShardDeps {
     const { spec } = must(this.#node, 'user shards start after the node')
     // The audit log's options have the node's key.
     const { audit: _, ...tree } = spec.tree
-    const { compressLinks } = spec
+    const { compressLinks, logLevel } = spec
     const codeAgeMs = Math.floor(performance.now() - this.#switchedMs)
     return {
       tree,
       compressLinks,
+      logLevel,
       code: this.#code(this.#deployed),
       codeAgeMs,
       news: this.#news(spec),

@@ -18,10 +18,12 @@ import { runUserThread } from '../../runtime/threads/user-thread.ts'
 import { warmUp } from '../deploy/bundles.ts'
 import { beginCheck, type CheckTask, checkPage } from '../deploy/check.ts'
 import { serveTelemetry } from '../telemetry/shard-report.ts'
+import { openTracer } from '../telemetry/tracing.ts'
 import { attemptStarter } from './effects.ts'
 import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
 import { type Code, describeCode, loadCode } from './load.ts'
 import { NEWS, type News, type UserThreadConfig } from './messages.ts'
+import { NodeUserLog } from './user-log.ts'
 
 const MAX_POLL_MS = 100
 const ASK_MS = 60_000
@@ -51,6 +53,8 @@ async function createDeps(
   log: Log,
   file: ActivityFile,
 ): Promise<Omit<ShardDeps, 'openStore'>> {
+  const tracer = await openTracer(config.tree.node, log)
+  const userLog = new NodeUserLog(log, config.logLevel)
   const { configured, deployed } = await loadCode(config.code)
   // After the imports, which may install polyfills.
   freezeSharedObjects()
@@ -69,10 +73,12 @@ async function createDeps(
     codeAgeMs: config.codeAgeMs,
     suspensionOf: guard.suspensionOf,
     stackOf,
+    telemetry: { userLog, tracer },
     startAttempt: attemptStarter({
       external: () => external,
       runUserCode: guard.run,
       environment: process.env,
+      userLog,
     }),
     disk: unavailable,
     saveRoster: unavailable,
@@ -92,7 +98,10 @@ async function createDeps(
     async onReady(ready) {
       external = ready.external
       ready.serve(HAND_OVER, () => waitForHost(ready, 'hand-over'))
-      ready.serve(FINISH, () => waitForHost(ready, 'retire'))
+      ready.serve(FINISH, async () => {
+        await waitForHost(ready, 'retire')
+        await tracer?.flush()
+      })
       const stop = serveTelemetry(ready, meter)
       return async () => stop()
     },

@@ -225,7 +225,7 @@ const log = z.strictObject({
   slowMs: integer(0, 600_000)
     .default(ETCD_LIMITS.slowMs)
     .describe(
-      'Log client requests that take at least this many milliseconds, without keys or values. 0 disables it',
+      'Log client requests that take at least this many milliseconds, without keys or values, but with the actor and handler of a call. 0 disables it',
     ),
 })
 

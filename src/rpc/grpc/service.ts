@@ -37,7 +37,7 @@ export interface ServiceDefinition {
 export interface CallTrace {
   /** Undefined if the call named no existing namespace. */
   readonly namespace: string | undefined
-  /** Log fields. They never contain keys or values. */
+  /** Log fields. They contain no values, and no keys but those of actors. */
   fields(): object
   /** Added to the response headers. */
   readonly metadata?: HeaderFields | undefined

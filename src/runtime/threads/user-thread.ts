@@ -59,5 +59,5 @@ function createLog(main: SocketPort<ToWorker, ToMain>): Log {
     const texts = Object.values(fields).filter((each) => typeof each === 'string')
     if (budget.take(texts.join('').length)) post(level, fields, text)
   }
-  return { debug() {}, info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
+  return { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
 }

@@ -325,6 +325,7 @@ deployments:
         input: text 98304
         task: count
         bytes: count
+        trace: { (added): text 72 }
 "durable actor: record":
   (sample):
     (key): kind/kÃ©
@@ -343,6 +344,7 @@ deployments:
           dueMs: count
           repeat: text 128
           attempts: count
+          trace: { (added): text 72 }
       outbox:
         (list 2048):
           to: { kind: text 63, key: text 512 }
@@ -352,6 +354,7 @@ deployments:
           bytes: count
           sequence: count
           sentMs: count
+          trace: { (added): text 72 }
       lastSequence: count
       overflowFrom: count
       overflowTo: count
@@ -451,6 +454,7 @@ deployments:
       createdMs: count
       dueMs: { (optional): count }
       failed: { (added): { count: count, last: count } }
+      trace: { (added): text 72 }
 etcd users and roles:
   (sample):
     - (key): etcd-auth/state

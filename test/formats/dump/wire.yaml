@@ -338,6 +338,7 @@
           once: { (optional): { hash: text 63, checksum: text 63 } }
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
+          trace: { (added): text 72 }
     (reply):
       (list 48):
         (optional):
@@ -470,7 +471,12 @@
           from: { kind: text 63, key: text 512 }
           to: { kind: text 63, key: text 512 }
           messages:
-            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+            (list 64):
+              sequence: count
+              handler: text 63
+              input: text 98304
+              task: count
+              trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }
     (error):
       (sample): "0xc0"
@@ -3801,6 +3807,7 @@
           once: { (optional): { hash: text 63, checksum: text 63 } }
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
+          trace: { (added): text 72 }
     (reply):
       (list 48):
         (optional):
@@ -4244,7 +4251,12 @@
           from: { kind: text 63, key: text 512 }
           to: { kind: text 63, key: text 512 }
           messages:
-            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+            (list 64):
+              sequence: count
+              handler: text 63
+              input: text 98304
+              task: count
+              trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }
     (error):
       (sample): "0xc0"
@@ -4292,7 +4304,12 @@
           from: { kind: text 63, key: text 512 }
           to: { kind: text 63, key: text 512 }
           messages:
-            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+            (list 64):
+              sequence: count
+              handler: text 63
+              input: text 98304
+              task: count
+              trace: { (added): text 72 }
       clock: { (optional): { maxTs: id, issuedTs: id } }
     (reply):
       cursors: { (list 128): { (optional): count } }
@@ -5238,7 +5255,12 @@
           from: { kind: text 63, key: text 512 }
           to: { kind: text 63, key: text 512 }
           messages:
-            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+            (list 64):
+              sequence: count
+              handler: text 63
+              input: text 98304
+              task: count
+              trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }
     (error):
       (sample): "0xc0"

@@ -62,9 +62,11 @@ import type {
   Schemas,
 } from '../handler.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
+import type { Logger } from '../logger.ts'
 import { exceptionOf } from './exception.ts'
 import { repeatText } from './repeat.ts'
 import { RowAccess } from './row-access.ts'
+import { RunNotes } from './run-notes.ts'
 import { boundedJson, checkedJson, observed } from './values.ts'
 
 /** The due time of a repeating timer that has just been set. */
@@ -81,6 +83,8 @@ export interface HandlerServices {
   readonly recoveredMs?: number | undefined
   /** The cluster version is below 22, so the limits of Plasma 0.2.0 apply. */
   readonly isUpgrading?: boolean
+  /** Without it, the handler's log is discarded. */
+  readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
   random(bound: number): number
 }
@@ -152,6 +156,10 @@ export class HandlerContext
 
   get connections(): Connections {
     return this.#rows.connections
+  }
+
+  get log(): Logger {
+    return (this.#services.notes ?? new RunNotes('error', false)).logger
   }
 
   get lastEvent(): number {
@@ -322,6 +330,14 @@ export class HandlerContext
   readonly reportError = (error: unknown): void => {
     this.#checkWritable()
     this.#caught ??= { error }
+  }
+
+  readonly traceStep = (
+    name: string,
+    step: { startMs: number; error?: string | undefined },
+  ): void => {
+    this.#checkWritable()
+    this.#services.notes?.addStep(name, this.nowMs - step.startMs, step.error)
   }
 
   #request(send: Send, options: RequestOptions): number {

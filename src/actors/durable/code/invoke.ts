@@ -11,14 +11,16 @@ import type { Invocation, InvocationResult, Rejected } from '../../../core/durab
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
+import type { Telemetry } from '../host/run-reports.ts'
 import { exceptionOf } from './exception.ts'
 import { HandlerContext, type HandlerServices, UNSCHEDULED } from './handler-context.ts'
 import { LiveState } from './live-state.ts'
 import { nextDueMs } from './repeat.ts'
+import type { RunNotes } from './run-notes.ts'
 import { loadValue } from './state.ts'
 import { parseInput, rejectPromise } from './values.ts'
 
-export interface UserCode {
+export interface UserCode extends Telemetry {
   readonly kinds: ReadonlyMap<string, DurableActor>
   readonly run: RunUserCode
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
@@ -29,7 +31,13 @@ export interface UserCode {
 
 /** Lets the simulator watch a run of a handler, or postpone it. `record` is as the handler finds it. */
 export type Intercept = (
-  run: { invocation: Invocation; record: ActorRecord; actor: ActiveActor; nowMs: number },
+  run: {
+    invocation: Invocation
+    record: ActorRecord
+    actor: ActiveActor
+    nowMs: number
+    notes?: RunNotes
+  },
   invoke: () => InvocationResult,
 ) => InvocationResult
 

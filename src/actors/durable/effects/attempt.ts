@@ -13,6 +13,8 @@ export interface Claim {
   readonly task: Task
   /** The attempt appends to it, if its effect streams. */
   readonly chunks?: ChunkLog | undefined
+  /** The trace context of the attempt's own span, once it starts. */
+  readonly trace?: string | undefined
 }
 
 /**

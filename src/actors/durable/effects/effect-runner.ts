@@ -4,6 +4,7 @@
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
+import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import { isFinal } from '../../../core/durable/run.ts'
@@ -49,6 +50,7 @@ interface Pool {
 interface Attempt extends Claim {
   readonly token: number
   readonly deadlineMs: number
+  readonly span: Span | undefined
   readonly timer: Timer
   /** Undefined once it has ended. */
   abort: ReturnType<StartAttempt> | undefined
@@ -75,6 +77,7 @@ export class EffectRunner {
   readonly #limits: DurableLimits
   readonly #start: StartAttempt | undefined
   readonly #sender: ReportSender
+  readonly #tracer: Tracer | undefined
   readonly #pools = new Map<Effect, Pool>()
   readonly #attempts = new Map<number, Attempt>()
   /** The latest attempt of each task. */
@@ -88,10 +91,12 @@ export class EffectRunner {
     limits: DurableLimits,
     start: StartAttempt | undefined,
     createSender: (options: BatchSenderOptions<Report, 'report-attempts'>) => ReportSender,
+    tracer?: Tracer,
   ) {
     this.#context = context
     this.#limits = limits
     this.#start = start
+    this.#tracer = tracer
     // The attempts of an earlier generation may still be running.
     this.#lastToken = context.random(2 ** 26) * 2 ** 26
     this.#sender = createSender({
@@ -164,12 +169,15 @@ export class EffectRunner {
   start(claim: Claim): void {
     const context = this.#context
     const token = ++this.#lastToken
+    const { trace } = claim.task
+    const span = trace ? this.#tracer?.start(`effect ${claim.effect.name}`, trace) : undefined
     const attempt: Attempt = {
       ...claim,
       token,
+      span,
       deadlineMs: context.nowMs + claim.effect.timeoutMs,
       timer: context.createTimer(() => this.#onTimer(attempt)),
-      abort: this.#start?.(claim, context.self, token),
+      abort: this.#start?.({ ...claim, trace: span?.trace }, context.self, token),
       latest: undefined,
       hasPlace: true,
       published: 0,
@@ -211,6 +219,7 @@ export class EffectRunner {
     if (attempt?.abort === undefined) return
     const isUnexpected = result.type === 'threw' && !isFinal(result)
     const error = isUnexpected ? result.message : undefined
+    this.#measure(attempt, result.type, result.type === 'returned' ? undefined : result.message)
     this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
   }
 
@@ -253,7 +262,19 @@ export class EffectRunner {
     const outcome = failedOutcome({ reason: 'timeout', message, isUndetermined: true })
     this.#context.mark('durable.effect-timeout')
     attempt.abort?.('timeout')
+    this.#measure(attempt, 'timeout', message)
     this.#finish(attempt, 'timeout', outcome, message)
+  }
+
+  #measure(
+    { effect, actor, task, deadlineMs, span }: Attempt,
+    outcome: string,
+    error?: string,
+  ): void {
+    const { meter, nowMs } = this.#context
+    const seconds = (nowMs - (deadlineMs - effect.timeoutMs)) / 1000
+    meter.observe(`plasma_actor_effect_seconds{effect="${effect.name}"}`, seconds)
+    span?.finish({ ...actor, effect: effect.name, attempt: task.attempts, outcome }, error)
   }
 
   /** With an `error`, the outcome counts only if no attempt is left. */
@@ -268,7 +289,8 @@ export class EffectRunner {
     if (error !== undefined && context.nowMs >= pool.nextLogMs) {
       pool.nextLogMs = context.nowMs + LOG_INTERVAL_MS
       const fields = { ...actor, effect: effect.name, attempt: task.attempts, error }
-      context.log.warn(fields, 'attempt of effect failed')
+      const traceId = traceIdOf(attempt.span?.trace)
+      context.log.warn({ ...fields, ...(traceId && { traceId }) }, 'attempt of effect failed')
     }
     const random = (bound: number): number => context.random(bound)
     const failures = failedAttempts(task) + 1
@@ -323,6 +345,7 @@ export class EffectRunner {
     abort?.('cancelled')
     attempt.abort = undefined
     if (abort !== undefined) this.#publish(attempt)
+    if (abort !== undefined) this.#measure(attempt, 'cancelled')
     attempt.latest = undefined
     attempt.timer.cancel()
     this.#leave(attempt)

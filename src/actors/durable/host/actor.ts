@@ -99,7 +99,7 @@ class HostActor implements Actor<HostProtocol> {
 
   constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
     const { durableActors = [], runUserCode = (_, run) => run(), stackOf = () => '' } = deps
-    const { intercept, suspensionOf } = deps
+    const { intercept, suspensionOf, telemetry } = deps
     const startMs = context.nowMs - (deps.codeAgeMs ?? 0)
     const { node, workers, durable: limits = DURABLE_LIMITS } = options
     const { requestTimeoutMs } = options.limits
@@ -108,12 +108,13 @@ class HostActor implements Actor<HostProtocol> {
     this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
     this.#meter = new WorkMeter(context, userShards(options))
     this.#services = {
-      code: { kinds, run: runUserCode, stackOf, intercept, suspensionOf },
+      code: { kinds, run: runUserCode, stackOf, intercept, suspensionOf, ...telemetry },
       effects: new EffectRunner(
         context,
         limits,
         deps.startAttempt,
         (sending) => new BatchSender(context, sending),
+        telemetry?.tracer,
       ),
       limits,
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),

@@ -13,6 +13,7 @@ import {
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
+import { roleOf } from '../../../core/durable/iam.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type {
@@ -31,6 +32,7 @@ import { nextDueMs } from '../code/repeat.ts'
 import type { Claims } from '../effects/claims.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import type { HostContext } from './host-context.ts'
+import { RunReports } from './run-reports.ts'
 import type { Scheduler } from './scheduler.ts'
 
 const LOG_INTERVAL_MS = 1000
@@ -78,6 +80,7 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
   readonly recoveredMs: number | undefined
+  readonly reports: RunReports
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -98,6 +101,7 @@ export class HostEnvironment implements Environment, Authorizer {
     this.recoveredMs = region?.descriptor.recoveredMs
     this.#context = context
     this.#code = code
+    this.reports = new RunReports(code)
     this.#scheduler = scheduler
   }
 
@@ -108,6 +112,11 @@ export class HostEnvironment implements Environment, Authorizer {
   get hasBudget(): boolean {
     const { queued, batch } = this.#running
     return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
+  }
+
+  get trace(): string | undefined {
+    const { trace } = this.reports
+    return trace && this.hasClusterVersion(VERSION_0_3) ? trace : undefined
   }
 
   /** Those of the actor whose job is running. */
@@ -143,14 +152,21 @@ export class HostEnvironment implements Environment, Authorizer {
     const startUs = context.stopwatchUs()
     const { actor } = queued
     const isUpgrading = !this.hasClusterVersion(VERSION_0_3)
-    const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading }
+    const report = this.reports.begin(invocation)
+    const { notes } = report
+    const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading, notes }
     const run = () => invoke(this.#code, invocation, record, actor, services)
-    const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
+    const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
-    context.meter.observe(
-      `plasma_actor_handler_seconds{kind="${this.#label(invocation)}"}`,
-      seconds,
-    )
+    const { kind, handler, source } = invocation
+    const isQuery = source === 'call' && roleOf(this.#code.kinds.get(kind), handler) === 'query'
+    this.reports.end(report, result, isQuery)
+    // Callers choose the names, but only those that the code has get further.
+    if (result.type !== 'rejected')
+      context.meter.observe(
+        `plasma_actor_handler_seconds{kind="${kind}",handler="${handler}"}`,
+        seconds,
+      )
     this.#scheduler.countHandler()
     if (result.type === 'returned' && record.state.length > LARGE_STATE_BYTES)
       this.#noteLargeState(invocation, record)
@@ -200,6 +216,7 @@ export class HostEnvironment implements Environment, Authorizer {
   settle(outcome: 'kept' | 'deleted' | 'undone'): void {
     const { queued, batch } = this.#running
     const { actor } = queued
+    this.reports.settle(outcome === 'undone')
     if (outcome === 'undone') {
       actor.state?.rollback()
       actor.usedRows?.rollback()
@@ -262,18 +279,20 @@ export class HostEnvironment implements Environment, Authorizer {
 
   observe(invocation: Invocation, outcome: Observed): void {
     this.#observed.push([invocation, outcome])
+    if (outcome.type === 'rejected') this.reports.discard(invocation)
   }
 
   endBatch(isCommitted: boolean): void {
     const observed = this.#observed
     this.#observed = []
+    this.reports.endBatch(isCommitted)
     this.#claims.endBatch(isCommitted)
     if (isCommitted) for (const [invocation, outcome] of observed) this.#report(invocation, outcome)
   }
 
   #report(invocation: Invocation, outcome: Observed): void {
     const { meter } = this.#context
-    const { source, task } = invocation
+    const { source, task, dueMs } = invocation
     const kind = this.#label(invocation)
     if (outcome.type === 'dead') {
       this.mark('durable.dead-letter')
@@ -283,6 +302,11 @@ export class HostEnvironment implements Environment, Authorizer {
     }
     const label = OUTCOME_LABELS[outcome.type]
     meter.count(`plasma_actor_${source}s_total{kind="${kind}",outcome="${label}"}`)
+    if (dueMs !== undefined && outcome.type !== 'rejected')
+      meter.observe(
+        `plasma_actor_timer_lag_seconds{kind="${kind}"}`,
+        Math.max(0, this.nowMs - dueMs) / 1000,
+      )
     if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
     if (outcome.type === 'returned' || outcome.type === 'dropped') return
     this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)

@@ -298,6 +298,7 @@ export class Executor implements Runnable {
     error: RegionWriteError | undefined,
   ): void {
     const { scheduler, cache, environment } = this.#options
+    environment.reports.endQueries(error === undefined)
     for (const queued of queries) this.#end(queued, error)
     const present = [...used].filter((actor) => this.actors.get(actor.row) === actor)
     for (const actor of present) cache.touch(actor, this.actors)

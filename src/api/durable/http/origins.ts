@@ -16,7 +16,8 @@ export interface OriginOptions {
 const COMMON = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
 
 export const PREFLIGHT_HEADERS = {
-  'access-control-allow-headers': 'authorization, content-type, idempotency-key, last-event-id',
+  'access-control-allow-headers':
+    'authorization, content-type, idempotency-key, last-event-id, traceparent, tracestate',
   'access-control-max-age': '7200',
 }
 

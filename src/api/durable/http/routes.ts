@@ -153,6 +153,7 @@ function callRequest({ id, headers }: RoutedRequest, body: Buffer): Bytes | Stat
     handler,
     input,
     idempotencyKey,
+    traceparent: headers.traceparent,
     ...NO_SESSION,
   })
 }

@@ -14,7 +14,7 @@ const ACTOR = { id: 'number', kind: 'string', key: 'string' } as const
 /** The type of each field, by the type of the message. `?` marks an optional one. */
 const FIELDS = {
   auth: { token: 'string?' },
-  call: { ...ACTOR, name: 'string', idempotencyKey: 'string?' },
+  call: { ...ACTOR, name: 'string', idempotencyKey: 'string?', traceparent: 'string?' },
   subscribe: { ...ACTOR, after: 'number?', isResumed: 'boolean?' },
   watch: { ...ACTOR, name: 'string' },
   stream: { ...ACTOR, name: 'string' },

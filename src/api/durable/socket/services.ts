@@ -126,8 +126,8 @@ export class NodeSocketServices implements SocketServices {
   }
 
   call(message: ClientMessage<'call'>, done: Answer<string>): void {
-    const { kind, key, name: handler, body: input, idempotencyKey = '' } = message
-    const request = { kind, key, handler, input, idempotencyKey, ...NO_SESSION }
+    const { kind, key, name: handler, body: input, idempotencyKey = '', traceparent } = message
+    const request = { kind, key, handler, input, idempotencyKey, traceparent, ...NO_SESSION }
     const fields = { ...CALL_FIELDS, ...this.#pending?.fields }
     const stream = new CallStream(fields, this.#peer, 0, (result) => done(outcomeOf(result)))
     const call = this.#node.server.open(stream)

@@ -49,6 +49,8 @@ export interface CallActorRequest {
   readonly ackedBelow: bigint;
   /** Up to 256 bytes. For 24 hours, calls to this actor by the same principal with the same key are applied once. */
   readonly idempotencyKey: string;
+  /** The caller's span, as in the W3C header. It replaces the metadata of that name, which all calls of a batch share. */
+  readonly traceparent?: string | undefined;
 }
 
 export interface CallLocalActorRequest {
@@ -465,6 +467,7 @@ function createBaseCallActorRequest(): CallActorRequest {
     sequence: 0n,
     ackedBelow: 0n,
     idempotencyKey: "",
+    traceparent: undefined,
   };
 }
 
@@ -499,6 +502,9 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
     }
     if (message.idempotencyKey !== "") {
       writer.uint32(66).string(message.idempotencyKey);
+    }
+    if (message.traceparent !== undefined) {
+      writer.uint32(74).string(message.traceparent);
     }
     return writer;
   },
@@ -578,6 +584,14 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
             }
 
             message.idempotencyKey = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.traceparent = reader.string();
             continue;
           }
         }

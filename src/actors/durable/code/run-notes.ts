@@ -1,0 +1,52 @@
+/** What one run of a handler says about itself: the lines of its log, and the steps of its trace. */
+
+import type { LogLevel } from '../../../base/ports.ts'
+import type { SpanStep } from '../../../base/tracer.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
+import { createLogger, type Logger, type LogLine } from '../logger.ts'
+
+const MAX_LINES = 64
+const MAX_LENGTH = 32 * 1024
+const MAX_STEPS = 128
+const MAX_STEP_NAME_LENGTH = 200
+
+export class RunNotes {
+  readonly lines: LogLine[] = []
+  readonly steps: SpanStep[] = []
+  droppedLines = 0
+  /** Set when the handler has ended. */
+  isClosed = false
+  readonly #level: LogLevel
+  readonly #isTraced: boolean
+  #logger: Logger | undefined
+  #length = 0
+
+  constructor(level: LogLevel, isTraced: boolean) {
+    this.#level = level
+    this.#isTraced = isTraced
+  }
+
+  /** Most handlers never ask for it. */
+  get logger(): Logger {
+    this.#logger ??= createLogger(this.#level, (line) => this.#addLine(line))
+    return this.#logger
+  }
+
+  /** Never throws, or a handler would fail only when it is sampled. */
+  addStep(name: unknown, durationMs: number, error: unknown): void {
+    if (!this.#isTraced || this.isClosed || this.steps.length === MAX_STEPS) return
+    if (typeof name !== 'string' || !Number.isFinite(durationMs)) return
+    this.steps.push({
+      name: abbreviate(name, MAX_STEP_NAME_LENGTH),
+      durationMs: Math.max(0, durationMs),
+      error: typeof error === 'string' ? abbreviate(error) : undefined,
+    })
+  }
+
+  #addLine(line: LogLine): void {
+    if (this.isClosed) return
+    this.#length += line.length
+    if (this.lines.length < MAX_LINES && this.#length <= MAX_LENGTH) this.lines.push(line)
+    else this.droppedLines++
+  }
+}

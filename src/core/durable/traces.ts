@@ -1,0 +1,49 @@
+/**
+ * Passes a handler's trace context on to the work that it has started. That happens after the handler's limits were
+ * checked, so that sampling never makes it fail.
+ */
+
+import { MAX_SEND_BYTES } from './limits.ts'
+import { type ActorRecord, type Send, sumBytes } from './record.ts'
+import { readTask, replaceTask, type TaskRows } from './tasks.ts'
+
+/** Of one handler's messages, and of its tasks. It bounds what tracing adds to a commit. */
+const MAX_TRACED = 128
+/** What the encoding adds to a context. */
+const FIELD_BYTES = 2
+
+interface Started {
+  readonly record: ActorRecord
+  readonly sends: readonly Send[]
+  readonly effects: readonly number[]
+}
+
+/** A reply needs no context, because its requester's task has one. */
+export function tracedSends(sends: readonly Send[], trace: string): Send[] {
+  const bytes = trace.length + FIELD_BYTES
+  let left = Math.min(MAX_TRACED, Math.floor((MAX_SEND_BYTES - sumBytes(sends)) / bytes))
+  return sends.map((send) =>
+    send.handler !== '' && left-- > 0 ? { ...send, trace, bytes: send.bytes + bytes } : send,
+  )
+}
+
+/** Returns the record with the new timers and tasks. Each run of a repeating timer begins its own trace instead. */
+export function tracedRecord(
+  before: ActorRecord,
+  started: Started,
+  trace: string,
+  rows: TaskRows,
+): ActorRecord {
+  const old = new Set(before.timers)
+  const timers = started.record.timers.map((timer) =>
+    old.has(timer) || timer.repeat !== '' ? timer : { ...timer, trace },
+  )
+  const requests = started.sends.filter(({ handler, task }) => handler !== '' && task !== 0)
+  const ids = [...started.effects, ...requests.map(({ task }) => task)]
+  let record: ActorRecord = { ...started.record, timers }
+  for (const id of ids.slice(0, MAX_TRACED)) {
+    const task = readTask(rows, id)
+    if (task !== undefined) record = replaceTask(record, rows, task, { ...task, trace })
+  }
+  return record
+}
