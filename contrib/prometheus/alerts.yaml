@@ -169,6 +169,30 @@ groups:
           summary: "One in 100 writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more"
           description: A slow disk delays clients and can cause elections.
 
+      - alert: PlasmaSlowHandlers
+        expr: histogram_quantile(0.99, sum by (job, kind, handler, le) (rate(plasma_actor_handler_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "One in 100 runs of {{ $labels.kind }}.{{ $labels.handler }} takes {{ $value | humanizeDuration }} or more"
+          description: It delays all actors of its thread. Make it do less at a time, or move the work to an effect.
+
+      - alert: PlasmaSlowEffects
+        expr: histogram_quantile(0.5, sum by (job, effect, le) (rate(plasma_actor_effect_seconds_bucket[5m]))) > 15
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Half of the attempts of {{ $labels.effect }} take {{ $value | humanizeDuration }} or more"
+          description: Check the service that it calls. The threshold is half of the default timeout; exclude effects that are meant to take long.
+
+      - alert: PlasmaTimersLate
+        expr: histogram_quantile(0.99, sum by (job, kind, le) (rate(plasma_actor_timer_lag_seconds_bucket[5m]))) > 10
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "One in 100 timers of {{ $labels.kind }} is late by {{ $value | humanizeDuration }} or more"
+          description: Look for slow handlers, and for postponed ones in the log. If too many timers are due at once, spread them or add nodes.
+
       - alert: PlasmaThreadBlocked
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(plasma_event_loop_lag_seconds_bucket[5m]))) > 0.5
         for: 10m

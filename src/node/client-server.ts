@@ -183,10 +183,9 @@ export async function startClientServer(
       pageGuard(spec),
     ),
   })
-  if (audit === undefined) return { ...server, access }
   const close = async (): Promise<void> => {
     await server.close()
-    await closeAudit(access)
+    await Promise.all([audit && closeAudit(access), tracer?.flush()])
   }
   return { ...server, access, close }
 }

@@ -1,9 +1,9 @@
 /** For each alert rule, series that make it fire: one sample per minute, in promtool's notation. */
 
-/** A histogram whose observations are all between 1 and 2 seconds. */
-const slow = (name: string) => ({
-  [`${name}_bucket{le="1"}`]: '0x70',
-  [`${name}_bucket{le="2"}`]: '0+60x70',
+/** A histogram whose observations are all between `seconds` and twice that. */
+const slow = (name: string, seconds = 1) => ({
+  [`${name}_bucket{le="${seconds}"}`]: '0x70',
+  [`${name}_bucket{le="${2 * seconds}"}`]: '0+60x70',
   [`${name}_bucket{le="+Inf"}`]: '0+60x70',
 })
 
@@ -40,6 +40,9 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
   PlasmaDeploymentFailed: { 'plasma_deployment_failed{}': '1x70' },
   PlasmaAuditChainDamaged: { 'plasma_audit_changes_damaged_total{}': '1x70' },
   PlasmaSlowDisk: slow('plasma_batch_seconds'),
+  PlasmaSlowHandlers: slow('plasma_actor_handler_seconds'),
+  PlasmaSlowEffects: slow('plasma_actor_effect_seconds', 30),
+  PlasmaTimersLate: slow('plasma_actor_timer_lag_seconds', 30),
   PlasmaThreadBlocked: slow('plasma_event_loop_lag_seconds'),
   PlasmaClockOffset: { 'plasma_clock_offset_seconds{}': '-6x70' },
 }

@@ -15,6 +15,7 @@ import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
+import { parcel } from '../support/traced-actors.ts'
 import { FIRING } from './alert-cases.ts'
 
 const PROMETHEUS = '/usr/bin/prometheus'
@@ -39,7 +40,7 @@ const panelQueries: readonly string[] = JSON.parse(read('contrib/grafana/plasma.
 
 /** These depend on the speed and the free space of the machine. */
 const HOST_ALERTS =
-  /SlowDisk|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing|BackupFailed/
+  /SlowDisk|SlowHandlers|TimersLate|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing|BackupFailed/
 /** It appears only once the audit log is damaged. */
 const ABSENT_METRICS = ['plasma_audit_changes_damaged_total']
 
@@ -118,10 +119,10 @@ describe('Prometheus scraping a cluster', { skip: unlessInstalled(PROMETHEUS) },
   }
 
   before(async () => {
-    const actors = join(ROOT, 'test/support/bank-actors.ts')
+    const actors = ['bank', 'traced'].map((name) => join(ROOT, `test/support/${name}-actors.ts`))
     backups = mkdtempSync(join(tmpdir(), 'plasma-backups-'))
     const schedule = [`backup.directory=${backups}`, 'backup.intervalSeconds=3']
-    const sets = ['shards=0', `actors=["${actors}"]`, ...schedule]
+    const sets = ['shards=0', `actors=${JSON.stringify(actors)}`, ...schedule]
     const started = await startIamCluster({ sets })
     cluster = started.cluster
     const token = await createFirstAdministrator(started)
@@ -184,6 +185,8 @@ async function useEveryService({ endpoints }: TestCluster, token: string): Promi
     await client.kv.put('key', 'value')
     await assert.rejects(client.kv.put('', 'value'))
     await client.actor(bankAccount, 'ada').deposit({ amount: 1 })
+    await client.actor(parcel, 'p').ship()
+    await client.actor(parcel, 'p').remind(0)
     await db.transact(async (txn) => txn.namespace('default').put('key', 'value'))
   } finally {
     client.close()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { Telemetry } from '../../src/actors/durable/host/run-reports.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
@@ -29,13 +30,14 @@ export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
   readonly actors: readonly DurableActor[] | (() => readonly DurableActor[])
   /** The variables that effects get. */
   readonly environment?: Readonly<Record<string, string>>
+  readonly telemetry?: Telemetry
 }
 
 export class DurableWorld extends FlareWorld {
   /** The definitions on the node that receives requests. */
   routerKinds: readonly DurableActor[] = []
 
-  constructor({ actors, region, environment = {}, ...options }: DurableWorldOptions) {
+  constructor({ actors, region, environment = {}, telemetry, ...options }: DurableWorldOptions) {
     super({
       flare: {
         ...FLARE_OPTIONS,
@@ -43,11 +45,13 @@ export class DurableWorld extends FlareWorld {
       },
       userActors: (name) => ({
         durableActors: typeof actors === 'function' ? actors() : actors,
+        telemetry,
         startAttempt: (...args) => {
           // That of a node which has crashed meanwhile sends nothing.
           const external = this?.cluster.node(name).external(1)
           const runUserCode: RunUserCode = (_, run) => run()
-          return attemptStarter({ external: () => external, runUserCode, environment })(...args)
+          const thread = { runUserCode, environment, userLog: telemetry?.userLog }
+          return attemptStarter({ external: () => external, ...thread })(...args)
         },
       }),
       ...options,

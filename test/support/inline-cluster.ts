@@ -67,7 +67,7 @@ export interface ClusterOptions {
   /** Called at each start of a node. */
   readonly userActors?: (
     name: NodeName,
-  ) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode' | 'startAttempt'>
+  ) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode' | 'startAttempt' | 'telemetry'>
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */

@@ -44,11 +44,15 @@ export function describeRun(
   const steps =
     isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
   const isLimiter = definition !== undefined && 'isLimiter' in definition
-  const notes = steps?.notes ?? [
+  const work = steps?.notes ?? [
     ...(isLimiter && result.type === 'returned'
       ? sendNotes(result)
       : notesOf(run, result, definition)),
   ]
+  const lines = (run.notes?.lines ?? []).map(
+    ({ text, fields }) => `logs ${show(text)}${fields === undefined ? '' : ` ${show(fields)}`}`,
+  )
+  const notes = [...work, ...lines]
   const more = notes.length - MAX_NOTES
   const isDeleted = result.type === 'returned' && result.record.stateVersion === 0
   return {
