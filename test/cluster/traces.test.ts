@@ -127,6 +127,17 @@ describe('traces of three nodes', { timeout: 180_000 }, () => {
     await logged('"slow call"', '"kind":"parcel","key":"warm","handler":"remind"')
   })
 
+  it('continue the field of a call on a WebSocket', async (t) => {
+    const traceId = '44'.repeat(16)
+    const socket = new WebSocket(`ws://${cluster.endpoints[0]}/v1/socket`)
+    t.after(() => socket.close())
+    await once(socket, 'open')
+    const call = { type: 'call', id: 1, kind: 'parcel', key: 'socket', name: 'ship' }
+    socket.send(JSON.stringify({ type: 'auth' }))
+    socket.send(JSON.stringify({ ...call, traceparent: traceparentOf(traceId) }))
+    await spansOf(traceId, 5)
+  })
+
   it('are connected across two actors, an effect and kill -9 of the leader', async () => {
     const traceId = '22'.repeat(16)
     const leader = await leadingNode()
@@ -165,8 +176,13 @@ describe('traces of three nodes', { timeout: 180_000 }, () => {
       async () => unanswered > 0,
     )
     await ship()
-    const running = cluster.nodes.flatMap((_, i) => (cluster.isRunning(i) ? cluster.child(i) : []))
-    for (const { code } of await Promise.all(running.map((child) => child.stop())))
-      assert.equal(code, 0)
+    // A stopping node would wait for them.
+    await until(
+      WAIT_MS,
+      () => 'the effects have not ended',
+      async () => (await client.actors.inspect(depot, 'b'))?.state.traceparents.length === 3,
+    )
+    const child = cluster.child(await leadingNode())
+    assert.equal((await child.stop('SIGTERM', WAIT_MS)).code, 0)
   })
 })
