@@ -8,7 +8,7 @@ import { type ActorRecord, type Send, sumBytes } from './record.ts'
 import { readTask, replaceTask, type TaskRows } from './tasks.ts'
 
 /** Of one handler's messages, and of its tasks. It bounds what tracing adds to a commit. */
-const MAX_TRACED = 128
+export const MAX_TRACED = 128
 /** What the encoding adds to a context. */
 const FIELD_BYTES = 2
 

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { stripVTControlCharacters } from 'node:util'
+import { scenario } from 'plasma-cluster/sim'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 import { createLogger, type LogLine, type UserLog } from '../../../src/actors/durable/logger.ts'
 import {
@@ -12,6 +14,7 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
+import { printLog } from '../../../src/cli/dev/log.ts'
 import { NodeUserLog } from '../../../src/node/actors/user-log.ts'
 import { DurableWorld } from '../../support/durable-world.ts'
 import { recordingLog } from '../../support/recording-log.ts'
@@ -203,4 +206,18 @@ test('a thread drops lines beyond its rate, and says how many', (t) => {
     log.records.slice(written).map(({ lines, text }) => lines ?? text),
     [1000 - written, 'again'],
   )
+})
+
+test('plasma dev prints a line with its actor and fields', (t) => {
+  const { mock } = t.mock.method(console, 'log', () => {})
+  const origin = { kind: 'order', key: '1', handler: 'pay' }
+  const line = { level: 30, time: '', ...origin, text: 'paid', fields: { cents: 5 } }
+  printLog(JSON.stringify({ ...line, msg: 'actor log' }), { root: '', inputs: [] })
+  const printed = stripVTControlCharacters(mock.calls[0]?.arguments[0])
+  assert.match(printed, / order\/1 pay: paid cents=5$/)
+})
+
+test("the simulator's report shows a run's lines", async () => {
+  const failing = scenario({ actors: [clerk] }, ({ cluster }) => cluster.actor(clerk, 'a').fail())
+  await assert.rejects(failing, /logs "failing"/)
 })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { MAX_TRACE_BYTES } from '../../../src/base/tracer.ts'
 import { Batch, type LoadedActor } from '../../../src/core/durable/batch.ts'
 import { wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
@@ -11,6 +12,7 @@ import {
   overflowRecord,
 } from '../../../src/core/durable/record.ts'
 import { addResult, evict } from '../../../src/core/durable/sessions.ts'
+import { MAX_TRACED } from '../../../src/core/durable/traces.ts'
 import {
   MAX_RESERVED_WRITE_BYTES,
   MAX_VALUE_BYTES,
@@ -87,6 +89,8 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
   for (let i = 0; batch.hasSpaceFor(last); i++) batch.write(`a/0\0c${i}`, new Uint8Array(1000))
   batch.setRecord(last, largest)
   batch.write('a/last\0r', new Uint8Array(limits.ROW_LIMITS.write.bytes))
+  // The trace contexts of a handler's tasks do not count towards that limit.
+  batch.write('a/last\0t', new Uint8Array(MAX_TRACED * MAX_TRACE_BYTES))
   batch.write('a/0\0o0', overflowRecord.encode(largest.outbox.slice(limits.MAX_SENDS)))
   let bytes = 0
   for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
