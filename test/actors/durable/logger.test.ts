@@ -1,9 +1,12 @@
 /** `context.log` and `flow.log`. */
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { stripVTControlCharacters } from 'node:util'
-import { scenario } from 'plasma-cluster/sim'
+import { simulate } from 'plasma-cluster/sim'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 import { createLogger, type LogLine, type UserLog } from '../../../src/actors/durable/logger.ts'
 import {
@@ -217,7 +220,15 @@ test('plasma dev prints a line with its actor and fields', (t) => {
   assert.match(printed, / order\/1 pay: paid cents=5$/)
 })
 
-test("the simulator's report shows a run's lines", async () => {
-  const failing = scenario({ actors: [clerk] }, ({ cluster }) => cluster.actor(clerk, 'a').fail())
-  await assert.rejects(failing, /logs "failing"/)
+test("the simulator's report shows a run's lines", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-logger-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const failing = simulate({
+    directory,
+    actors: [clerk],
+    seed: 1,
+    shrinkMs: 0,
+    workload: ({ cluster }) => cluster.actor(clerk, 'a').fail(),
+  })
+  await assert.rejects(failing, /logs 'failing'/)
 })
