@@ -3,7 +3,7 @@
 export const OUTLINE = {
   Actors: ['defineDurableActor', 'DurableActorOptions', 'declareDurableActor', 'ActorIam', 'z'],
   Handlers: ['handler', 'internalHandler', 'query', 'ApplicationError'],
-  Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat'],
+  Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat', 'Logger'],
   'End users and connections': [
     'AuthorizeRequest',
     'EndUser',

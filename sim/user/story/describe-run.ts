@@ -5,7 +5,7 @@ import { runEntry } from '../../../src/actors/durable/code/run-entry.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import type { RunEntry } from '../../../src/core/durable/history-entry.ts'
 import type { InvocationResult } from '../../../src/core/durable/run.ts'
-import { detailOf, notesOf, showHandler } from '../../../src/formats/history.ts'
+import { detailOf, notesOf, show, showHandler } from '../../../src/formats/history.ts'
 import { nameOf } from '../states.ts'
 import { isWorkflow } from '../workflows.ts'
 import { describeSteps } from './describe-steps.ts'
@@ -27,10 +27,14 @@ export function describeRun(
   const steps =
     isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
   const isLimiter = definition !== undefined && 'isLimiter' in definition
-  const notes =
+  const work =
     result.type === 'rejected'
       ? [`cannot run: ${result.text}`]
       : (steps?.notes ?? notesOf(isLimiter ? onlySends(entry) : entry))
+  const lines = (run.notes?.lines ?? []).map(
+    ({ text, fields }) => `logs ${show(text)}${fields === undefined ? '' : ` ${show(fields)}`}`,
+  )
+  const notes = [...work, ...lines]
   const more = notes.length - MAX_NOTES
   const isDeleted = result.type === 'returned' && result.record.stateVersion === 0
   return {

@@ -268,6 +268,9 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_batch_seconds: 'Time until a write batch is durable.',
   plasma_actor_active: 'Durable actors in memory.',
   plasma_actor_handler_seconds: 'Run time of a handler or timer of a durable actor.',
+  plasma_actor_effect_seconds: 'Duration of an attempt of an effect.',
+  plasma_actor_timer_lag_seconds:
+    "Time from when an actor's timer was due to the commit of its run.",
   plasma_actor_messages_total: 'Messages to durable actors: returned, threw, postponed or dropped.',
   plasma_actor_timers_total: 'Timers of durable actors: returned, threw, postponed or dropped.',
   plasma_actor_requests_total: 'Requests between durable actors: returned, threw or postponed.',

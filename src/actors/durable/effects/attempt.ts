@@ -15,6 +15,8 @@ export interface Claim {
   readonly chunks?: ChunkLog | undefined
   /** Its last report has its duration, for the actor's history. */
   readonly isTimed?: boolean
+  /** The trace context of the attempt's own span, once it starts. */
+  readonly trace?: string | undefined
 }
 
 /**
