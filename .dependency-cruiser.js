@@ -19,6 +19,7 @@ const PROTOCOLS = [
 /** The limits that also give the config its defaults. */
 const DEFAULTS = ['src/actors/**/options.ts', 'src/api/limits.ts']
 const RUNTIME_API = 'src/runtime/index.ts'
+const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
 const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
@@ -179,6 +180,8 @@ const PACKAGES = {
   ws: ['src/api/durable/socket/server.ts'],
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
+  htm: PAGES,
+  preact: PAGES,
   pino: ['src/node'],
   yaml: ['src/node/config', 'sim/engine/faults'],
   zod: [

@@ -126,6 +126,8 @@ describe('the packed package', () => {
       '/dashboard/main.js',
       '/dashboard/style.css',
       '/dashboard/uplot.js',
+      '/dashboard/preact.js',
+      '/dashboard/htm-preact.js',
     ]) {
       const { status: code, body } = await fetchPage({ address: ready.http, path })
       assert.equal(code, 200, `${path}: ${body}`)

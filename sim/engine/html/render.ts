@@ -6,12 +6,17 @@ import { gzipSync } from 'node:zlib'
 import { packageFile } from '../../../src/node/config/own-files.ts'
 import type { Trace } from '../trace/types.ts'
 
+const LIBRARIES = ['htm', 'htm/preact', 'preact']
+
 /** The trace is embedded as base64, so no key or value in it can be taken for markup. */
 export function renderHtml(trace: Trace): string {
   const directory = packageFile('sim/engine/html/page')
   const read = (name: string): string => readFileSync(join(directory, name), 'utf8')
   const modules = readdirSync(directory).filter((name) => name.endsWith('.js'))
   const imports = modules.map((name) => [`page/${name}`, moduleUrl(read(name))])
+  for (const name of LIBRARIES) {
+    imports.push([name, moduleUrl(readFileSync(new URL(import.meta.resolve(name)), 'utf8'))])
+  }
   const parts: Readonly<Record<string, string>> = {
     style: `<style>\n${read('style.css')}</style>`,
     trace: gzipSync(JSON.stringify(trace), { level: 3 }).toString('base64'),

@@ -3,6 +3,7 @@
  * itself, and only from its own origin. So `/dashboard` is on the HTTP port, and `/inspector` on the client port.
  */
 
+import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -10,6 +11,10 @@ import { type HttpResponse, type HttpRoutes, onlyMethod, text } from '../../rpc/
 
 /** Files served from installed packages. */
 const LIBRARIES: Readonly<Record<string, string>> = {
+  'htm.js': 'htm',
+  'htm-preact.js': 'htm/preact',
+  'preact.js': 'preact',
+  'preact-hooks.js': 'preact/hooks',
   'uplot.js': 'uplot/dist/uPlot.iife.min.js',
   'uplot.css': 'uplot/dist/uPlot.min.css',
 }
@@ -21,12 +26,17 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   svg: 'image/svg+xml',
 }
 
-const HEADERS = {
-  'cache-control': 'no-cache',
-  'content-security-policy':
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-  'referrer-policy': 'no-referrer',
+/** An import map must be inline, so the policy allows it by its hash. */
+function headersOf(body: string) {
+  const [, importMap] = /<script type="importmap">(.*?)<\/script>/s.exec(body) ?? []
+  const inline = importMap ? ` 'sha256-${hash('sha256', importMap, 'base64')}'` : ''
+  return {
+    'cache-control': 'no-cache',
+    'content-security-policy':
+      `default-src 'none'; script-src 'self'${inline}; style-src 'self'; img-src 'self'; connect-src 'self'; ` +
+      "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    'referrer-policy': 'no-referrer',
+  }
 }
 
 export const dashboardPages = (directory: string, page: 'dashboard' | 'inspector'): HttpRoutes => ({
@@ -48,7 +58,7 @@ async function serveFile(directory: string, name: string): Promise<HttpResponse>
   try {
     // Synchronous, so that pipelined requests cannot hold a descriptor each.
     const body = readFileSync(path, 'utf8')
-    return { status: 200, type, body, headers: HEADERS }
+    return { status: 200, type, body, headers: headersOf(body) }
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return NOT_FOUND
     throw error

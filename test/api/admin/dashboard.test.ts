@@ -69,7 +69,10 @@ describe('dashboard files', () => {
         [200, type],
       )
       const policy = response.headers.get('content-security-policy') ?? ''
-      assert.match(policy, /^default-src 'none'; script-src 'self'; style-src 'self'; /)
+      assert.match(
+        policy,
+        /^default-src 'none'; script-src 'self'( 'sha256-\S+')?; style-src 'self'; /,
+      )
       assert.doesNotMatch(policy, /unsafe|https?:|\*/)
       assert.equal(await response.text(), readFileSync(join(FILES, name), 'utf8'))
     }
@@ -80,10 +83,11 @@ describe('dashboard files', () => {
     const page = (await Promise.all(pages)).join()
     assert.doesNotMatch(page, /<script>|<style|\sstyle=|\son\w+=/)
     const referenced = Array.from(
-      page.matchAll(/(?:src|href)="([^"]+)"/g),
+      page.matchAll(/(?:src="|href="|"\.\/)([^"]+)"/g),
       ([, path]) => `/${path}`,
     )
     assert.ok(referenced.includes('/dashboard/main.js'))
+    assert.ok(referenced.includes('/inspector/preact.js'))
     for (const path of referenced) assert.equal((await get(path)).status, 200, path)
   })
 

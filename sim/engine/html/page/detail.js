@@ -1,6 +1,7 @@
 /** The selected event with its cause and effects, and an actor's state at that event. */
 
-import { byId, control, element, formatDuration, formatTime, plural } from './display.js'
+import { html, render } from 'htm/preact'
+import { byId, control, formatDuration, formatTime, plural } from './display.js'
 import { placeOf, summaryOf } from './run.js'
 
 /** @typedef {import('./diagram.js').View} View */
@@ -11,17 +12,16 @@ const MAX_FIELDS = 500
 const MAX_ACTORS = 50
 
 /** @param {View} view */
-export function drawDetail({ run, selected }) {
+export const drawDetail = (view) => render(html`<${Detail} ...${view} />`, byId('detail'))
+
+/** @param {View} view */
+function Detail({ run, selected }) {
   const event = run.events[selected]
-  if (event === undefined) {
-    byId('detail').replaceChildren(element('p', 'muted', 'Click an event.'))
-    return
-  }
-  /** @type {(title: string, indexes: number[]) => HTMLElement[]} */
+  if (event === undefined) return html`<p class="muted">Click an event.</p>`
+  /** @type {(title: string, indexes: number[]) => unknown} */
   const links = (title, indexes) =>
-    indexes.some((index) => index >= 0)
-      ? [element('h3', '', title), ...indexes.slice(0, MAX_EFFECTS).map((each) => link(run, each))]
-      : []
+    indexes.some((index) => index >= 0) &&
+    html`<h3>${title}</h3>${indexes.slice(0, MAX_EFFECTS).map((each) => link(run, each))}`
   const [cause, partner] = [run.causes[selected], run.partners[selected]]
   /** @param {number} index */
   const distance = (index) => formatDuration(Math.abs(event.atUs - run.events[index]?.atUs))
@@ -30,31 +30,26 @@ export function drawDetail({ run, selected }) {
       ? `Returned ${distance(partner)} later`
       : `Called ${distance(partner)} earlier`
   const effects = run.effectsOf(selected)
-  const isCauseMissing = cause < 0 && event.cause !== undefined
-  byId('detail').replaceChildren(
-    element(
-      'p',
-      '',
-      element('b', '', placeOf(event)),
-      element('span', 'muted', ` · ${event.type} at ${formatTime(event.atUs)}`),
-    ),
-    element('code', '', summaryOf(event)),
-    ...(event.notes ?? []).map((note) => element('p', 'note', note)),
-    ...links(partnerTitle, [partner]),
-    ...links(`Cause, ${distance(cause)} earlier`, cause === partner ? [] : [cause]),
-    ...(isCauseMissing ? [element('h3', '', 'Its cause is not in the recording.')] : []),
-    // To a user, an effect is a call of an API.
-    ...links(run.isStory ? 'Led to' : plural(effects.length, 'effect'), effects),
-  )
+  // To a user, an effect is a call of an API.
+  const effectsTitle = run.isStory ? 'Led to' : plural(effects.length, 'effect')
+  return html`
+    <p><b>${placeOf(event)}</b><span class="muted"> · ${event.type} at ${formatTime(event.atUs)}</span></p>
+    <code>${summaryOf(event)}</code>
+    ${event.notes?.map((note) => html`<p class="note">${note}</p>`)}
+    ${links(partnerTitle, [partner])}
+    ${links(`Cause, ${distance(cause)} earlier`, cause === partner ? [] : [cause])}
+    ${cause < 0 && event.cause !== undefined && html`<h3>Its cause is not in the recording.</h3>`}
+    ${links(effectsTitle, effects)}`
 }
 
-/** @type {(run: Run, index: number, text?: string) => HTMLElement} */
-function link(run, index, text) {
-  const event = run.events[index]
-  const button = element('button', 'link', text ?? `${placeOf(event)}: ${summaryOf(event)}`)
-  button.dataset.event = String(index)
-  return button
-}
+/** @type {(run: Run, index: number, text?: string) => unknown} */
+const link = (
+  { events },
+  index,
+  text,
+) => html`<button key=${index} class="link" data-event=${index}>
+  ${text ?? `${placeOf(events[index])}: ${summaryOf(events[index])}`}
+</button>`
 
 /** Shows the chosen actor, or else all, beginning with that of the selected event. @param {View} view */
 export function drawState({ run, selected }) {
@@ -63,16 +58,16 @@ export function drawState({ run, selected }) {
   const places = value ? [value] : [...new Set([own, ...run.processes])].slice(0, MAX_ACTORS)
   const parts = places.flatMap((place) => {
     const state = stateOf(run, place, selected)
-    return value || state.length === 0 ? state : [element('h4', '', place), ...state]
+    return state ? html`${!value && html`<h4>${place}</h4>`}${state}` : []
   })
-  const none = element('p', 'muted', 'No state is recorded up to this event.')
-  byId('state').replaceChildren(...(parts.length > 0 ? parts : [none]))
+  const none = html`<p class="muted">No state is recorded up to this event.</p>`
+  render(html`${parts.length > 0 ? parts : none}`, byId('state'))
 }
 
-/** @type {(run: Run, place: string, selected: number) => HTMLElement[]} */
+/** @type {(run: Run, place: string, selected: number) => unknown} */
 function stateOf(run, place, selected) {
   const { previous, last } = run.lastChanges(place, selected)
-  if (last < 0) return []
+  if (last < 0) return undefined
   const after = fieldsOf(run.stateAfter(last))
   const isUnchanged = previous < 0 || (run.isStory && last !== selected)
   const before = isUnchanged ? after : fieldsOf(run.stateAfter(previous))
@@ -81,29 +76,25 @@ function stateOf(run, place, selected) {
   const rows = [...new Set([...changed, ...paths])].slice(0, MAX_FIELDS).map((path, i) => {
     const [old, value] = [before.get(path) ?? '', after.get(path) ?? '']
     const isChanged = i < changed.length
-    const cells = isChanged ? [element('del', '', old), element('ins', '', value)] : [value]
-    const className = isChanged ? 'changed' : ''
-    return element(
-      'tr',
-      className,
-      element('td', '', ...breakable(path)),
-      element('td', '', ...cells),
-    )
+    return html`<tr class=${isChanged ? 'changed' : ''}>
+      <td>${breakable(path)}</td>
+      <td>${isChanged ? html`<del>${old}</del><ins>${value}</ins>` : value}</td>
+    </tr>`
   })
   const { name, atUs } = run.events[last]
   const by = place === 'shared' ? '' : ` by ${name}`
   const omitted = paths.length - rows.length
-  return [
+  const origin =
     last === selected
-      ? element('p', 'muted', previous < 0 ? 'First recorded here' : 'Changed by this event')
-      : link(run, last, `Last changed at ${formatTime(atUs, run.isStory ? 3 : 6)}${by}`),
-    element('table', '', ...rows),
-    element('p', 'muted', omitted > 0 ? `and ${plural(omitted, 'more field')}` : ''),
-  ]
+      ? html`<p class="muted">${previous < 0 ? 'First recorded here' : 'Changed by this event'}</p>`
+      : link(run, last, `Last changed at ${formatTime(atUs, run.isStory ? 3 : 6)}${by}`)
+  return html`${origin}
+    <table>${rows}</table>
+    <p class="muted">${omitted > 0 && `and ${plural(omitted, 'more field')}`}</p>`
 }
 
 /** Lets a long path wrap before its dots. @param {string} path */
-const breakable = (path) => path.split(/(?=\.)/).flatMap((part) => [part, element('wbr', '')])
+const breakable = (path) => path.split(/(?=\.)/).map((part) => html`${part}<wbr />`)
 
 /**
  * The leaves of a JSON value, by path.

@@ -6,18 +6,6 @@ export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(
 /** @param {string} id of an `input` or a `select` */
 export const control = (id) => /** @type {HTMLInputElement} */ (byId(id))
 
-/**
- * @param {string} tag
- * @param {string} className
- * @param {...(Node | string)} children
- */
-export function element(tag, className, ...children) {
-  const node = document.createElement(tag)
-  node.className = className
-  node.append(...children)
-  return node
-}
-
 const UNITS_US = { d: 86_400e6, h: 3600e6, m: 60e6 }
 
 /** From ten minutes on, as in `30d 2m 1.500 s`. @param {number} us */

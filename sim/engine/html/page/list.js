@@ -1,6 +1,7 @@
 /** The list of events. Only the rows in view exist in the document. */
 
-import { byId, countWhile, element, formatTime } from './display.js'
+import { html, render } from 'htm/preact'
+import { byId, countWhile, formatTime } from './display.js'
 import { placeOf, restOf, titleOf } from './run.js'
 
 /** @typedef {import('./diagram.js').View} View */
@@ -19,21 +20,17 @@ export function drawList({ run, listed, selected }) {
   const count = Math.ceil(list.clientHeight / ROW_HEIGHT) + 1
   const shown = listed.slice(first, first + count).map((index) => {
     const event = run.events[index]
-    const notes = event.notes?.map((note) => element('span', 'note', note)) ?? []
-    const row = element(
-      'div',
-      `row ${event.type} ${index === run.explanation.at(-1) ? 'error' : ''}`,
-      element('span', 'step', String(run.steps[index] || '')),
-      element('time', '', formatTime(event.atUs, run.isStory ? 3 : 6)),
-      element('span', '', placeOf(event)),
-      element('span', '', element('b', '', titleOf(event)), restOf(event), ...notes),
-    )
-    row.dataset.event = String(index)
-    row.ariaCurrent = String(index === selected)
-    return row
+    const notes = event.notes?.map((note) => html`<span class="note">${note}</span>`)
+    const style = `row ${event.type} ${index === run.explanation.at(-1) ? 'error' : ''}`
+    return html`<div key=${index} class=${style} data-event=${index} aria-current=${index === selected}>
+      <span class="step">${run.steps[index] || ''}</span>
+      <time>${formatTime(event.atUs, run.isStory ? 3 : 6)}</time>
+      <span>${placeOf(event)}</span>
+      <span><b>${titleOf(event)}</b>${restOf(event)}${notes}</span>
+    </div>`
   })
-  const empty = element('p', 'muted', 'No event matches the filters.')
-  rows.replaceChildren(...(listed.length === 0 ? [empty] : shown))
+  const empty = html`<p class="muted">No event matches the filters.</p>`
+  render(html`${listed.length === 0 ? empty : shown}`, rows)
 }
 
 /** Scrolls as little as possible to show the selected event. @param {View} view */

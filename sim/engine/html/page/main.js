@@ -1,9 +1,10 @@
 /** The page's entry point: loads the embedded trace, and connects the controls to the view. */
 
+import { html, render } from 'htm/preact'
 import { Axis } from './axis.js'
 import { drawDetail, drawState } from './detail.js'
 import { Diagram } from './diagram.js'
-import { byId, control, countWhile, element, formatTime, plural } from './display.js'
+import { byId, control, countWhile, formatTime, plural } from './display.js'
 import { drawList, scrollToSelected } from './list.js'
 import { drawOverview, shareAt } from './overview.js'
 import { placeOf, Run, summaryOf } from './run.js'
@@ -35,9 +36,10 @@ function drawHeader() {
   const time = run.violationUs === undefined ? '' : ` at ${formatTime(run.violationUs, 3)}`
   const headline =
     violations.length === 0
-      ? ['No invariant was violated']
-      : ['Violation of ', element('span', 'error', violations[0].invariant), time]
-  byId('headline').replaceChildren(...headline)
+      ? html`No invariant was violated`
+      : html`Violation of <span class="error">${violations[0].invariant}</span>${time}`
+  byId('headline').replaceChildren()
+  render(headline, byId('headline'))
   document.title = `${name}: ${byId('headline').textContent}`
   byId('summary').textContent = [
     name,
@@ -49,9 +51,9 @@ function drawHeader() {
   const items = violations
     .slice(0, MAX_VIOLATIONS)
     .map(({ invariant, message }, i) =>
-      i === 0 ? element('li', '', message) : element('li', 'muted', `${invariant}: ${message}`),
+      i === 0 ? html`<li>${message}</li>` : html`<li class="muted">${invariant}: ${message}</li>`,
     )
-  byId('violations').replaceChildren(...items)
+  render(html`${items}`, byId('violations'))
   byId('replay').textContent = whole.replay
   byId('to-internals').hidden = run.trace.internals === undefined
   byId('to-story').hidden = run.trace === whole

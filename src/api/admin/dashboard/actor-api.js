@@ -1,5 +1,7 @@
 /** The inspector's client of the actors' HTTP API. It sends the viewer's token, which lasts as long as the tab. */
 
+/** @typedef {{ kind: string, durable: boolean, handlers: string[] }} Kind */
+
 const TOKEN = 'plasma-token'
 const TIMEOUT_MS = 15_000
 

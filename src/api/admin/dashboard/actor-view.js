@@ -1,133 +1,159 @@
-/** Renders one actor in the inspector. Keys, states and errors are hostile, and only ever become text. */
+/** One actor in the inspector. */
 
-import { byId, element, formatTime, NO_VALUE, setChildren } from './display.js'
+import { html } from 'htm/preact'
+import { codeOf, get, messageOf } from './actor-api.js'
+import { Events } from './actor-events.js'
+import { CallForm, useCall } from './call-form.js'
+import { formatDate, indented, NO_VALUE } from './display.js'
+import { Section, table } from './parts.js'
+import { useRead } from './read.js'
+import { actorLink, hashWith, link, pageLinks } from './view.js'
 
 /**
  * @typedef {import('../../../core/durable/types.ts').ActorSnapshot} Snapshot
  * @typedef {Omit<Snapshot, 'state' | 'page'> & { state: unknown }} Actor
  * @typedef {Omit<import('../../../core/durable/record.ts').Task, 'input'> & { input: unknown }} Task
  * @typedef {{ rows: { key: unknown, value: any }[], more: boolean }} Page
- * @typedef {Record<string, string>} View what the page shows, as in the URL's hash
+ * @typedef {import('./view.js').View} View
  */
 
-/** @returns {View} */
-export const currentView = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)))
+const PAGE_ROWS = '20'
 
-/** The current view with some changes. An empty value removes a member. @param {View} changes */
-export function hashWith(changes, view = currentView()) {
-  const members = Object.entries({ ...view, ...changes }).filter(([, value]) => value !== '')
-  return `#${new URLSearchParams(members)}`
+/** @param {string} kind @param {View} view */
+async function readActor(kind, { key = '', collection, row, task, letter }) {
+  const path = ['actors', kind, key, 'state']
+  /** @type {Actor | undefined} */
+  const actor = await get(path).catch((error) => {
+    if (codeOf(error) !== 'not-found') throw error
+  })
+  /** @type {(name: string | 0 | undefined, after?: string) => Promise<Page | undefined>} */
+  const page = async (name, after = '') =>
+    name ? (await get(path, { collection: name, after, limit: PAGE_ROWS })).page : undefined
+  const shown = collection ?? actor?.collections[0]?.name
+  const [rows, tasks, letters] = await Promise.all([
+    page(actor && shown, row),
+    page(actor?.tasks && '$tasks', task),
+    page(actor?.deadLetters && '$dead-letters', letter),
+  ])
+  return { key, actor, shown, rows, tasks, letters }
 }
 
-/** @param {string} text @param {string} href */
-export const link = (text, href, isCurrent = false) =>
-  element('a', { href, ...(isCurrent && { 'aria-current': 'true' }) }, text)
-
-/** Links to other pages of a list, whose position is the member `name` of the view. @param {string} name @param {string} next */
-export const pageLinks = (name, next) => [
-  ...(currentView()[name] ? [link('First page', hashWith({ [name]: '' }))] : []),
-  ...(next ? [link('Next page', hashWith({ [name]: next }))] : []),
-]
+/** @param {{ kind: import('./actor-api.js').Kind, view: View }} props */
+export function ActorView({ kind, view }) {
+  const { key = '', collection, row, task, letter } = view
+  const id = { kind: kind.kind, key }
+  const inputs = [key, collection, row, task, letter]
+  const { value, error } = useRead(() => readActor(id.kind, view), inputs)
+  const read = value?.key === key ? value : undefined
+  const actor = read?.actor
+  const [call, reply] = useCall(id)
+  const state =
+    actor &&
+    html`<${Section} id="state" title="State" note="version ${actor.stateVersion}">
+      <pre tabindex="0">${indented(actor.state)}</pre>
+    <//>`
+  return html`
+    <p id="summary" class=${error ? 'error' : 'muted'} role="status">
+      ${error ? messageOf(error) : read && !actor && 'This actor has no stored state. A call may create it.'}
+    </p>
+    <div class="columns">
+      ${state}
+      <${Section} id="call" title="Call a handler"><${CallForm} ...${kind} call=${call} />${reply}<//>
+    </div>
+    ${actor && read.letters && deadLetters(actor, read.letters, call)}
+    ${actor && read.tasks && tasks(actor, read.tasks)}
+    ${actor && timers(actor)}
+    ${actor && outbox(actor)}
+    ${read && html`<${Events} key=${key} id=${id} last=${actor?.lastEvent ?? 0} />`}
+    ${actor && collections(actor, read.shown, read.rows)}
+    ${actor && failures(actor)}`
+}
 
 /** @param {unknown} value */
-export const indented = (value) => JSON.stringify(value, null, 2) ?? ''
-/** @param {unknown} value */
-const json = (value) => element('code', {}, JSON.stringify(value) ?? NO_VALUE)
-/** @param {string} text */
-const muted = (text) => element('span', { class: 'muted' }, text)
-/** @param {{ kind: string, key: string }} actor */
-const actorLink = ({ kind, key }) => link(`${kind}/${key}`, hashWith({ kind, key }, {}))
-
-/** @param {number | undefined} timeMs */
-function when(timeMs) {
-  if (timeMs === undefined) return NO_VALUE
-  const day = new Date(timeMs).toLocaleDateString('sv')
-  return `${day === new Date().toLocaleDateString('sv') ? '' : `${day} `}${formatTime(timeMs)}`
-}
-
-/** @param {readonly string[]} headings @param {readonly (readonly (Node | string)[])[]} rows */
-function table(headings, rows) {
-  if (rows.length === 0) return []
-  const head = element('tr', {}, ...headings.map((text) => element('th', { scope: 'col' }, text)))
-  const body = rows.map((row) => element('tr', {}, ...row.map((cell) => element('td', {}, cell))))
-  const all = element('table', {}, element('thead', {}, head), element('tbody', {}, ...body))
-  return [element('div', { class: 'scrollable' }, all)]
-}
-
-/** Without content, it is hidden. @param {string} id @param {readonly (Node | string)[]} title @param {readonly Element[]} content */
-function section(id, title, content, isShown = content.length > 0) {
-  setChildren(byId(id), isShown ? [element('h2', {}, ...title), ...content] : [])
-}
+const json = (value) => html`<code>${JSON.stringify(value) ?? NO_VALUE}</code>`
 
 /** @param {string} name @param {Page | undefined} page */
 const rowLinks = (name, page) =>
   pageLinks(name, page?.more ? JSON.stringify(page.rows.at(-1)?.key) : '')
 
-/** An actor keeps the stack of each handler's latest exception. @param {Task} letter @param {Actor['failures']} failures */
-function deadLetter({ id, type, handler, input, peer, attempts, createdMs, error }, failures) {
-  const failure = failures.find((each) => each.handler === handler && error.endsWith(each.message))
-  const button = (/** @type {string} */ text) =>
-    element('button', { type: 'button', name: `$${text.toLowerCase()}`, value: `${id}` }, text)
-  const from = peer ? [' from ', actorLink(peer)] : []
-  const facts = [`${type} ${id}`, ...from, ` · created ${when(createdMs)} · attempts: ${attempts}`]
-  return element(
-    'article',
-    {},
-    button('Discard'),
-    button('Replay'),
-    element('p', {}, element('b', {}, handler), ' ', json(input)),
-    element('p', { class: 'muted' }, ...facts),
-    exception(error, failure?.stack ?? ''),
-  )
+/** @param {string} message @param {string | undefined} stack */
+const exception = (message, stack) =>
+  html`<pre><span class="error">${message}</span>${stack && `\n${stack}`}</pre>`
+
+/** @param {Actor} actor @param {Page} page @param {import('./call-form.js').Call} call */
+function deadLetters({ deadLetters: count, failures }, page, call) {
+  /** @param {{ value: Task }} row */
+  function letter({ value: { id, type, handler, input, peer, attempts, createdMs, error } }) {
+    // An actor keeps the stack of each handler's latest exception.
+    const thrown = failures.find((each) => each.handler === handler && error.endsWith(each.message))
+    const discard = () => confirm(`Delete dead letter ${id} for good?`) && call('$discard', `${id}`)
+    return html`<article key=${id}>
+      <button onClick=${discard}>Discard</button>
+      <button onClick=${() => call('$replay', `${id}`)}>Replay</button>
+      <p><b>${handler}</b> ${json(input)}</p>
+      <p class="muted">
+        ${type} ${id}${peer && [' from ', actorLink(peer)]} · created ${formatDate(createdMs)} · attempts: ${attempts}
+      </p>
+      ${exception(error, thrown?.stack)}
+    </article>`
+  }
+  return html`<${Section} id="dead-letters" title="Dead letters" note=${count} links=${rowLinks('letter', page)}>
+    ${page.rows.map(letter)}
+  <//>`
 }
 
-/** @param {string} message @param {string} stack */
-const exception = (message, stack) =>
-  element('pre', {}, element('span', { class: 'error' }, message), stack && `\n${stack}`)
-
-/** @param {Actor | undefined} actor @param {{ rows?: Page, tasks?: Page, letters?: Page }} pages */
-export function renderActor(actor, { rows, tasks, letters } = {}) {
-  const { timers = [], outbox = [], collections = [], failures = [] } = actor ?? {}
-  const state = actor ? [element('pre', { tabindex: '0' }, indented(actor.state))] : []
-  section('state', ['State ', muted(`version ${actor?.stateVersion}`)], state)
-  section(
-    'dead-letters',
-    ['Dead letters ', muted(`${actor?.deadLetters}`), ...rowLinks('letter', letters)],
-    letters?.rows.map(({ value }) => deadLetter(value, failures)) ?? [],
-    letters !== undefined,
-  )
-  const work = (tasks?.rows ?? []).map((/** @type {{ value: Task }} */ { value: task }) => [
-    element('span', {}, `${task.type} `, task.peer ? actorLink(task.peer) : ''),
+/** @param {Actor} actor @param {Page} page */
+function tasks(actor, page) {
+  const rows = page.rows.map((/** @type {{ value: Task }} */ { value: task }) => [
+    [`${task.type} `, task.peer && actorLink(task.peer)],
     task.handler,
     json(task.input),
-    `${task.attempts}`,
-    when(task.dueMs),
-    element('span', { class: 'error' }, task.error),
+    task.attempts,
+    formatDate(task.dueMs),
+    html`<span class="error">${task.error}</span>`,
   ])
-  section(
-    'tasks',
-    ['Effects, requests and retries ', muted(`${actor?.tasks}`), ...rowLinks('task', tasks)],
-    table(['Type', 'Handler', 'Input', 'Attempts', 'Due', 'Last error'], work),
-    tasks !== undefined,
-  )
-  const pending = timers.map(({ name, id, dueMs, repeat }) => [
+  return html`<${Section} id="tasks" title="Effects, requests and retries" note=${actor.tasks} links=${rowLinks('task', page)}>
+    ${table(['Type', 'Handler', 'Input', 'Attempts', 'Due', 'Last error'], rows)}
+  <//>`
+}
+
+/** @param {Actor} actor */
+function timers(actor) {
+  const rows = actor.timers.map(({ name, id, dueMs, repeat }) => [
     name,
     id || NO_VALUE,
-    when(dueMs),
+    formatDate(dueMs),
     repeat.replace(/^\d+$/, 'every $& ms') || NO_VALUE,
   ])
-  section('timers', ['Timers'], table(['Handler', 'ID', 'Due', 'Repeats'], pending))
-  const unsent = outbox.map(({ to, handler }) => [actorLink(to), handler || 'a reply'])
-  section('outbox', ['Unsent messages'], table(['To', 'Handler'], unsent))
-  const shown = currentView().collection ?? collections[0]?.name
-  const tabs = collections.map(({ name, count }) =>
+  const content = table(['Handler', 'ID', 'Due', 'Repeats'], rows)
+  return content && html`<${Section} id="timers" title="Timers">${content}<//>`
+}
+
+/** @param {Actor} actor */
+function outbox(actor) {
+  const rows = actor.outbox.map(({ to, handler }) => [actorLink(to), handler || 'a reply'])
+  const content = table(['To', 'Handler'], rows)
+  return content && html`<${Section} id="outbox" title="Unsent messages">${content}<//>`
+}
+
+/** @param {Actor} actor @param {string | undefined} shown @param {Page | undefined} page */
+function collections(actor, shown, page) {
+  if (actor.collections.length === 0) return undefined
+  const tabs = actor.collections.map(({ name, count }) =>
     link(`${name} (${count})`, hashWith({ collection: name, row: '' }), name === shown),
   )
-  const cells = rows?.rows.map(({ key, value }) => [json(key), json(value)]) ?? []
-  const title = ['Collections', ...tabs, ...rowLinks('row', rows)]
-  section('collections', title, table(['Key', 'Value'], cells), tabs.length > 0)
-  const thrown = failures.map(({ handler, atMs, message, stack }) =>
-    element('article', {}, `${handler} `, muted(when(atMs)), exception(message, stack)),
+  const rows = page?.rows.map(({ key, value }) => [json(key), json(value)]) ?? []
+  return html`<${Section} id="collections" title="Collections" links=${[tabs, rowLinks('row', page)]}>
+    ${table(['Key', 'Value'], rows)}
+  <//>`
+}
+
+/** @param {Actor} actor */
+function failures(actor) {
+  if (actor.failures.length === 0) return undefined
+  const thrown = actor.failures.map(
+    ({ handler, atMs, message, stack }) =>
+      html`<article>${handler} <span class="muted">${formatDate(atMs)}</span>${exception(message, stack)}</article>`,
   )
-  section('failures', ['Exceptions ', muted('the latest of each handler')], thrown.reverse())
+  return html`<${Section} id="failures" title="Exceptions" note="the latest of each handler">${thrown.reverse()}<//>`
 }

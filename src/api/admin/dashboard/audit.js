@@ -1,6 +1,9 @@
 /** Lists the latest denied and failed requests from the node's audit log. Requires `iam:audit:read`. */
 
-import { byId, eventItem, setChildren, setText } from './display.js'
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { eventItem, Section, TokenForm } from './parts.js'
+import { usePoll } from './poll.js'
 
 /**
  * A record from `/v1/iam/audit`, which encodes 64-bit integers as strings.
@@ -10,27 +13,32 @@ import { byId, eventItem, setChildren, setText } from './display.js'
 const MAX_RECORDS = 20
 const OUTCOMES = ['denied', 'failed']
 const TIMEOUT_MS = 10_000
+const INTERVAL_MS = 10_000
 
-export class AuditPanel {
-  /** A token that failed is not tried again, because each attempt would add a denial to the audit log. */
-  #failedToken = ''
-
-  /** @param {string} token empty if the user has not entered one */
-  async refresh(token) {
-    if (token === this.#failedToken) return
+/** @param {{ viewer: { token: string }, isPaused: boolean, onToken: (token: string) => void }} props */
+export function Audit({ viewer, isPaused, onToken }) {
+  const [records, setRecords] = useState(/** @type {AuditRecord[] | undefined} */ (undefined))
+  const [failure, setFailure] = useState({ token: '', text: '' })
+  // A token that failed is not tried again, because each attempt would add a denial to the audit log.
+  const hasFailed = viewer.token === failure.token
+  async function poll() {
     try {
-      const pages = await Promise.all(OUTCOMES.map((outcome) => fetchRecords(outcome, token)))
-      const records = pages.flat().sort((a, b) => Number(b.atMs) - Number(a.atMs))
-      setText(byId('audit-status'), records.length === 0 ? 'No denied requests.' : '')
-      setChildren(byId('audit-records'), records.slice(0, MAX_RECORDS).map(recordItem))
-      byId('token-form').hidden = true
+      const pages = await Promise.all(OUTCOMES.map((each) => fetchRecords(each, viewer.token)))
+      setRecords(pages.flat().sort((a, b) => Number(b.atMs) - Number(a.atMs)))
     } catch (error) {
-      this.#failedToken = token
-      setText(byId('audit-status'), error instanceof Error ? error.message : String(error))
-      setChildren(byId('audit-records'), [])
-      byId('token-form').hidden = false
+      setFailure({ ...viewer, text: error instanceof Error ? error.message : String(error) })
+      setRecords(undefined)
     }
   }
+  usePoll(!isPaused && !hasFailed && poll, [viewer], INTERVAL_MS)
+  const form = html`<${TokenForm} onToken=${onToken}>
+    Reading the audit log requires <code>iam:audit:read</code>. Access token or API key:
+  <//>`
+  return html`<${Section} id="audit" title="Denied requests" note="on this node">
+    ${hasFailed && form}
+    <p class="muted" role="status">${hasFailed ? failure.text : records?.length === 0 && 'No denied requests.'}</p>
+    <ol class="events">${records?.slice(0, MAX_RECORDS).map(recordItem)}</ol>
+  <//>`
 }
 
 /** @param {string} outcome @param {string} token @returns {Promise<readonly AuditRecord[]>} */

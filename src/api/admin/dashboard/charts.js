@@ -1,14 +1,9 @@
 /** The throughput and latency charts. They share a cursor; each shows its values at the cursor, or else the latest ones. */
 
-import {
-  byId,
-  element,
-  formatDuration,
-  formatNumber,
-  formatTime,
-  NO_VALUE,
-  setText,
-} from './display.js'
+import { html } from 'htm/preact'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { formatDuration, formatNumber, formatTime, NO_VALUE } from './display.js'
+import { Section } from './parts.js'
 
 /**
  * @typedef {import('./metrics.js').Point} Point
@@ -59,98 +54,77 @@ const MAX_GAP_MS = 15_000
 const MIN_SPAN_MS = 60_000
 /** uPlot hides a cursor that is outside the plot. */
 const NO_CURSOR = { left: -10, top: -10 }
+/** The slider moves the cursor for keyboard and touch users. Its maximum stands for the latest point. */
+const SLIDER_MAX = 150
 
-export class Charts {
-  /** Moves the cursor for keyboard and touch users. Its maximum stands for the latest point. */
-  #slider = /** @type {HTMLInputElement} */ (byId('time-slider'))
-  /** @type {readonly Point[]} */
-  #points = []
-  #charts
-
-  constructor() {
-    this.#charts = SPECS.map((spec) => new Chart(spec, (timeMs) => this.#showTime(timeMs)))
-    byId('charts').append(...this.#charts.map((chart) => chart.element))
-    this.#slider.addEventListener('input', () => {
-      const age = Number(this.#slider.max) - this.#slider.valueAsNumber
-      const point = age === 0 ? undefined : (this.#points.at(-1 - age) ?? this.#points[0])
-      for (const chart of this.#charts) chart.moveCursor(point?.timeMs)
-    })
+/** @param {{ points: readonly Point[] }} props */
+export function Charts({ points }) {
+  const [slidTo, slide] = useState(/** @type {number | undefined} */ (undefined))
+  const [cursorMs, setCursor] = useState(slidTo)
+  /** @param {{ target: HTMLInputElement }} event */
+  function onInput({ target }) {
+    const age = SLIDER_MAX - target.valueAsNumber
+    slide(age === 0 ? undefined : (points.at(-1 - age) ?? points[0])?.timeMs)
   }
-
-  /** @param {readonly Point[]} points */
-  update(points) {
-    this.#points = points
-    for (const chart of this.#charts) chart.update(points)
-  }
-
-  /** @param {number | undefined} timeMs */
-  #showTime(timeMs) {
-    const text = timeMs === undefined ? 'over a 10 s window' : `at ${formatTime(timeMs)}`
-    setText(byId('cursor-time'), text)
-    this.#slider.setAttribute('aria-valuetext', text)
-  }
+  const time = cursorMs === undefined ? 'over a 10 s window' : `at ${formatTime(cursorMs)}`
+  return html`<${Section} id="throughput" title="Throughput and latency" note=${time}>
+    <div id="charts">
+      ${SPECS.map((spec) => html`<${Chart} ...${{ spec, points, slidTo, cursorMs, setCursor }} />`)}
+    </div>
+    <label class="muted">
+      Show earlier values <input id="time-slider" type="range" min="1" max=${SLIDER_MAX}
+        defaultValue=${SLIDER_MAX} aria-valuetext=${time} onInput=${onInput} />
+    </label>
+  <//>`
 }
 
-class Chart {
-  element
-  #spec
-  #plot
-  /** The displayed value of each series. */
-  #values
-
-  /** @param {ChartSpec} spec @param {(timeMs: number | undefined) => void} onCursor */
-  constructor(spec, onCursor) {
-    this.#spec = spec
-    this.#values = spec.series.map(() => element('b', {}, NO_VALUE))
-    const labels = spec.series.map(({ label }) => element('span', {}, label))
-    const entries = labels.map((label, index) =>
-      element('div', {}, label, this.#values[index] ?? ''),
-    )
-    const legend = element('div', { class: 'legend' }, ...entries)
-    const frame = element('div', { class: 'plot', role: 'img', 'aria-label': spec.title })
-    this.element = element('figure', {}, element('h3', {}, spec.title), legend, frame)
-    const showValues = (/** @type {uPlot} */ plot) => {
-      const index = plot.cursor.idx ?? undefined
-      this.#showValues(plot, index)
-      onCursor(index === undefined ? undefined : plot.data[0][index])
-    }
-    const hooks = { setCursor: [showValues], setData: [showValues] }
-    this.#plot = new globalThis.uPlot(
-      { ...plotOptions(spec, frame, labels), hooks },
-      undefined,
-      frame,
-    )
-    new ResizeObserver(() => {
-      if (frame.clientWidth > 0) this.#plot.setSize({ width: frame.clientWidth, height: HEIGHT_PX })
-    }).observe(frame)
-  }
-
-  /** @param {readonly Point[]} points */
-  update(points) {
-    // A row without values breaks the lines.
-    /** @type {(Partial<Point> & { timeMs: number })[]} */
-    const rows = points.flatMap((point, index) => {
-      const previousMs = points[index - 1]?.timeMs ?? point.timeMs
-      return point.timeMs - previousMs > MAX_GAP_MS ? [{ timeMs: previousMs + 1 }, point] : [point]
+/** @param {{ spec: ChartSpec, points: readonly Point[], slidTo?: number, cursorMs?: number, setCursor: (timeMs?: number) => void }} props */
+function Chart({ spec, points, slidTo, cursorMs, setCursor }) {
+  const figure = useRef(document.body)
+  const plot = useRef(/** @type {uPlot | undefined} */ (undefined))
+  useLayoutEffect(() => {
+    const frame = /** @type {HTMLElement} */ (figure.current.lastElementChild)
+    const options = plotOptions(spec, frame, [...figure.current.querySelectorAll('.legend span')])
+    const report = (/** @type {uPlot} */ { data, cursor }) => setCursor(data[0]?.[cursor.idx ?? -1])
+    const hooks = { setCursor: [report], setData: [report] }
+    const created = new globalThis.uPlot({ ...options, hooks }, undefined, frame)
+    const observer = new ResizeObserver(() => {
+      if (frame.clientWidth > 0) created.setSize({ width: frame.clientWidth, height: HEIGHT_PX })
     })
-    const columns = this.#spec.series.map(({ field }) => rows.map((row) => row[field] ?? null))
-    this.#plot.setData([rows.map(({ timeMs }) => timeMs), ...columns])
-  }
-
-  /** @param {number | undefined} timeMs undefined hides the cursor */
-  moveCursor(timeMs) {
-    if (timeMs === undefined) this.#plot.setCursor(NO_CURSOR)
-    else this.#plot.setCursor({ left: this.#plot.valToPos(timeMs, 'x'), top: 0 })
-  }
-
-  /** @param {uPlot} plot @param {number | undefined} index */
-  #showValues(plot, index) {
-    for (const [series, node] of this.#values.entries()) {
-      const column = plot.data[series + 1] ?? []
-      const value = column[index ?? column.length - 1]
-      setText(node, typeof value === 'number' ? this.#spec.format(value) : NO_VALUE)
+    observer.observe(frame)
+    plot.current = created
+    return () => {
+      observer.disconnect()
+      created.destroy()
     }
-  }
+  }, [])
+  useLayoutEffect(() => plot.current?.setData(columnsOf(spec, points)), [points.at(-1)])
+  useLayoutEffect(() => {
+    const left = slidTo && plot.current?.valToPos(slidTo, 'x')
+    plot.current?.setCursor(left === undefined ? NO_CURSOR : { left, top: 0 })
+  }, [slidTo])
+  const point = cursorMs ? points.find(({ timeMs }) => timeMs === cursorMs) : points.at(-1)
+  const legend = spec.series.map(({ label, field }) => {
+    const value = point?.[field]
+    return html`<div><span>${label}</span><b>${value === undefined ? NO_VALUE : spec.format(value)}</b></div>`
+  })
+  return html`<figure ref=${figure}>
+    <h3>${spec.title}</h3>
+    <div class="legend">${legend}</div>
+    <div class="plot" role="img" aria-label=${spec.title} />
+  </figure>`
+}
+
+/** @param {ChartSpec} spec @param {readonly Point[]} points @returns {uPlot.AlignedData} */
+function columnsOf({ series }, points) {
+  // A row without values breaks the lines.
+  /** @type {(Partial<Point> & { timeMs: number })[]} */
+  const rows = points.flatMap((point, index) => {
+    const previousMs = points[index - 1]?.timeMs ?? point.timeMs
+    return point.timeMs - previousMs > MAX_GAP_MS ? [{ timeMs: previousMs + 1 }, point] : [point]
+  })
+  const columns = series.map(({ field }) => rows.map((row) => row[field] ?? null))
+  return [rows.map(({ timeMs }) => timeMs), ...columns]
 }
 
 /**

@@ -1,35 +1,30 @@
-/** The dashboard's entry point. Polls the node while the page is visible, one poll at a time, and renders the results. */
+/** The dashboard's entry point. Polls the node, and renders the results. */
 
-import { AuditPanel } from './audit.js'
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { Audit } from './audit.js'
 import { Charts } from './charts.js'
 import { eventsBetween, healthNotices } from './cluster.js'
-import { byId, element, eventItem, formatTime, setChildren, setText } from './display.js'
+import { formatTime } from './display.js'
 import { MetricHistory, parseMetrics } from './metrics.js'
-import { renderTables } from './tables.js'
+import { eventItem, mount, Section, TokenForm } from './parts.js'
+import { usePoll } from './poll.js'
+import { Tables } from './tables.js'
 
 /** @typedef {import('./cluster.js').Notice} Notice */
 
-const POLL_INTERVAL_MS = 2_000
 const REQUEST_TIMEOUT_MS = 5_000
-const POLLS_PER_AUDIT_REFRESH = 5
 const MAX_EVENTS = 30
 
 const history = new MetricHistory()
-const charts = new Charts()
-const audit = new AuditPanel()
-/** Kept in memory only. Empty until the user enters one. */
-let token = ''
-let isPaused = false
-let isPolling = false
-let polls = 0
-/** @type {ReturnType<typeof setTimeout> | undefined} */
-let timer
+/** Newest first. @type {(Notice & { timeMs: number })[]} */
+const events = []
 
 /** The node responded with 401 or 403. */
 class AccessDenied extends Error {}
 
-/** @param {string} path */
-async function get(path) {
+/** @param {string} path @param {string} token */
+async function get(path, token) {
   const response = await fetch(path, {
     headers: token === '' ? {} : { authorization: `Bearer ${token}` },
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
@@ -39,109 +34,91 @@ async function get(path) {
   return response.text()
 }
 
-async function poll() {
-  if (isPolling) return
-  isPolling = true
-  clearTimeout(timer)
-  try {
-    const [report, metrics] = await Promise.all([get('cluster'), get('metrics')])
-    const previous = history.latest
-    const scrape = {
-      timeMs: Date.now(),
-      report: JSON.parse(report),
-      metrics: parseMetrics(metrics),
-    }
-    history.add(scrape)
-    if (previous !== undefined) addEvents(eventsBetween(previous.report, scrape.report))
-    render(scrape)
-    if (polls++ % POLLS_PER_AUDIT_REFRESH === 0) void audit.refresh(token)
-  } catch (error) {
-    // Each further poll would add a denial to the audit log, so polling stops until a token is entered.
-    if (error instanceof AccessDenied) return renderSignIn()
-    renderUnreachable()
-  } finally {
-    isPolling = false
-  }
-  if (!isPaused && !document.hidden) timer = setTimeout(poll, POLL_INTERVAL_MS)
+/** Adds to `history` and `events`. @param {string} token @param {AbortSignal} signal */
+async function scrapeNode(token, signal) {
+  const [cluster, metrics] = await Promise.all([get('cluster', token), get('metrics', token)])
+  signal.throwIfAborted()
+  const [timeMs, report] = [Date.now(), JSON.parse(cluster)]
+  const changes = history.latest ? eventsBetween(history.latest.report, report) : []
+  for (const change of changes) events.unshift({ ...change, timeMs })
+  events.splice(MAX_EVENTS)
+  history.add({ timeMs, report, metrics: parseMetrics(metrics) })
+  document.title = `${report.cluster} · Plasma`
 }
 
-/** @param {import('./metrics.js').Scrape} scrape */
-function render(scrape) {
-  const { cluster, node, version, access } = scrape.report
-  document.title = `${cluster} · Plasma`
-  document.body.classList.remove('stale')
-  setSignInMode(false)
-  setText(
-    byId('source'),
-    `${version} · cluster ${cluster} · node ${node} · updated ${formatTime(scrape.timeMs)}`,
-  )
-  renderHealth(healthNotices(scrape.report))
-  charts.update(history.points)
-  renderTables(scrape, history)
-  byId('inspector').hidden = false
-  byId('inspector').setAttribute('href', `${scrape.report.clientUrl}/inspector`)
-  byId('audit').hidden = access === 'open'
-}
-
-/** The first notice is the headline. @param {readonly Notice[]} notices */
-function renderHealth([headline, ...warnings]) {
-  byId('health').className = headline?.severity ?? ''
-  setText(byId('health'), headline?.text ?? '')
-  const items = warnings.map(({ severity, text }) => element('li', { class: severity }, text))
-  setChildren(byId('warnings'), items)
-}
-
-function renderSignIn() {
-  setSignInMode(true)
-  byId('token-form').hidden = false
-  const text =
-    token === ''
-      ? 'This node requires authentication.'
-      : 'The token is invalid or lacks chainfire:server:read.'
-  renderHealth([{ severity: 'warning', text }])
-}
-
-/** In sign-in mode the token form replaces the page's sections. Otherwise it is part of the audit panel. @param {boolean} enabled */
-function setSignInMode(enabled) {
-  if (document.body.classList.contains('sign-in') === enabled) return
-  document.body.classList.toggle('sign-in', enabled)
-  if (enabled) byId('warnings').after(byId('token-form'))
-  else byId('audit-status').before(byId('token-form'))
-}
-
-function renderUnreachable() {
+/** The first notice is the headline. @param {string} outcome of the last poll @param {string} token @returns {readonly Notice[]} */
+function noticesOf(outcome, token) {
   const { latest } = history
-  document.body.classList.add('stale')
+  if (outcome === 'denied') {
+    const text = token
+      ? 'The token is invalid or lacks chainfire:server:read.'
+      : 'This node requires authentication.'
+    return [{ severity: 'warning', text }]
+  }
+  if (outcome !== 'stale') return latest ? healthNotices(latest.report) : []
   const text = latest
     ? `${latest.report.node} is not responding. Showing data from ${formatTime(latest.timeMs)}.`
     : 'The node is not responding.'
-  renderHealth([{ severity: 'error', text }])
+  return [{ severity: 'error', text }]
 }
 
-/** @param {readonly Notice[]} events */
-function addEvents(events) {
-  const list = byId('events')
-  for (const { severity, text } of events) list.prepend(eventItem(Date.now(), text, severity))
-  while (list.children.length > MAX_EVENTS) list.lastElementChild?.remove()
-  byId('no-events').hidden = list.children.length > 0
+function Dashboard() {
+  // The token is kept in memory only.
+  const [viewer, setViewer] = useState({ token: '' })
+  const [isPaused, setPaused] = useState(false)
+  const [{ outcome }, setPolled] = useState({ outcome: '' })
+  /** @param {AbortSignal} signal */
+  async function poll(signal) {
+    const outcome = await scrapeNode(viewer.token, signal).then(
+      () => 'fresh',
+      (error) => (error instanceof AccessDenied ? 'denied' : 'stale'),
+    )
+    if (!signal.aborted) setPolled({ outcome })
+    // Each further poll would add a denial to the audit log.
+    return outcome === 'denied' && 'stop'
+  }
+  usePoll(!isPaused && poll, [viewer])
+  /** @param {string} token */
+  function onToken(token) {
+    setViewer({ token })
+    setPaused(false)
+  }
+  const scrape = outcome === 'denied' ? undefined : history.latest
+  const [headline, ...warnings] = noticesOf(outcome, viewer.token)
+  const audit = html`<${Audit} ...${{ viewer, isPaused, onToken }} />`
+  return html`
+    <header>
+      <img src="dashboard/icon.svg" alt="" width="24" height="24" />
+      <strong>Plasma</strong>
+      ${scrape && html`<${Source} ...${scrape} />`}
+      <button onClick=${() => setPaused(!isPaused)}>${isPaused ? 'Resume' : 'Pause'}</button>
+    </header>
+    <main class=${outcome}>
+      <h1 id="health" role="status" class=${headline?.severity}>${headline?.text ?? 'Loading…'}</h1>
+      <ul id="warnings">${warnings.map(({ severity, text }) => html`<li class=${severity}>${text}</li>`)}</ul>
+      ${outcome === 'denied' && html`<${TokenForm} onToken=${onToken}>Access token or API key:<//>`}
+      ${scrape && html`<${Report} scrape=${scrape}>${scrape.report.access !== 'open' && audit}<//>`}
+    </main>
+    <footer>
+      Refreshes every 2 s while visible. The node that serves this page collects the status of the other nodes.
+    </footer>`
 }
 
-byId('token-form').addEventListener('submit', (event) => {
-  event.preventDefault()
-  const input = /** @type {HTMLInputElement} */ (byId('token'))
-  token = input.value.trim()
-  input.value = ''
-  void poll()
-  void audit.refresh(token)
-})
-byId('pause').addEventListener('click', () => {
-  isPaused = !isPaused
-  setText(byId('pause'), isPaused ? 'Resume' : 'Pause')
-  if (isPaused) clearTimeout(timer)
-  else void poll()
-})
-document.addEventListener('visibilitychange', () => {
-  if (document.hidden) clearTimeout(timer)
-  else if (!isPaused) void poll()
-})
-void poll()
+/** @param {import('./metrics.js').Scrape} scrape */
+const Source = ({ report: { version, cluster, node, clientUrl }, timeMs }) => html`
+  <span id="source" class="muted">${version} · cluster ${cluster} · node ${node} · updated ${formatTime(timeMs)}</span>
+  <a href="${clientUrl}/inspector">Inspect actors</a>`
+
+/** @param {{ scrape: import('./metrics.js').Scrape, children: unknown }} props */
+const Report = ({ scrape, children }) => html`
+  <${Charts} points=${history.points} />
+  <${Tables} scrape=${scrape} history=${history} />
+  <div class="columns">
+    <${Section} id="events" title="Events" note="since this page was opened">
+      ${events.length === 0 && html`<p class="muted">No events.</p>`}
+      <ol class="events">${events.map(({ timeMs, text, severity }) => eventItem(timeMs, text, severity))}</ol>
+    <//>
+    ${children}
+  </div>`
+
+mount(Dashboard)

@@ -1,16 +1,10 @@
 /** The tables of nodes, actors and Raft groups, and the summaries of Chainfire, FlareDB and IAM. */
 
+import { html } from 'htm/preact'
 import { groupNames, groupOf, latestRevision, leaderOf } from './cluster.js'
-import {
-  byId,
-  element,
-  formatBytes,
-  formatDuration,
-  formatNumber,
-  NO_VALUE,
-  setChildren,
-} from './display.js'
+import { formatBytes, formatDuration, formatNumber, NO_VALUE } from './display.js'
 import { actorKinds, linkTo, max, sum } from './metrics.js'
+import { Section, table } from './parts.js'
 
 /**
  * @typedef {import('./cluster.js').Report} Report
@@ -23,48 +17,41 @@ import { actorKinds, linkTo, max, sum } from './metrics.js'
 
 /** Members report at slightly different times, so a smaller apply lag is normal under load. */
 const LAG_WARNING_ENTRIES = 1_000
-/** In each table, the columns after these are numeric. */
-const TEXT_COLUMNS = { nodes: 3, actors: 2, groups: 2 }
 const EMPTY_CELL = { text: NO_VALUE, style: 'muted' }
 
-/** @param {Scrape} scrape @param {MetricHistory} history */
-export function renderTables(scrape, history) {
-  renderNodes(scrape)
-  renderActors(history)
-  renderGroups(scrape.report)
-  renderSummary('chainfire-summary', chainfireSummary(scrape))
-  renderSummary('flaredb-summary', flaredbSummary(scrape.report))
-  const isOpen = scrape.report.access === 'open'
-  byId('iam-disabled').hidden = !isOpen
-  renderSummary('iam-summary', isOpen ? [] : iamSummary(scrape, history))
+/** @param {{ scrape: Scrape, history: MetricHistory }} props */
+export function Tables({ scrape, history }) {
+  const actors = actorsTable(history)
+  const open = html`<p>
+    Authentication is disabled (<code>access: open</code>). Any client that can connect has full access.
+  </p>`
+  return html`
+    <${Section} id="nodes" title="Nodes">${nodesTable(scrape)}<//>
+    ${actors && html`<${Section} id="actors" title="Actors" note="on this node">${actors}<//>`}
+    <${Section} id="groups" title="Raft groups" note="excluding FlareDB regions">${groupsTable(scrape.report)}<//>
+    <div class="columns">
+      <${Section} id="chainfire" title="Chainfire">${summary(chainfireSummary(scrape))}<//>
+      <${Section} id="flaredb" title="FlareDB">${summary(flaredbSummary(scrape.report))}<//>
+      <${Section} id="iam" title="IAM" note="on this node">
+        ${scrape.report.access === 'open' ? open : summary(iamSummary(scrape, history))}
+      <//>
+    </div>`
 }
 
-/** @param {keyof typeof TEXT_COLUMNS} id @param {readonly string[]} headings @param {readonly (readonly Cell[])[]} rows */
-function renderTable(id, headings, rows) {
-  const table = /** @type {HTMLTableElement} */ (byId(id))
-  const alignment = (/** @type {number} */ column) => (column < TEXT_COLUMNS[id] ? '' : 'numeric')
-  const header = headings.map((text, column) =>
-    element('th', { scope: 'col', class: alignment(column) }, text),
-  )
-  setChildren(table.tHead ?? table.createTHead(), [element('tr', {}, ...header)])
-  const cell = (/** @type {Cell} */ { text, style = '' }, /** @type {number} */ column) =>
-    column === 0
-      ? element('th', { scope: 'row' }, text)
-      : element('td', { class: `${style} ${alignment(column)}` }, text)
-  const body = rows.map((cells) => element('tr', {}, ...cells.map(cell)))
-  setChildren(table.tBodies[0] ?? table.createTBody(), body)
+/** @param {number} textColumns the others are numeric @param {readonly string[]} headings @param {readonly (readonly Cell[])[]} rows */
+function cellTable(textColumns, headings, rows) {
+  const span = (/** @type {Cell} */ { text, style }) => html`<span class=${style}>${text}</span>`
+  const spans = rows.map((cells) => cells.map(span))
+  return table(headings, spans, { textColumns, hasRowHeadings: true })
 }
 
-/** @param {string} id @param {readonly SummaryRow[]} rows */
-function renderSummary(id, rows) {
-  const items = rows.map(([label, value, style = '']) =>
-    element('div', {}, element('dt', {}, label), element('dd', { class: style }, value)),
-  )
-  setChildren(byId(id), items)
-}
+/** @param {readonly SummaryRow[]} rows */
+const summary = (rows) => html`<dl>
+  ${rows.map(([label, value, style]) => html`<div><dt>${label}</dt><dd class=${style}>${value}</dd></div>`)}
+</dl>`
 
 /** Lists the members, then the nodes that only host a FlareDB store. @param {Scrape} scrape */
-function renderNodes({ report, metrics }) {
+function nodesTable({ report, metrics }) {
   const { members, node, stores = [] } = report
   const names = new Set([...members, ...stores].map(({ name }) => name))
   const rows = [...names].map((name) => {
@@ -78,11 +65,7 @@ function renderNodes({ report, metrics }) {
     ]
   })
   const storeHeadings = ['Region replicas', 'Region leaders', 'Region data', 'Free disk']
-  renderTable(
-    'nodes',
-    ['Node', 'Status', `Link from ${node}`, 'Round trip', ...storeHeadings],
-    rows,
-  )
+  return cellTable(3, ['Node', 'Status', `Link from ${node}`, 'Round trip', ...storeHeadings], rows)
 }
 
 /** @param {ReturnType<typeof linkTo>} link @returns {readonly Cell[]} */
@@ -123,7 +106,7 @@ function storeCells(store) {
 }
 
 /** @param {MetricHistory} history */
-function renderActors(history) {
+function actorsTable(history) {
   /** @param {number | undefined} value @returns {Cell} */
   const cell = (value, style = '') =>
     value === undefined ? EMPTY_CELL : { text: formatNumber(value), style: value > 0 ? style : '' }
@@ -133,13 +116,12 @@ function renderActors(history) {
     cell(each.threw, 'warning'),
     cell(each.failed, 'warning'),
   ])
-  byId('actors-section').hidden = rows.length === 0
   const rates = ['Calls/s', 'Messages/s', 'Timers/s']
-  renderTable('actors', ['Kind', 'Active', ...rates, 'Exceptions', 'Failed calls'], rows)
+  return cellTable(2, ['Kind', 'Active', ...rates, 'Exceptions', 'Failed calls'], rows)
 }
 
 /** @param {Report} report */
-function renderGroups(report) {
+function groupsTable(report) {
   const rows = groupNames(report).map((name) => {
     const leader = leaderOf(report, name)
     const views = report.members.map((member) => groupOf(member, name))
@@ -154,7 +136,7 @@ function renderGroups(report) {
     ]
   })
   const lagHeadings = report.members.map(({ name }) => `Apply lag on ${name}`)
-  renderTable('groups', ['Group', 'Leader', 'Term', 'Commit index', ...lagHeadings], rows)
+  return cellTable(2, ['Group', 'Leader', 'Term', 'Commit index', ...lagHeadings], rows)
 }
 
 /** @param {number} entries @returns {Cell} */

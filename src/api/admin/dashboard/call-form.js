@@ -1,0 +1,61 @@
+/** Calls an actor's handlers. */
+
+import { html } from 'htm/preact'
+import { useLayoutEffect, useState } from 'preact/hooks'
+import { get, messageOf, post, sampleOf } from './actor-api.js'
+import { indented } from './display.js'
+import { submitting } from './parts.js'
+import { refresh } from './read.js'
+
+/** @typedef {(handler: string, input: string) => void} Call */
+
+/** Returns a function that calls the actor, and its latest reply. @param {import('./view.js').ActorId} id @returns {[Call, unknown]} */
+export function useCall({ kind, key }) {
+  const [reply, setReply] = useState({ key, text: '', style: '' })
+  const show = (/** @type {string} */ text, style = '') => setReply({ key, text, style })
+  /** @type {Call} */
+  async function call(handler, input) {
+    show(`Calling ${handler}…`, 'muted')
+    await post(['actors', kind, key, handler], input).then(
+      (value) => show(`${handler} returned ${indented(value) || 'nothing'}`),
+      (error) => show(messageOf(error), 'error'),
+    )
+    refresh()
+  }
+  const text = (reply.key === key && reply.text) || null
+  return [call, html`<pre id="reply" role="status" class=${reply.style}>${text}</pre>`]
+}
+
+/** @param {{ kind: string, handlers: string[], call: Call, action?: string }} props */
+export function CallForm({ kind, handlers, call, action = 'Call' }) {
+  const [chosen, choose] = useState('')
+  const [input, setInput] = useState('')
+  const handler = handlers.includes(chosen) ? chosen : (handlers[0] ?? '')
+  // Reads the schemas each time, because a deployment changes them.
+  useLayoutEffect(() => {
+    let isWanted = true
+    setInput('')
+    get(['openapi.json']).then(
+      (api) => {
+        const sample = indented(sampleOf(api.components.schemas[`${kind}.${handler}`], api))
+        if (isWanted) setInput((typed) => typed || sample)
+      },
+      () => {},
+    )
+    return () => {
+      isWanted = false
+    }
+  }, [handler])
+  /** @param {(value: string) => void} set */
+  const to = (set) => (/** @type {{ target: HTMLInputElement }} */ event) => set(event.target.value)
+  return html`<form onSubmit=${submitting(() => call(handler, input))}>
+    <div>
+      <select id="handler" aria-label="Handler" value=${handler} onChange=${to(choose)} required>
+        ${handlers.map((name) => html`<option value=${name}>${name}</option>`)}
+      </select>
+      <button>${action}</button>
+    </div>
+    <textarea id="input" value=${input} onInput=${to(setInput)} aria-label="Input as JSON"
+      placeholder="No input" spellcheck=${false} />
+  </form>`
+}
