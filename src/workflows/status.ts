@@ -39,6 +39,8 @@ export interface StepStatus {
   readonly value?: unknown
   readonly error?: RunError | undefined
   readonly startedMs: number
+  /** The ID of its effect or request, as in the actor's history. */
+  readonly task?: number | undefined
   /** Of a sleep. */
   readonly dueMs?: number | undefined
   readonly endedMs?: number | undefined

@@ -32,8 +32,8 @@ function changeOf(entry: Entry): (StepStatus | StepEnd)[] {
   if (entry.entry === 'input' || entry.entry === 'cancel') return []
   const { id, atMs } = entry
   if (entry.entry === 'start') {
-    const { type, target, input, dueMs } = entry
-    return [{ id, type, target, input, status: 'running', startedMs: atMs, dueMs }]
+    const { type, target, input, task, dueMs } = entry
+    return [{ id, type, target, input, status: 'running', startedMs: atMs, task, dueMs }]
   }
   if (entry.entry === 'stop') return [{ id, status: 'cancelled', endedMs: atMs }]
   if (entry.error === undefined)
