@@ -1,17 +1,19 @@
 /** One actor in the inspector. */
 
 import { html } from 'htm/preact'
-import { codeOf, get, messageOf } from './actor-api.js'
+import { codeOf, get, isWorkflow, messageOf } from './actor-api.js'
 import { Events } from './actor-events.js'
 import { CallForm, useCall } from './call-form.js'
 import { formatDate, indented, NO_VALUE } from './display.js'
-import { Section, table } from './parts.js'
+import { History } from './history.js'
+import { exception, Section, table } from './parts.js'
 import { useRead } from './read.js'
+import { RunPanel } from './run-panel.js'
 import { actorLink, hashWith, link, pageLinks } from './view.js'
 
 /**
  * @typedef {import('../../../core/durable/types.ts').ActorSnapshot} Snapshot
- * @typedef {Omit<Snapshot, 'state' | 'page'> & { state: unknown }} Actor
+ * @typedef {Omit<Snapshot, 'state' | 'page'> & { state: any }} Actor
  * @typedef {Omit<import('../../../core/durable/record.ts').Task, 'input'> & { input: unknown }} Task
  * @typedef {{ rows: { key: unknown, value: any }[], more: boolean }} Page
  * @typedef {import('./view.js').View} View
@@ -47,24 +49,28 @@ export function ActorView({ kind, view }) {
   const read = value?.key === key ? value : undefined
   const actor = read?.actor
   const [call, reply] = useCall(id)
+  const run = isWorkflow(kind) && actor?.state?.startedMs !== undefined && actor.state
+  const journal = run && JSON.stringify([run.journal, run.status, actor?.collections])
   const state =
     actor &&
     html`<${Section} id="state" title="State" note="version ${actor.stateVersion}">
       <pre tabindex="0">${indented(actor.state)}</pre>
     <//>`
+  const form = html`<${Section} id="call" title="Call a handler">
+    <${CallForm} ...${kind} call=${call} />${reply}
+  <//>`
   return html`
     <p id="summary" class=${error ? 'error' : 'muted'} role="status">
       ${error ? messageOf(error) : read && !actor && 'This actor has no stored state. A call may create it.'}
     </p>
-    <div class="columns">
-      ${state}
-      <${Section} id="call" title="Call a handler"><${CallForm} ...${kind} call=${call} />${reply}<//>
-    </div>
+    ${run ? html`<${RunPanel} ...${{ kind, run, call, reply }} />` : html`<div class="columns">${state}${form}</div>`}
+    ${read && html`<${History} key="history ${key}" id=${id} view=${view} journal=${journal} />`}
     ${actor && read.letters && deadLetters(actor, read.letters, call)}
     ${actor && read.tasks && tasks(actor, read.tasks)}
     ${actor && timers(actor)}
     ${actor && outbox(actor)}
     ${read && html`<${Events} key=${key} id=${id} last=${actor?.lastEvent ?? 0} />`}
+    ${run && state}
     ${actor && collections(actor, read.shown, read.rows)}
     ${actor && failures(actor)}`
 }
@@ -75,10 +81,6 @@ const json = (value) => html`<code>${JSON.stringify(value) ?? NO_VALUE}</code>`
 /** @param {string} name @param {Page | undefined} page */
 const rowLinks = (name, page) =>
   pageLinks(name, page?.more ? JSON.stringify(page.rows.at(-1)?.key) : '')
-
-/** @param {string} message @param {string | undefined} stack */
-const exception = (message, stack) =>
-  html`<pre><span class="error">${message}</span>${stack && `\n${stack}`}</pre>`
 
 /** @param {Actor} actor @param {Page} page @param {import('./call-form.js').Call} call */
 function deadLetters({ deadLetters: count, failures }, page, call) {

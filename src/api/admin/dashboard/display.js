@@ -22,6 +22,14 @@ export function formatDuration(seconds) {
   return `${Math.round(seconds * 1e6)} µs`
 }
 
+/** A duration of any length. @param {number} ms */
+export function formatSpan(ms) {
+  if (ms >= 172_800e3) return `${formatNumber(ms / 86_400e3)} d`
+  if (ms >= 7200e3) return `${formatNumber(ms / 3600e3)} h`
+  if (ms >= 120e3) return `${formatNumber(ms / 60e3)} min`
+  return ms < 1 ? '<1 ms' : formatDuration(ms / 1000)
+}
+
 /** Local time as HH:MM:SS. @param {number} timeMs Unix time */
 export const formatTime = (timeMs) => new Date(timeMs).toTimeString().slice(0, 8)
 

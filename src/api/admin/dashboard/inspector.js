@@ -7,6 +7,7 @@ import { ActorView } from './actor-view.js'
 import { mount, TokenForm } from './parts.js'
 import { useEvent } from './poll.js'
 import { useRead } from './read.js'
+import { Search } from './search.js'
 import { currentView, hashWith, link } from './view.js'
 
 /** Reloading drops all that the last viewer has seen. @param {string} token */
@@ -55,7 +56,7 @@ function Panes({ all }) {
     </nav>
     <main key=${name}>
       <h1 id="title">${title}</h1>
-      ${name && key ? html`<${ActorView} kind=${kind} view=${view} />` : html`<p class="muted">${hint}</p>`}
+      ${name && key ? html`<${ActorView} kind=${kind} view=${view} />` : html`<p class="muted">${hint}</p><${Search} kind=${kind} view=${view} />`}
     </main>
   </div>`
 }

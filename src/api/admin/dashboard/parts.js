@@ -58,3 +58,7 @@ export function TokenForm({ onToken, children }) {
     </div>
   </form>`
 }
+
+/** @param {string} message @param {string | undefined} stack */
+export const exception = (message, stack) =>
+  html`<pre><span class="error">${message}</span>${stack && `\n${stack}`}</pre>`

@@ -1,0 +1,50 @@
+/** The values of an index, as people type and read them. */
+
+import { formatDate } from './display.js'
+
+/** @type {Readonly<Record<string, number>>} */
+const UNITS_MS = { s: 1e3, m: 60e3, h: 3600e3, d: 86_400e3 }
+/** An index has no types, so a number is taken for a time if it falls between the years 2001 and 2096. */
+const [MIN_TIME_MS, MAX_TIME_MS] = [1e12, 4e12]
+
+/**
+ * Reads JSON, a local time, an age such as `5m ago`, or else a string. Commas separate the parts of a tuple.
+ * @param {string} text @param {number} nowMs @param {boolean} isPrefix whether the last part is the start of a string
+ * @returns {unknown}
+ */
+export function parseValue(text, nowMs, isPrefix = false) {
+  const whole = parseJson(text)
+  if (Array.isArray(whole)) return whole
+  const words = (text.match(/(?:"(?:\\.|[^"\\])*"|[^,])+/g) ?? ['']).map((word) => word.trim())
+  const parts = words.map((word, i) => {
+    const part = parsePart(word, nowMs)
+    return isPrefix && i === words.length - 1 && typeof part !== 'string' ? word : part
+  })
+  return parts.length === 1 ? parts[0] : parts
+}
+
+/** @param {string} word @param {number} nowMs */
+function parsePart(word, nowMs) {
+  const [, amount, unit = ''] = /^(\d+) ?([smhd]) ago$/.exec(word) ?? []
+  if (amount) return nowMs - Number(amount) * (UNITS_MS[unit] ?? 0)
+  const isTime = /^\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?$/.test(word)
+  return (isTime && Date.parse(word.replace(' ', 'T'))) || (parseJson(word) ?? word)
+}
+
+/** @param {string} text @returns {unknown} undefined unless it is JSON */
+function parseJson(text) {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+/** @param {unknown} value @returns {string} */
+export function formatValue(value) {
+  if (Array.isArray(value)) return value.map(formatValue).join(', ')
+  const isTime = typeof value === 'number' && value >= MIN_TIME_MS && value < MAX_TIME_MS
+  if (isTime) return formatDate(value)
+  // A string is quoted only if it would be read as something else.
+  return parseValue(String(value), 0) === value ? String(value) : JSON.stringify(value)
+}
