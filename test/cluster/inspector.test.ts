@@ -10,10 +10,14 @@ import { desk } from '../support/desk-actors.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { postJson } from '../support/json-client.ts'
+import { order } from '../support/order-actors.ts'
 import { account, binding, role, user } from '../support/policy-requests.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
-const ACTORS = `actors=["${join(import.meta.dirname, '../support/desk-actors.ts')}"]`
+const MODULES = ['desk', 'order'].map((name) =>
+  join(import.meta.dirname, `../support/${name}-actors.ts`),
+)
+const ACTORS = `actors=${JSON.stringify(MODULES)}`
 const HOSTILE = '<img src=x>&#/é'
 const WAIT_MS = 60_000
 
@@ -67,6 +71,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     await shows(page, '#dead-letters', /nobody answers.*desk-actors\.ts:\d+/s)
     await shows(page, '#tasks', 'the mail server is down')
     await shows(page, '#timers', 'every 3600000 ms')
+    await shows(page, '#history', 'No history')
     assert.equal(await page.locator('img').count(), 1)
 
     await press(page, 'Next page', 'link')
@@ -84,6 +89,46 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     await press(page, 'Discard')
     await shows(page, '#keys', 'None')
     assert.equal(await page.locator('#events li').count(), 3)
+  })
+
+  it('finds runs by index, follows their timelines, and signals, resumes and cancels', async (t) => {
+    const client = connect({ endpoints: open.endpoints, timeoutMs: WAIT_MS })
+    t.after(() => client.close())
+    await client.workflow(order, HOSTILE).start({ failures: 2, delayMs: 0 })
+    await client.workflow(order, 'other').start({ failures: 0, delayMs: 0 })
+    const page = await visit(`${open.node(0).endpoint}/inspector#kind=order`)
+    await page.selectOption('[name=index]', 'status')
+    await page.fill('[name=equals]', 'running')
+    await press(page, 'Search')
+    await page.waitForURL(/equals=running/)
+    await page.reload()
+    await shows(page, '#found', '2 matches')
+    await shows(page, '#search td', /^running, .*\d\d:\d\d:\d\d$/)
+    await page.locator('#search').getByRole('link', { name: HOSTILE }).click()
+
+    await shows(page, '#run', 'waits for approve')
+    await page.fill('#input', 'true')
+    await press(page, 'Signal')
+    await shows(page, '#run', 'completed')
+    await shows(page, '.nested', /attempt 3 .* succeeds/)
+    assert.equal(await page.locator('.nested .bar.failed').count(), 2)
+
+    await page.locator('summary', { hasText: 'reserve' }).click()
+    await press(page, 'stock/tea', 'link')
+    await shows(page, '#history [aria-current]', `from order/${HOSTILE}`)
+    await page.reload()
+    await press(page, `order/${HOSTILE}`, 'link')
+    await shows(page, '#history [aria-current] summary', 'reserve · request')
+    assert.equal(await page.locator('img').count(), 1)
+
+    await client.workflow(order, 'other').approve(false)
+    await press(page, 'other', 'link')
+    await shows(page, '#run', /parked.*nobody has thought of that/s)
+    await press(page, 'Resume')
+    await shows(page, '#reply', 'resume returned true')
+    page.once('dialog', (dialog) => dialog.accept())
+    await press(page, 'Cancel by force')
+    await shows(page, '#run .badge', 'cancelled')
   })
 
   it('other sites cannot use an open node, and programs can by any name', async () => {

@@ -6,8 +6,8 @@ import { formatDate } from './display.js'
  * @typedef {import('./view.js').ActorId} ActorId
  * @typedef {import('./view.js').View} View
  * @typedef {import('../../../workflows/status.ts').StepStatus} Step
- * @typedef {{ key: number, value: any }} Entry
- * @typedef {{ actor: ActorId, handler?: string | undefined, atMs: number }} Peer
+ * @typedef {{ key: number, value: import('../../../core/durable/history-entry.ts').DescribedEntry }} Entry
+ * @typedef {{ actor: ActorId, atMs: number, handler?: string | undefined, task?: number | undefined }} Peer the other end of a message, with the requester's task
  * @typedef {object} Row
  * @property {string} id
  * @property {string} heading
@@ -20,6 +20,7 @@ import { formatDate } from './display.js'
  * @property {boolean} [isNested]
  * @property {readonly Peer[]} causes
  * @property {readonly Peer[]} results
+ * @property {readonly Peer[]} [replies] those that have ended a step
  * @property {readonly { id: string, name: string, isCause: boolean }[]} related runs of the same actor
  * @property {unknown} raw
  */
@@ -44,31 +45,45 @@ export function rowsOf(entries, steps, nowMs) {
 }
 
 /** The effects and requests that an entry starts, attempts or ends. @param {Entry} entry @returns {number[]} */
-const tasksOf = ({ value }) => [value, ...(value.actions ?? [])].flatMap(({ task }) => task ?? [])
+function tasksOf({ value }) {
+  if (value.type === 'attempt') return [value.task]
+  const started = value.actions.flatMap((action) => ('task' in action && action.task) || [])
+  return value.source === 'result' && value.task ? [value.task, ...started] : started
+}
 
 /** @param {Entry} entry @param {readonly Entry[]} relatives those that share a task with it @returns {Row} */
 function entryRow({ key, value }, relatives) {
   const { heading, notes, ...raw } = value
-  const { type, atMs, durationMs, handler, from, error, actions = [] } = raw
-  const fromMs = type === 'attempt' ? atMs - durationMs : atMs
+  const { atMs, durationMs = 0, error } = value
+  const fromMs = value.type === 'attempt' ? atMs - durationMs : atMs
+  const related = relatives.flatMap((each) =>
+    each.key === key || each.value.type !== 'run'
+      ? []
+      : { id: `${each.key}`, name: each.value.handler, isCause: each.key < key },
+  )
   return {
     id: `${key}`,
     heading,
     notes,
-    error: error?.message ?? error,
+    error: typeof error === 'object' ? error.message : error,
     style: error ? 'failed' : 'work',
     fromMs,
     toMs: fromMs + durationMs,
     isWork: true,
-    causes: from?.actor ? [{ actor: from.actor, handler, atMs }] : [],
-    results: actions.flatMap((/** @type {any} */ { to, handler }) =>
-      to ? [{ actor: to, handler, atMs }] : [],
-    ),
-    related: relatives
-      .filter((each) => each.key !== key && each.value.type === 'run')
-      .map((each) => ({ id: `${each.key}`, name: each.value.handler, isCause: each.key < key })),
+    ...(value.type === 'run' ? peersOf(value) : { causes: [], results: [] }),
+    related,
     raw,
   }
+}
+
+/** @param {import('../../../core/durable/history-entry.ts').RunEntry} run */
+function peersOf({ from: { actor }, atMs, handler, task, actions }) {
+  const results = actions.flatMap((/** @type {(typeof actions)[number]} */ action) => {
+    if (action.type === 'reply') return { actor: action.to, atMs, task }
+    if (action.type !== 'send' && action.type !== 'request') return []
+    return { actor: action.to, atMs, handler: action.handler, task: action.task }
+  })
+  return { causes: actor ? [{ actor, atMs, handler, task }] : [], results }
 }
 
 /** @param {Step} step @param {boolean} hasAttempts @param {number} nowMs @returns {Row} */
@@ -95,41 +110,48 @@ function stepRow(step, hasAttempts, nowMs) {
     isWork,
     causes: [],
     results: peer ? [peer] : [],
+    replies: peer ? [{ ...peer, atMs: endedMs }] : [],
     related: [],
     raw: step,
   }
 }
 
 /** @param {Step} step @returns {Peer | undefined} */
-function peerOf({ type, target = '', startedMs: atMs }) {
+function peerOf({ type, target = '', task, startedMs: atMs }) {
   const hasMethod = type === 'request' || type === 'send'
   if (!hasMethod && !['child', 'result', 'limit'].includes(type)) return undefined
   const pattern = hasMethod ? /^(.+?)\/(.*)\.(.+)$/s : /^(.+?)\/(.*)$/s
   const [, kind, key = '', handler] = pattern.exec(target) ?? []
-  return kind ? { actor: { kind, key }, handler, atMs } : undefined
+  return kind ? { actor: { kind, key }, atMs, handler, task } : undefined
 }
 
 /** The view of a peer that opens the row at the other end. @param {'causes' | 'results'} side of that row @param {ActorId} self @param {Peer} peer @returns {View} */
-export const viewOfPeer = (side, { kind, key }, { handler = '', atMs }) => ({
+export const viewOfPeer = (side, { kind, key }, { atMs, handler = '', task }) => ({
   [side]: `${kind}/${key}`,
   handler,
   at: `${atMs}`,
+  request: `${task ?? ''}`,
 })
 
 /**
- * The row that a view names. Entries have no IDs across actors, so this takes the nearest in time that involves the peer.
+ * The row that a view names. A message has no ID, so this takes the nearest in time that involves the peer.
  * @param {readonly Row[]} rows @param {View} view
  */
 export function rowOfView(rows, view) {
   if (view.entry) return rows.find(({ id }) => id === view.entry)
   const side = view.causes ? 'causes' : 'results'
+  /** @param {Peer} peer */
+  function distance({ atMs, task }) {
+    if (view.request === `${task}`) return -1
+    const lagMs = (atMs - Number(view.at)) * (view.causes ? 1 : -1)
+    // Only an error of the clocks puts a result before its cause.
+    return lagMs < 0 ? -lagMs * 1000 : lagMs
+  }
   const matches = rows.flatMap((row) =>
-    row[side]
+    ((view.causes && row.replies) || row[side])
       .filter(({ actor }) => `${actor.kind}/${actor.key}` === view[side])
       .filter(({ handler }) => !handler || !view.handler || handler === view.handler)
-      .map(({ atMs }) => ({ row, lagMs: (atMs - Number(view.at)) * (side === 'causes' ? 1 : -1) })),
+      .map((peer) => ({ row, distance: distance(peer) })),
   )
-  // A result that precedes its cause is possible only through an error of the clocks.
-  const rank = (/** @type {{ lagMs: number }} */ { lagMs }) => (lagMs < 0 ? -lagMs * 1000 : lagMs)
-  return matches.sort((a, b) => rank(a) - rank(b))[0]?.row
+  return matches.sort((a, b) => a.distance - b.distance)[0]?.row
 }
