@@ -17,7 +17,6 @@ it('reads words, numbers, times, tuples and JSON', () => {
     ['2026-01-31 09:00', new Date(2026, 0, 31, 9).getTime()],
   ] as const
   for (const [text, value] of cases) assert.deepEqual(parseValue(text, 1_000_000), value)
-  assert.deepEqual(parseValue('1, 17', 0, true), [1, '17'])
 })
 
 it('shows a value as it would be typed', () => {

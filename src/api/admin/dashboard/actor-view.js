@@ -64,8 +64,8 @@ export function ActorView({ kind, view }) {
       ${error ? messageOf(error) : read && !actor && 'This actor has no stored state. A call may create it.'}
     </p>
     ${run ? html`<${RunPanel} ...${{ kind, run, call, reply }} />` : html`<div class="columns">${state}${form}</div>`}
-    ${read && html`<${History} key="history ${key}" id=${id} view=${view} journal=${journal} />`}
     ${actor && read.letters && deadLetters(actor, read.letters, call)}
+    ${read && html`<${History} key="history ${key}" id=${id} view=${view} journal=${journal} />`}
     ${actor && read.tasks && tasks(actor, read.tasks)}
     ${actor && timers(actor)}
     ${actor && outbox(actor)}

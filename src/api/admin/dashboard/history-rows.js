@@ -77,13 +77,15 @@ function entryRow({ key, value }, relatives) {
 }
 
 /** @param {import('../../../core/durable/history-entry.ts').RunEntry} run */
-function peersOf({ from: { actor }, atMs, handler, task, actions }) {
+function peersOf({ source, from: { actor }, atMs, handler, task, actions }) {
   const results = actions.flatMap((/** @type {(typeof actions)[number]} */ action) => {
-    if (action.type === 'reply') return { actor: action.to, atMs, task }
+    if (action.type === 'reply') return { actor: action.to, atMs }
     if (action.type !== 'send' && action.type !== 'request') return []
     return { actor: action.to, atMs, handler: action.handler, task: action.task }
   })
-  return { causes: actor ? [{ actor, atMs, handler, task }] : [], results }
+  // The reply to a request is not among the actions.
+  const reply = actor && source === 'request' ? [{ actor, atMs, task }] : []
+  return { causes: actor ? [{ actor, atMs, handler, task }] : [], results: [...results, ...reply] }
 }
 
 /** @param {Step} step @param {boolean} hasAttempts @param {number} nowMs @returns {Row} */

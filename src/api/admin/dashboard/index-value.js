@@ -9,17 +9,14 @@ const [MIN_TIME_MS, MAX_TIME_MS] = [1e12, 4e12]
 
 /**
  * Reads JSON, a local time, an age such as `5m ago`, or else a string. Commas separate the parts of a tuple.
- * @param {string} text @param {number} nowMs @param {boolean} isPrefix whether the last part is the start of a string
+ * @param {string} text @param {number} nowMs
  * @returns {unknown}
  */
-export function parseValue(text, nowMs, isPrefix = false) {
+export function parseValue(text, nowMs) {
   const whole = parseJson(text)
   if (Array.isArray(whole)) return whole
   const words = (text.match(/(?:"(?:\\.|[^"\\])*"|[^,])+/g) ?? ['']).map((word) => word.trim())
-  const parts = words.map((word, i) => {
-    const part = parsePart(word, nowMs)
-    return isPrefix && i === words.length - 1 && typeof part !== 'string' ? word : part
-  })
+  const parts = words.map((word) => parsePart(word, nowMs))
   return parts.length === 1 ? parts[0] : parts
 }
 

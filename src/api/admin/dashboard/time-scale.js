@@ -2,7 +2,7 @@
 
 /** @typedef {{ readonly fromMs: number, readonly toMs: number, readonly isWork: boolean }} Span */
 
-/** A wait is as wide as half of the longest work at most, unless that is less than this. */
+/** A wait that outlasts the longest work is drawn half as wide as that, but no narrower than this. */
 const MIN_WAIT_MS = 500
 
 /**
@@ -20,7 +20,8 @@ export function scaleOf(spans) {
   for (const [i, toMs] of times.entries()) {
     const fromMs = times[i - 1] ?? toMs
     const isCut =
-      toMs - fromMs > maxWaitMs && !work.some((each) => each.fromMs < toMs && each.toMs > fromMs)
+      toMs - fromMs > 2 * maxWaitMs &&
+      !work.some((each) => each.fromMs < toMs && each.toMs > fromMs)
     if (isCut) cuts.push({ fromMs, toMs })
     total += isCut ? maxWaitMs : toMs - fromMs
     offsets.set(toMs, total)
