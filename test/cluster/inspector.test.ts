@@ -10,7 +10,7 @@ import { desk } from '../support/desk-actors.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { postJson } from '../support/json-client.ts'
-import { order } from '../support/order-actors.ts'
+import { order, stock } from '../support/order-actors.ts'
 import { account, binding, role, user } from '../support/policy-requests.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
@@ -114,7 +114,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     assert.equal(await page.locator('.nested .bar.failed').count(), 2)
 
     await page.locator('summary', { hasText: 'reserve' }).click()
-    await press(page, 'stock/tea', 'link')
+    await press(page, `${stock.kind}/tea`, 'link')
     await shows(page, '#history [aria-current]', `from order/${HOSTILE}`)
     await page.reload()
     await press(page, `order/${HOSTILE}`, 'link')
