@@ -12,6 +12,7 @@ export type {
   SubscribeOptions,
 } from './actors/client.ts'
 export { ActorError, type ActorFailureCode } from './actors/error.ts'
+export type { ActorSelection, ExportChunk } from './actors/export.ts'
 export type { WorkflowRun } from './actors/workflow-run.ts'
 export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
 export type { ClientTls, CredentialOptions, TokenSource } from './endpoints.ts'

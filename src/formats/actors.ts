@@ -11,6 +11,9 @@ export const SESSION_BYTES = 24
 export const MAX_BATCH_CALLS = 64
 export const MAX_BATCH_BYTES = 64 * 1024
 
+/** The gate checks the permission for each, and again while the stream lasts. */
+export const MAX_EXPORT_SELECTIONS = 1000
+
 export const responseOf = (result: CallResult): CallActorResponse =>
   result.type === 'returned'
     ? { reply: result.reply, exception: undefined }

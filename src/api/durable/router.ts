@@ -61,6 +61,7 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
+import { checkExport, ExportReader, type ExportRequest } from './export-reader.ts'
 import { GuardedSubscription } from './guarded-subscription.ts'
 import { onceOf } from './idempotency.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
@@ -206,6 +207,14 @@ export class DurableRouter {
       }
       reader.get([keyBytes(actorRow(actor))], undefined, andThen(fail, onRecord))
     })
+  }
+
+  /** The reader keeps the kinds by which the request was authorized. */
+  export(request: ExportRequest, done: Done<ExportReader>): void {
+    const kinds = this.#kinds
+    this.#begin(checkExport(request, kinds), done, () =>
+      done({ ok: true, value: new ExportReader(this.#clients, kinds, this.#timeoutMs, request) }),
+    )
   }
 
   /** The caller must close the subscription. */

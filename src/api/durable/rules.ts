@@ -8,6 +8,7 @@ import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import { idPrefixOf } from '../../core/iam/policy/records.ts'
 import type { ResourceRef } from '../../core/iam/types.ts'
+import { MAX_EXPORT_SELECTIONS } from '../../formats/actors.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import { AUTHENTICATED, type RequiredAccess, rulesFor, SYSTEM_RESOURCE } from '../access/rule.ts'
 
@@ -64,6 +65,11 @@ export function actorRules(kinds: KindLookup) {
     const resource = projectResource(iam, actor)
     return resource === undefined ? [] : [inScope(iam.read, resource)]
   }
+  const listing = ({ kind, key: prefix }: ActorId): RequiredAccess[] => {
+    const iam = kinds.get(kind)?.iam
+    if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
+    return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
+  }
   return rulesFor(ActorsDefinition, {
     openSession: AUTHENTICATED,
     call(request) {
@@ -86,11 +92,13 @@ export function actorRules(kinds: KindLookup) {
     callLocal: AUTHENTICATED,
     inspect: reading(READ),
     subscribe: reading('actor:durable:subscribe'),
-    list({ kind, prefix }) {
-      const iam = kinds.get(kind)?.iam
-      if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
-      return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
-    },
+    list: ({ kind, prefix }) => listing({ kind, key: prefix }),
     listKinds: AUTHENTICATED,
+    // The router rejects a longer list.
+    export: ({ selections }) =>
+      selections
+        .slice(0, MAX_EXPORT_SELECTIONS)
+        .flatMap((each) => (each.isPrefix ? listing(each) : reading(READ)(each)))
+        .map((access) => ({ ...access, unsampled: true })),
   })
 }

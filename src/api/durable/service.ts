@@ -16,6 +16,7 @@ import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/type
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
+import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
@@ -26,6 +27,7 @@ import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
+import { exportStreams } from './export-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
 import { projectResource } from './rules.ts'
 import { SharedSession } from './shared-session.ts'
@@ -173,6 +175,14 @@ export function actorService(
 
     subscribe: eventStreams(deps.durable ?? DISABLED, meter),
 
+    export: exportStreams(deps.durable ?? DISABLED, (call) => {
+      const { kinds } = catalog.current
+      return ({ kind, key }) => {
+        const iam = kinds.get(kind)?.iam
+        return iam && projects ? projects.readableKeys(call, kind, iam)(key) : true
+      }
+    }),
+
     listKinds: async () => {
       const kinds = Array.from(catalog.current.kinds.values(), (each) => ({
         kind: each.kind,
@@ -257,7 +267,7 @@ export class ProjectAccess {
    * A list can span projects, and each has its own restrictions. Denying the list instead would let one
    * tenant stop a service that lists all of them.
    */
-  readableKeys(call: Call, kind: string, iam: ActorIam): KeyFilter {
+  readableKeys(call: InterceptedCall, kind: string, iam: ActorIam): KeyFilter {
     return (key) => {
       const resource = projectResource(iam, { kind, key })
       if (resource === undefined) return false

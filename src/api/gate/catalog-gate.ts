@@ -5,7 +5,7 @@
 
 import { checkCallable, isRepair } from '../../core/durable/iam.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
-import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import { ActorsDefinition, type ExportActorsRequest } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Gate } from '../access/gate.ts'
 import type { Catalog } from '../durable/catalog.ts'
 import { UNKNOWN_CODE } from '../durable/outcome.ts'
@@ -34,7 +34,8 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
   return {
     admit(call, request) {
       if (call.method.service !== fullName) return gate.admit(call, request)
-      if (isKnown(call, request)) return admit(call, request)
+      const { selections = [request] } = request as Partial<ExportActorsRequest>
+      if (selections.every((each) => isKnown(call, each))) return admit(call, request)
       return waiting.decideAfter(call, catalog.refresh(), (isCurrent) =>
         isCurrent ? admit(call, request) : statusOf('unavailable', UNKNOWN_CODE),
       )

@@ -7,6 +7,7 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
+import { defineExportCommand } from './export.ts'
 import {
   checkLoaded,
   indentedJson,
@@ -61,6 +62,7 @@ export function defineCommand(actor: Command): void {
     .option('--after <number>', 'start after this event (default: the last one)')
     .action(withActors(subscribe))
   defineDeadLetterCommands(actor)
+  defineExportCommand(actor)
 }
 
 async function call(session: Session, kind: string, key: string, handler: string, text?: string) {

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
 import type {
   ActorCall,
-  EventPage,
   InspectRequest,
   ListOptions,
   SubscribeRequest,
@@ -16,6 +15,7 @@ import { type Endpoints, responsesOf, StreamSilent, type UnaryMethod } from '../
 import { CallFailed } from '../failure.ts'
 import { CallSender } from './call-sender.ts'
 import { ActorClient, notApplied, withRetries } from './client.ts'
+import { type ActorSelection, type ExportChunk, exportChunks } from './export.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
 /** A kind of actor that a node has loaded. */
@@ -43,6 +43,14 @@ export class Actors extends ActorClient {
     )
     if (!outcome.ok) throw notApplied(outcome.problem)
     return outcome.value
+  }
+
+  /** Yields the file of `plasma actor export` in pieces. It is whole only if no `ActorError` is thrown. */
+  export(actors: readonly ActorSelection[]): AsyncGenerator<ExportChunk, void, void> {
+    const selections = actors.map(({ kind, key, isPrefix = false }) => ({ kind, key, isPrefix }))
+    return exportChunks(this.#transport, this.#timeoutMs, () =>
+      this.#transport.stream(methods.export, { selections }),
+    )
   }
 }
 
@@ -91,17 +99,19 @@ class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.list, request, timeoutMs, (page) => page)
   }
 
-  async *subscribe(
-    request: SubscribeRequest,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<TransportOutcome<EventPage>, void, void> {
+  subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
+    return this.stream(methods.subscribe, request, signal)
+  }
+
+  /** It ends without a problem if the node is silent, or a new login is needed. */
+  async *stream<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    signal?: AbortSignal,
+  ): AsyncGenerator<TransportOutcome<Response>, void, void> {
     if (this.#endpoints.isClosed) return yield CLOSED
     const needsNewLogin = this.#endpoints.loginCheck()
-    const { stream, failOver, failure } = this.#endpoints.stream(
-      fullName,
-      methods.subscribe,
-      request,
-    )
+    const { stream, failOver, failure } = this.#endpoints.stream(fullName, method, request)
     const cancel = (): void => stream.cancel()
     const unwatch = this.#endpoints.onClose(cancel)
     signal?.addEventListener('abort', cancel)

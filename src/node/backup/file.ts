@@ -83,6 +83,23 @@ export async function saveBackupFile(
     incompletePath = path,
   }: { readonly overwrite: boolean; readonly incompletePath?: string },
 ): Promise<BackupSummary> {
+  let summary!: BackupSummary
+  await saveFile(path, overwrite, async (write) => {
+    summary = await copyBackup(source, write)
+    return isIncomplete(summary) ? incompletePath : path
+  })
+  return summary
+}
+
+/**
+ * Saves what `fill` writes, with mode 0600. The file gets the name that `fill` returns once it is durable. Throws
+ * `NodeError`, and the errors of `fill`.
+ */
+export async function saveFile(
+  path: string,
+  overwrite: boolean,
+  fill: (write: (bytes: Bytes) => Promise<void>) => Promise<string>,
+): Promise<void> {
   const writing = async <T>(run: () => Promise<T> | T): Promise<T> => {
     try {
       return await run()
@@ -97,7 +114,7 @@ export async function saveBackupFile(
   process.once('exit', removeOnExit)
   try {
     let unsynced = 0
-    const summary = await copyBackup(source, (bytes) =>
+    const name = await fill((bytes) =>
       writing(async () => {
         await file.appendFile(bytes)
         unsynced += bytes.length
@@ -108,9 +125,8 @@ export async function saveBackupFile(
     )
     await writing(async () => {
       await file.sync()
-      await publish(partial, isIncomplete(summary) ? incompletePath : path, overwrite)
+      await publish(partial, name, overwrite)
     })
-    return summary
   } finally {
     process.off('exit', removeOnExit)
     // Their failure must not replace the result or the first error.

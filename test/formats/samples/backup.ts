@@ -1,4 +1,5 @@
 import { oneOf } from '../../../src/base/schema.ts'
+import { ExportWriter, readExport } from '../../../src/formats/actor-export.ts'
 import { readBackup } from '../../../src/formats/backup/reader.ts'
 import { type BackupRecord, RECORD_SCHEMAS } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
@@ -59,4 +60,13 @@ backup.sample(
     await readBackup(pieces, (record) => void records.push(record))
     return records
   },
+)
+backup.sample(
+  'export of actors',
+  { clusterVersion: 22, timeMs: 1, rows: [['kind/k\xc3\xa9y\0t', value]] },
+  ({ rows, ...header }) => {
+    const writer = new ExportWriter()
+    return writer.header(header) + writer.row(rows[0]) + writer.end()
+  },
+  readExport,
 )

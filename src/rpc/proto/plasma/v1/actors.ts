@@ -189,6 +189,33 @@ export interface ListActorsResponse {
   readonly more: boolean;
 }
 
+export interface ExportActorsRequest {
+  /** From 1 to 1000. They may overlap. */
+  readonly selections: readonly ActorSelection[];
+}
+
+export interface ActorSelection {
+  readonly kind: string;
+  readonly key: string;
+  /** Selects the actors whose keys start with `key`, as `List` does. */
+  readonly isPrefix: boolean;
+}
+
+export interface ExportActorsResponse {
+  /** The rows have no format of a later cluster version. */
+  readonly clusterVersion: number;
+  /** The instant, in Unix milliseconds of cluster time. */
+  readonly timeMs: number;
+  /** In key order. */
+  readonly rows: readonly ExportedActorRow[];
+  readonly isLast: boolean;
+}
+
+export interface ExportedActorRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
 export interface ListActorKindsRequest {
 }
 
@@ -1802,6 +1829,256 @@ export const ListActorsResponse: MessageFns<ListActorsResponse> = {
   },
 };
 
+function createBaseExportActorsRequest(): ExportActorsRequest {
+  return { selections: [] };
+}
+
+export const ExportActorsRequest: MessageFns<ExportActorsRequest> = {
+  encode(message: ExportActorsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.selections) {
+      ActorSelection.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExportActorsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExportActorsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.selections.push(ActorSelection.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseActorSelection(): ActorSelection {
+  return { kind: "", key: "", isPrefix: false };
+}
+
+export const ActorSelection: MessageFns<ActorSelection> = {
+  encode(message: ActorSelection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.key !== "") {
+      writer.uint32(18).string(message.key);
+    }
+    if (message.isPrefix !== false) {
+      writer.uint32(24).bool(message.isPrefix);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActorSelection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActorSelection() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isPrefix = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExportActorsResponse(): ExportActorsResponse {
+  return { clusterVersion: 0, timeMs: 0, rows: [], isLast: false };
+}
+
+export const ExportActorsResponse: MessageFns<ExportActorsResponse> = {
+  encode(message: ExportActorsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterVersion !== 0) {
+      writer.uint32(8).uint32(message.clusterVersion);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(17).double(message.timeMs);
+    }
+    for (const v of message.rows) {
+      ExportedActorRow.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.isLast !== false) {
+      writer.uint32(32).bool(message.isLast);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExportActorsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExportActorsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.timeMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.rows.push(ExportedActorRow.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isLast = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExportedActorRow(): ExportedActorRow {
+  return { key: NO_BYTES, value: NO_BYTES };
+}
+
+export const ExportedActorRow: MessageFns<ExportedActorRow> = {
+  encode(message: ExportedActorRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(18).bytes(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExportedActorRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExportedActorRow() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseListActorKindsRequest(): ListActorKindsRequest {
   return {};
 }
@@ -2023,6 +2300,18 @@ export const ActorsDefinition = {
       requestStream: false,
       responseType: ListActorKindsResponse as typeof ListActorKindsResponse,
       responseStream: false,
+      options: {},
+    },
+    /**
+     * Since 0.3. Streams the stored rows of actors as of one instant, without sessions, results of calls, events and
+     * history. It ends with `not-found` if a selection matches no actor, and with `fell-behind` if it outlasts its snapshot.
+     */
+    export: {
+      name: "Export",
+      requestType: ExportActorsRequest as typeof ExportActorsRequest,
+      requestStream: false,
+      responseType: ExportActorsResponse as typeof ExportActorsResponse,
+      responseStream: true,
       options: {},
     },
   },

@@ -1,0 +1,172 @@
+/** Reads chosen actors for an export, one page at a time, and all at one timestamp. */
+
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { VERSIONS } from '../../base/versions.ts'
+import { checkProjectKey, checkStoredIam, type KindAccess } from '../../core/durable/iam.ts'
+import {
+  actorOfRow,
+  actorRow,
+  afterActor,
+  afterType,
+  checkActorKey,
+  checkKind,
+  listRange,
+  parseRow,
+} from '../../core/durable/keys.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import { type ActorRecord, actorRecord, snapshotOf } from '../../core/durable/record.ts'
+import type { RowRange } from '../../core/durable/row-cache.ts'
+import type { ActorId } from '../../core/durable/types.ts'
+import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
+import { NO_TS, physicalMs } from '../../core/flaredb/region/timestamps.ts'
+import type { Timestamp } from '../../core/flaredb/region/types.ts'
+import { MAX_EXPORT_SELECTIONS } from '../../formats/actors.ts'
+import type { ActorSelection, ExportActorsResponse } from '../../rpc/proto/plasma/v1/actors.ts'
+import { Backoff } from '../backoff.ts'
+import type { Clients } from '../flaredb/router/clients.ts'
+import type { Done, Outcome } from '../flaredb/router/outcome.ts'
+import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
+import { statusOf } from './status.ts'
+
+export interface ExportRequest {
+  readonly selections: readonly ActorSelection[]
+  /** Whether the caller may read an actor. Undefined if that cannot be decided at present. */
+  mayRead(actor: ActorId): boolean | undefined
+}
+
+type Kinds = ReadonlyMap<string, KindAccess>
+type Row = ExportActorsResponse['rows'][number]
+
+/** Events need another permission, and the other rows are for clients' retries or belong to a region. */
+const EXPORTED = ['record', 'cursor', 'dead-letter', 'overflow', 'queue', 'row', 'task']
+const SCAN = { limit: 1000, reverse: false, keysOnly: false }
+const TOO_OLD = 'the export took so long that its snapshot was collected; export fewer actors'
+
+/** Returns an error message if the request is malformed. */
+export function checkExport({ selections }: ExportRequest, kinds: Kinds): string | undefined {
+  if (selections.length === 0 || selections.length > MAX_EXPORT_SELECTIONS)
+    return `an export takes 1 to ${MAX_EXPORT_SELECTIONS} keys and prefixes`
+  const checkKey = ({ kind, key, isPrefix }: ActorSelection) => {
+    if (isPrefix) return key === '' ? undefined : checkActorKey(key)
+    return checkProjectKey(kinds.get(kind), key) ?? checkActorKey(key)
+  }
+  return selections.map((each) => checkKind(each.kind) ?? checkKey(each)).find(Boolean)
+}
+
+export class ExportReader {
+  readonly #clients: Clients
+  readonly #kinds: Kinds
+  readonly #timeoutMs: number
+  readonly #request: ExportRequest
+  /** The selections that no actor has matched yet, in key order. */
+  readonly #unmatched: Set<ActorSelection & RowRange>
+  /** The latest record, if its actor is exported. */
+  #actor: KeyText | undefined
+
+  constructor(clients: Clients, kinds: Kinds, timeoutMs: number, request: ExportRequest) {
+    this.#clients = clients
+    this.#kinds = kinds
+    this.#timeoutMs = timeoutMs
+    this.#request = request
+    const ranges = request.selections.map((each) => ({ ...each, ...rangeOf(each) }))
+    this.#unmatched = new Set(ranges.sort((a, b) => (a.from < b.from ? -1 : 1)))
+  }
+
+  /** The first page has no rows. Throws `Status`. */
+  async *pages(): AsyncGenerator<ExportActorsResponse, void> {
+    const readTs = await this.#chooseTimestamp()
+    const header = { clusterVersion: VERSIONS.max, timeMs: physicalMs(readTs) }
+    yield { ...header, rows: [], isLast: false }
+    // Selections may overlap, so this never goes back.
+    let position = ''
+    for (const selection of [...this.#unmatched]) {
+      const { kind, key, isPrefix, from, to } = selection
+      if (position < from) position = from
+      while (position < to) {
+        const { rows, next } = await this.#scan({ from: position, to }, readTs)
+        yield { ...header, rows: unpackRows(rows).flatMap(this.#select), isLast: false }
+        position = next === undefined ? to : skipOmitted(keyText(next))
+      }
+      if (!this.#unmatched.has(selection)) continue
+      const problem = isPrefix ? 'is the prefix of no actor' : 'has no stored state'
+      throw statusOf('not-found', `${kind}/${key} ${problem}`)
+    }
+    yield { ...header, rows: [], isLast: true }
+  }
+
+  /** While hosts have leased timestamps, a later commit could be below it: a message would be applied, but not sent. */
+  async #chooseTimestamp(): Promise<Timestamp> {
+    const { timestamps, external } = this.#clients
+    for (;;) {
+      const { first, leaseMs } = await settled<{ first: Timestamp; leaseMs: number }>((done) =>
+        timestamps.snapshot(new Backoff(external, this.#timeoutMs), done),
+      )
+      if (leaseMs === 0) return first
+      await new Promise<void>((resolve, reject) => {
+        if (!external.after(leaseMs, resolve)) reject(statusOf('unavailable', 'the node is stopping'))
+      })
+    }
+  }
+
+  #scan({ from, to }: RowRange, readTs: Timestamp): Promise<ScanPage> {
+    const backoff = new Backoff(this.#clients.external, this.#timeoutMs)
+    const reader = new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', backoff)
+    const range = { from: keyBytes(from), to: keyBytes(to) }
+    return settled((done) => reader.scan({ ...range, ...SCAN, readTs }, done))
+  }
+
+  readonly #select = ({ key, value }: Row): Row[] => {
+    const row = parseRow(key)
+    if (row.type !== 'record')
+      return EXPORTED.includes(row.type) && keyText(key).startsWith(`${this.#actor}\0`)
+        ? [{ key, value }]
+        : []
+    const record = actorRecord.decode(value)
+    this.#actor = this.#mayRead(actorOfRow(row.actor), record) ? row.actor : undefined
+    if (this.#actor === undefined) return []
+    // A deleted actor matches nothing, but its cursors keep messages from being applied again.
+    if (snapshotOf(record) !== undefined) this.#match(row.actor)
+    return [{ key, value: actorRecord.encode(withoutSessions(record)) }]
+  }
+
+  #mayRead(actor: ActorId, record: ActorRecord): boolean {
+    const rejection = checkStoredIam(actor.kind, this.#kinds.get(actor.kind), record)
+    if (rejection !== undefined) throw statusOf(rejection.code, rejection.text)
+    const mayRead = this.#request.mayRead(actor)
+    if (mayRead !== undefined) return mayRead
+    throw statusOf('unavailable', "this node's copy of the policy is stale")
+  }
+
+  #match(actor: KeyText): void {
+    for (const selection of this.#unmatched) {
+      if (actor < selection.from) return
+      if (actor < selection.to) this.#unmatched.delete(selection)
+    }
+  }
+}
+
+function rangeOf(selection: ActorSelection): RowRange {
+  const from = actorRow(selection)
+  return selection.isPrefix
+    ? listRange(selection.kind, selection.key)
+    : { from, to: afterActor(from) }
+}
+
+/** An actor can have very many events, and a region as many index entries. */
+const skipOmitted = (row: KeyText): KeyText =>
+  EXPORTED.includes(parseRow(keyBytes(row)).type) ? row : afterType(row)
+
+/** Sessions hold the replies to other principals. */
+const withoutSessions = (record: ActorRecord): ActorRecord => ({
+  ...record,
+  sessions: [],
+  evicted: NO_TS,
+  sessionRows: undefined,
+})
+
+async function settled<T>(start: (done: Done<T>) => void): Promise<T> {
+  const outcome = await new Promise<Outcome<T>>(start)
+  if (outcome.ok) return outcome.value
+  const { reason, text } = outcome.problem
+  throw reason === 'too-old' ? statusOf('fell-behind', TOO_OLD) : statusOf('unavailable', text)
+}

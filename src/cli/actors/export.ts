@@ -1,0 +1,82 @@
+/** `plasma actor export`: saves actors in a file from which a simulation can start. */
+
+import { createInterface } from 'node:readline'
+import type { Command } from 'commander'
+import type { ActorSelection } from '../../client/index.ts'
+import { saveFile } from '../../node/backup/file.ts'
+import { NodeError } from '../../node/error.ts'
+import { EXIT } from '../output.ts'
+import { Progress } from '../progress.ts'
+import { onShutdownSignal } from '../shutdown.ts'
+import { type Session, timeOf, withActors } from './session.ts'
+
+interface ExportFlags {
+  readonly out: string
+  readonly prefix?: readonly string[]
+  readonly force?: boolean
+}
+
+export function defineExportCommand(actor: Command): void {
+  actor
+    .command('export')
+    .description('Save actors at one instant, in a file from which a simulation can start')
+    .argument('[actors...]', 'KIND/KEY, or - to read such lines or those of a list')
+    .requiredOption('--out <file>', 'the file to create')
+    .option(
+      '--prefix <kind/text>',
+      'also the actors whose keys start with this; repeatable',
+      (prefix: string, earlier: string[] = []) => [...earlier, prefix],
+    )
+    .option('--force', 'replace the file if it exists')
+    .action(withActors(exportActors))
+}
+
+async function exportActors({ actors, out, options }: Session, names: string[]) {
+  const { out: file, prefix = [], force = false } = options as unknown as ExportFlags
+  const selections = prefix.map((name) => parseName(name, true))
+  const isPiped = names.length + prefix.length === 0 && !process.stdin.isTTY
+  for (const name of isPiped ? ['-'] : names) {
+    if (name === '-') for await (const each of readNames()) selections.push(each)
+    else selections.push(parseName(name, false))
+  }
+  if (selections.length === 0) throw new NodeError('name an actor as KIND/KEY, or use --prefix')
+  // Exiting removes the partial file.
+  onShutdownSignal(() => process.exit(130))
+  const progress = new Progress('exported', { quiet: !process.stderr.isTTY })
+  const summary = { file, actors: 0, timeMs: 0 }
+  progress.start()
+  await saveFile(file, force, async (write) => {
+    for await (const chunk of actors.export(selections)) {
+      await write(chunk.bytes)
+      progress.add(chunk.rows, chunk.bytes.length)
+      summary.actors += chunk.actors
+      summary.timeMs = chunk.timeMs
+    }
+    return file
+  }).finally(() => progress.stop())
+  const count = `${summary.actors} ${summary.actors === 1 ? 'actor' : 'actors'}`
+  out.result(summary, `saved ${count} as of ${timeOf(summary.timeMs)} in ${file}`)
+  return EXIT.ok
+}
+
+/** In a pipe, the commands that list actors print JSON. */
+async function* readNames(): AsyncGenerator<ActorSelection> {
+  for await (const line of createInterface({ input: process.stdin, crlfDelay: Infinity })) {
+    if (line !== '') yield parseName(nameInJson(line) ?? line, false)
+  }
+}
+
+function nameInJson(line: string): string | undefined {
+  try {
+    const { kind, key } = JSON.parse(line)
+    return typeof kind === 'string' && typeof key === 'string' ? `${kind}/${key}` : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function parseName(name: string, isPrefix: boolean): ActorSelection {
+  const [, kind, key = ''] = /^([^/]+)(?:\/(.*))?$/s.exec(name) ?? []
+  if (kind !== undefined && (isPrefix || key !== '')) return { kind, key, isPrefix }
+  throw new NodeError(`${JSON.stringify(name)} is not ${isPrefix ? 'KIND/PREFIX' : 'KIND/KEY'}`)
+}

@@ -1,0 +1,60 @@
+/** Turns the responses of `Actors.Export` into the file of an export. */
+
+import { keyText } from '../../base/bytes.ts'
+import { ExportWriter } from '../../formats/actor-export.ts'
+import type { ExportActorsResponse } from '../../rpc/proto/plasma/v1/actors.ts'
+import { notApplied, withRetries } from './client.ts'
+import type { ActorTransport, TransportOutcome } from './transport.ts'
+
+/** One actor, or with `isPrefix` those whose keys start with `key`. */
+export interface ActorSelection {
+  readonly kind: string
+  readonly key: string
+  readonly isPrefix?: boolean
+}
+
+/** A piece of the file, and the numbers of actors and stored rows that it adds. */
+export interface ExportChunk {
+  readonly bytes: Uint8Array
+  readonly actors: number
+  readonly rows: number
+  /** The cluster time of the export, in Unix milliseconds. */
+  readonly timeMs: number
+}
+
+type Pages = AsyncGenerator<TransportOutcome<ExportActorsResponse>, void, void>
+
+const INTERRUPTED = {
+  ok: false,
+  problem: { code: 'unavailable', text: 'the export was interrupted; start it again' },
+} as const
+
+/** Only the start is retried, because another stream would have another timestamp. */
+export async function* exportChunks(
+  clock: Pick<ActorTransport, 'nowMs' | 'sleep'>,
+  timeoutMs: number,
+  open: () => Pages,
+): AsyncGenerator<ExportChunk, void, void> {
+  const writer = new ExportWriter()
+  let pages: Pages | undefined
+  const next = async () => (await pages?.next())?.value ?? INTERRUPTED
+  try {
+    let page = await withRetries(clock, clock.nowMs() + timeoutMs, async () => {
+      await pages?.return()
+      pages = open()
+      return next()
+    })
+    for (let isFirst = true; ; isFirst = false, page = await next()) {
+      if (!page.ok) throw notApplied(page.problem)
+      const { rows, timeMs, isLast } = page.value
+      const lines = isFirst ? [writer.header(page.value)] : []
+      for (const { key, value } of rows) lines.push(writer.row([keyText(key), value]))
+      if (isLast) lines.push(writer.end())
+      const actors = rows.filter(({ key }) => !key.includes(0)).length
+      yield { bytes: Buffer.from(lines.join('')), actors, rows: rows.length, timeMs }
+      if (isLast) return
+    }
+  } finally {
+    await pages?.return()
+  }
+}
