@@ -33,6 +33,8 @@ const spanUs = (random: RandomStream, maxUs: number): number =>
   Math.round(1000 * (maxUs / 1000) ** (random.uint32() / 2 ** 32))
 
 export interface FaultsOptions {
+  /** The date of the export from which the run starts. */
+  readonly startMs?: number | undefined
   readonly sim: Simulation
   readonly journal: Journal
   readonly committed: CommittedStates
@@ -121,7 +123,8 @@ export class Faults {
   /** With `race-timers`, the time until the first midnight in UTC, at which code may act although it has no timer. */
   midnightUs(): number[] {
     if (!this.#kinds.has('race-timers')) return []
-    return this.#untilUs([EPOCH_MS + DAY_MS])
+    const { startMs = EPOCH_MS } = this.#options
+    return this.#untilUs([startMs - (startMs % DAY_MS) + DAY_MS])
   }
 
   #untilUs(datesMs: readonly number[]): number[] {

@@ -8,9 +8,11 @@ import type { Shard } from '../../src/runtime/shard.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { RandomStream } from '../engine/world/random.ts'
 import { CALL_MS, type Endpoint } from './browser/services.ts'
+import type { Exported } from './exported.ts'
 import type { Fakes } from './fakes.ts'
 import type { Connection, FaultyServices } from './faulty-transport.ts'
 import { latencyUs, modelDateMs } from './model/context.ts'
+import { loadActors, resumeActors } from './model/import.ts'
 import { Model } from './model/model.ts'
 import { modelRouter } from './model/router.ts'
 import { ModelTransport } from './model/transport.ts'
@@ -38,6 +40,8 @@ export interface Level {
   dateMs(): number
   /** Timers that were postponed may run now. */
   wakeStalled(): void
+  /** Lets the pending work of exported actors continue. */
+  resume?(): void
   /** Returns what has yet to heal. */
   unmet(): string[]
 }
@@ -46,6 +50,7 @@ export interface LevelOptions extends FaultyServices {
   readonly sim: Simulation
   readonly upgrade: Upgrade
   readonly committed: CommittedStates
+  readonly exported: Exported | undefined
   readonly fakes: Pick<Fakes<unknown>, 'start'>
   readonly code: Omit<UserCode, 'kinds'>
 }
@@ -56,6 +61,7 @@ export const describeDelayed = (from: ActorId, to: ActorId, handler: string): st
 export function actorLevel(options: LevelOptions): Level {
   const { sim, tasks, faults, runs, upgrade, committed, fakes, code } = options
   const { scheduler, randomness } = sim.world
+  const { exported } = options
   const transmit = (from: ActorId, message: OutboxMessage, arrive: () => void): void => {
     const origin = runs.originOfMessage(from, message)
     const describe = (): string => describeDelayed(from, message.to, message.handler)
@@ -64,6 +70,7 @@ export function actorLevel(options: LevelOptions): Level {
   }
   const model = new Model({
     ...{ ...code, scheduler, randomness, transmit },
+    startMs: exported?.timeMs,
     kindsOf: (actor, record) => upgrade.kindsOf(actor, record),
     startAttempt: (claim, done, onPublished) => fakes.start(claim, done, onPublished),
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
@@ -78,7 +85,8 @@ export function actorLevel(options: LevelOptions): Level {
   }
   const session = new SharedSession(() => scheduler.nowUs / 1000)
   return {
-    start: async () => {},
+    start: async () => exported && loadActors(model, exported, options),
+    resume: () => exported && resumeActors(model, exported),
     connect: (_, timing) => new ModelTransport({ ...connection, timing }),
     accept(timing) {
       const router = modelRouter({ ...connection, timing: () => timing })
@@ -89,7 +97,7 @@ export function actorLevel(options: LevelOptions): Level {
       model.wakeStalled()
       for (const actor of model.actors.values()) actor.attachments.declareAgain()
     },
-    dateMs: () => modelDateMs(scheduler),
+    dateMs: () => modelDateMs(scheduler, exported?.timeMs),
     wakeStalled: () => model.wakeStalled(),
     unmet: () => [],
   }

@@ -6,6 +6,7 @@ import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import { ACTOR_FAULTS, type Schedule } from '../engine/faults/schedule.ts'
 import { Randomness } from '../engine/world/random.ts'
+import { type Exported, readExported } from './exported.ts'
 import { effectNames } from './fakes.ts'
 import { asCustom, generateActorSchedule, withActorFaults } from './generate.ts'
 import {
@@ -45,6 +46,7 @@ const RULES: Readonly<Record<keyof Options, Rule>> = {
   name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],
   actors: [(value) => Array.isArray(value) && value.length > 0, 'a list of actor definitions'],
   level: [(value) => value === 'actor' || value === 'cluster', "'actor' or 'cluster'"],
+  from: PATH,
   upgrade: [
     (value) =>
       isMapping(value) && Object.keys(value).join() === 'from' && isDurableList(Object(value).from),
@@ -119,7 +121,28 @@ export function checkOptions<T extends Options>(given: T): T {
     const advice = effects.length > 0 ? suggest(name, effects) : 'no result handler names an effect'
     throw invalidOptions(`unknown effect ${name}; ${advice}`)
   }
+  exportedOf(options, hasNodes(options))
   return options
+}
+
+/** Every run of a simulation starts from the same reading of its file. */
+const exports = new WeakMap<Options, Exported>()
+
+/** The actors in the file `from`. Throws a `TypeError` if the simulation cannot start with them. */
+export function exportedOf(options: Options, isOnNodes: boolean): Exported | undefined {
+  const { from, actors, upgrade } = options
+  if (from === undefined) return undefined
+  if (isOnNodes)
+    throw invalidOptions("from needs level: 'actor', and so no nodes or faults of nodes")
+  if (exports.has(options)) return exports.get(options)
+  const exported = readExported(from, invalidOptions)
+  const kinds = [...actors, ...(upgrade?.from ?? [])].map(({ kind }) => kind)
+  for (const { id } of exported.actors.values()) {
+    if (kinds.includes(id.kind)) continue
+    throw invalidOptions(`${from} has ${id.kind}/${id.key}, but ${id.kind} is not listed in actors`)
+  }
+  exports.set(options, exported)
+  return exported
 }
 
 export const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''

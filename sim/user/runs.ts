@@ -21,6 +21,7 @@ import {
   ScopedContext,
 } from '../../src/runtime/index.ts'
 import type { World } from '../engine/world/world.ts'
+import type { ExportedActor } from './exported.ts'
 import { nameOf } from './states.ts'
 import { describeRun, showHandler } from './story/describe-run.ts'
 import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
@@ -200,6 +201,19 @@ export class Runs {
         'No caller gets this error, so its input is now a dead letter.',
         'dead-letters',
       )
+    }
+  }
+
+  /** Gives origins to the pending work of an exported actor, so that faults can delay it. */
+  adopt({ id: actor, record, messages, tasks }: ExportedActor, entry: Entry | undefined): void {
+    const keys = [
+      ...record.timers.map(({ name, id }) => timerKey(actor, name, id)),
+      ...tasks.map(({ id }) => taskKey(actor, id)),
+      ...messages.map((send) => sendKey(actor, send)),
+    ]
+    for (const [index, key] of keys.entries()) {
+      const origins = this.#origins.get(key) ?? []
+      this.#origins.set(key, [...origins, { id: childId(0, key, index), entry }])
     }
   }
 

@@ -12,7 +12,7 @@ import type { ClientContext, ScenarioContext, ScenarioOptions, SimulationOptions
 import { atCallSite, withStackOf } from './user-stack.ts'
 import { watched } from './watchdog.ts'
 
-const OPTIONS = ['actors', 'effects', 'allow']
+const OPTIONS = ['actors', 'from', 'effects', 'allow']
 /** Actors may keep each other busy for ever. */
 const MAX_HOPS = 200
 

@@ -28,6 +28,7 @@ import { Faults } from './faults.ts'
 import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
+import { exportedOf } from './options.ts'
 import { Runs, type RunsOptions, type WatchRun } from './runs.ts'
 import { CommittedStates, nameOf } from './states.ts'
 import { Journal, type Origin } from './story/journal.ts'
@@ -114,6 +115,7 @@ export class UserSuite<Shared> implements Suite {
     const { world, schedule } = sim
     const { committed } = this
     const hasNodes = schedule.cluster.nodes > 0
+    const exported = exportedOf(options, hasNodes)
     const tasks = new Tasks(world)
     const journal = new Journal(world)
     const upgrade = new Upgrade(sim, options)
@@ -125,6 +127,7 @@ export class UserSuite<Shared> implements Suite {
       journal,
       committed,
       maxUs,
+      startMs: exported?.timeMs,
       dateMs: () => this.#level.dateMs(),
     })
     const runs = new Runs({
@@ -144,7 +147,7 @@ export class UserSuite<Shared> implements Suite {
     const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
     const { intercept, onAuthorizeThrew } = runs
     const code = { run: this.#runUserCode, intercept, onAuthorizeThrew, stackOf: this.#stackOf }
-    const parts = { ...services, upgrade, committed, fakes, code }
+    const parts = { ...services, upgrade, committed, fakes, code, exported }
     this.sim = sim
     this.#options = options
     this.#isCustom = schedule.workload.custom === true
@@ -232,6 +235,7 @@ export class UserSuite<Shared> implements Suite {
     this.#faults.untilUs = Infinity
     this.#checkInvariants([])
     this.#upgrade.start(this.#journal, this.#level.onUpgraded)
+    this.#level.resume?.()
     sim.world.mark(WORKLOAD_STARTED, 'n1')
     const instant = { atUs: 0, operations: 0 }
     for (let client = 0; client < sim.schedule.workload.clients; client++) {
@@ -392,7 +396,9 @@ export class UserSuite<Shared> implements Suite {
       ).length,
       totals: {
         actors: this.committed.names().length,
-        ...workloadTotals(ofWorkload, isWrite, lateFaults.length),
+        // The pending work of an export is a test even without calls.
+        ...((!this.#options.from || ofWorkload.length > 0) &&
+          workloadTotals(ofWorkload, isWrite, lateFaults.length)),
         ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.checks.reached),
       },
       ...(this.#isCustom && {

@@ -104,6 +104,11 @@ export interface SimulationOptions<Shared = unknown> {
    * Default: `actor`, unless `nodes` or `faults` needs nodes.
    */
   readonly level?: 'actor' | 'cluster'
+  /**
+   * A file of `plasma actor export`. Each run starts at its time and with its actors, whose pending work continues
+   * after `setup`. Only at the actor level.
+   */
+  readonly from?: string
   /** The code that runs `setup`. Each run replaces it with `actors` at some time, and may run both side by side. */
   readonly upgrade?: { readonly from: readonly DurableActor[] }
   /** What does not fail a run: dead letters, or a handler's exceptions other than `ApplicationError`. */
@@ -152,7 +157,10 @@ export interface SimulationOptions<Shared = unknown> {
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }
 
-export type ScenarioOptions = Pick<SimulationOptions<undefined>, 'actors' | 'effects' | 'allow'>
+export type ScenarioOptions = Pick<
+  SimulationOptions<undefined>,
+  'actors' | 'from' | 'effects' | 'allow'
+>
 
 export interface ScenarioContext extends Omit<CheckContext<undefined>, 'shared'> {
   /** Advances the time. It then waits up to about a second for due timers, and the messages and effects in flight. */

@@ -2,9 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { type AddressInfo, createConnection, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { scenario, simulate } from 'plasma-cluster/sim'
 import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
@@ -15,11 +18,12 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { inbox } from '../support/inbox-actors.ts'
-import { account, org, project } from '../support/policy-requests.ts'
+import { order, orderWith } from '../support/order-actors.ts'
+import { account, binding, org, project, role, user } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 import { machine } from '../support/project-actors.ts'
 
-const ACTORS = ['bank', 'project', 'inbox'].map((name) =>
+const ACTORS = ['bank', 'project', 'inbox', 'order'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
 const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
@@ -211,6 +215,109 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
         )
       },
     )
+  })
+
+  describe('plasma actor export', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-export-'))
+    after(() => rmSync(directory, { recursive: true }))
+
+    async function exportTo(
+      name: string,
+      args: string,
+      { input = '', token = cluster.token } = {},
+    ) {
+      const file = join(directory, name)
+      const argv = [PLASMA, 'actor', 'export', '--out', file, ...args.split(' ').filter(Boolean)]
+      const env = { ...commandOptions().env, PLASMA_TOKEN: token }
+      return { file, ...(await runProgram(process.execPath, argv, { env, input })) }
+    }
+
+    it('saves a parked order, whose bug and fix the simulator shows', async () => {
+      const run = client.workflow(order, 'o1')
+      await run.start('gift')
+      const isParked = async () => (await run.status()).status === 'parked'
+      await until(30_000, () => 'the order is not parked', isParked)
+      const { file: from, stdout, stderr } = await exportTo('order', 'order/o1')
+      assert.match(stdout, /"actors":1,/, stderr)
+      assert.equal(statSync(from).mode & 0o777, 0o600)
+
+      const effects = { bill() {} }
+      await scenario({ actors: [order], effects, from }, async ({ cluster }) => {
+        const copy = cluster.workflow(order, 'o1')
+        assert.equal(await copy.resume(), true)
+        assert.match(`${(await copy.status()).error?.message}`, /TypeError.*toFixed/)
+      })
+      const fixed = orderWith((cents = 0) => cents.toFixed())
+      await simulate({
+        ...{ actors: [fixed], upgrade: { from: [order] }, effects, from, directory, seeds: 20 },
+        faults: ['delay-timers', 'repeat-effects', 'evict-actors'],
+        workload: async () => {},
+        check: async ({ cluster }) => (await cluster.workflow(fixed, 'o1').result()) === '0',
+      })
+    })
+
+    it('saves actors that exchange messages as of one instant', async (t) => {
+      const keys = ['x/a', 'x/b', 'x/é']
+      for (const key of keys) await client.actor(bankAccount, key).deposit({ amount: 1e6 })
+      let isRunning = true
+      const workers = Array.from({ length: 12 }, async (_, i) => {
+        const [from, to] = [keys[i % 3], keys[(i + 1) % 3]] as [string, string]
+        while (isRunning) await client.actor(bankAccount, from).transfer({ to, amount: 1 + i })
+      })
+      t.after(() => {
+        isRunning = false
+        return Promise.all(workers)
+      })
+      const input = 'account/x/é\n{"kind":"account","key":"x/b"}\naccount/x/a\n'
+      for (const [i, args] of ['', '-', 'account/x/b --prefix account/x/'].entries()) {
+        const { file: from, stdout, stderr } = await exportTo(`accounts-${i}`, args, { input })
+        assert.match(stdout, /"actors":3,/, stderr)
+        await scenario({ actors: [bankAccount], from }, async ({ sleep, states }) => {
+          await sleep(10_000)
+          const balances = [...states(bankAccount).values()].map(({ balance }) => balance)
+          assert.equal(
+            balances.reduce((a, b) => a + b),
+            3e6,
+          )
+        })
+      }
+    })
+
+    it("needs the permission to inspect each actor, and leaves out clients' results", async () => {
+      await client.actor(inbox, 'mine', { idempotencyKey: 'k' }).echo('a private reply')
+      const reader = role('reader', {
+        actions: ['actor:durable:read'],
+        resources: ['actor/inbox/mine'],
+      })
+      await client.iam.create(account('flo'), reader, binding('flo', user('flo'), 'reader'))
+      const key = { label: '', scope: '', expiresMs: 0n, publicKey: new Uint8Array() }
+      const { secret: token } = await client.tokens.createCredential({
+        principal: 'user/flo',
+        ...key,
+      })
+      const { file, code, stderr } = await exportTo('mine', 'inbox/mine', { token })
+      assert.equal(code, 0, stderr)
+      const rows = readFileSync(file, 'utf8').split('\n').slice(1, -2)
+      assert.equal(rows.length, 1)
+      assert.doesNotMatch(atob(JSON.parse(`${rows[0]}`)[1]), /private/)
+
+      const refusals: [args: string, error: RegExp, token?: string][] = [
+        ['inbox/mine order/o1', /may not actor:durable:read on actor\/order\/o1/, token],
+        ['--prefix inbox/m', /may not actor:durable:read/, token],
+        ['machine/acme/shop/web', /may not compute:vm:/, token],
+        ['inbox/mine inbox/zz', /inbox\/zz has no stored state/],
+        ['--prefix inbox/zz', /inbox\/zz is the prefix of no actor/],
+        ['inbox', /"inbox" is not KIND\/KEY/],
+      ]
+      for (const [args, error, token] of refusals) {
+        const refused = await exportTo('refused', args, { token })
+        assert.match(refused.stderr, error)
+        assert.notEqual(refused.code, 0)
+      }
+      assert.ok(!readdirSync(directory).some((name) => name.startsWith('refused')))
+      assert.match((await exportTo('mine', 'inbox/mine')).stderr, /exists; .*--force/)
+      assert.match((await exportTo('mine', '--prefix machine --force')).stdout, /"actors":1,/)
+    })
   })
 
   async function leadingNode(): Promise<number> {

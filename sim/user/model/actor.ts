@@ -11,8 +11,8 @@ import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-a
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
 import { runDelivery } from '../../../src/actors/durable/host/jobs.ts'
-import { EMPTY } from '../../../src/base/bytes.ts'
-import { applyCall, applyTimers } from '../../../src/core/durable/apply.ts'
+import { type Bytes, EMPTY, type KeyText } from '../../../src/base/bytes.ts'
+import { applyCall, applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
 import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
@@ -42,6 +42,8 @@ const ONE_HANDLER_PER_JOB = { fits: () => false, countHandler() {} }
 /** What the actors of a model share. */
 export interface ModelServices extends Omit<UserCode, 'kinds'> {
   readonly scheduler: Scheduler
+  /** The date at the virtual time 0, if it is that of an export. */
+  readonly startMs?: number | undefined
   /** The code that runs an actor's next job. */
   kindsOf(actor: ActorId, record: ActorRecord): UserCode['kinds']
   /** Returns a function that aborts the attempt. */
@@ -69,7 +71,7 @@ export class ModelActor {
 
   constructor(id: ActorId, services: ModelServices, random: RandomStream) {
     const { run, stackOf, intercept, onAuthorizeThrew } = services
-    const context = new ModelContext(services.scheduler, random)
+    const context = new ModelContext(services.scheduler, random, services.startMs)
     const start = (claim: Claim, _: unknown, token: number) =>
       services.startAttempt(
         claim,
@@ -141,6 +143,23 @@ export class ModelActor {
       // All rows are in memory, so none is missed.
       return outcome as CallOutcome
     })
+  }
+
+  /** Takes what an export has of a new actor. Its pending work waits for its next commit. */
+  load(record: ActorRecord, rows: ReadonlyMap<KeyText, Bytes>): void {
+    this.active.record = record
+    for (const [row, value] of rows) this.active.rows.load(row, value)
+  }
+
+  /** Commits the record unchanged, which sets the wake-up and sends the outbox. */
+  resume(): void {
+    this.#run((batch, actor) => batch.setRecord(actor, { ...actor.record }))
+  }
+
+  disconnect(connection: string): void {
+    this.#run((batch, actor) =>
+      batch.setRecord(actor, applyDisconnect(actor.record, connection, this.id, this.#environment)),
+    )
   }
 
   /** Returns false if the message must be delivered again. */

@@ -20,7 +20,8 @@ export const latencyUs = (random: RandomStream): number => random.between(200, M
 /** A run that reaches midnight is then still shorter than the life of an idempotency key. */
 export const NOON_MS = EPOCH_MS + 12 * 3_600_000
 
-export const modelDateMs = ({ nowUs }: Scheduler): number => NOON_MS + Math.floor(nowUs / 1000)
+export const modelDateMs = ({ nowUs }: Scheduler, startMs = NOON_MS): number =>
+  startMs + Math.floor(nowUs / 1000)
 
 export class ModelContext implements HostContext {
   readonly self = SELF
@@ -28,8 +29,10 @@ export class ModelContext implements HostContext {
   readonly meter = NOOP_METER
   readonly #scheduler: Scheduler
   readonly #random: RandomStream
+  readonly #startMs: number | undefined
 
-  constructor(scheduler: Scheduler, random: RandomStream) {
+  constructor(scheduler: Scheduler, random: RandomStream, startMs?: number) {
+    this.#startMs = startMs
     this.#scheduler = scheduler
     this.#random = random
   }
@@ -39,7 +42,7 @@ export class ModelContext implements HostContext {
   }
 
   get wallMs(): number {
-    return modelDateMs(this.#scheduler)
+    return modelDateMs(this.#scheduler, this.#startMs)
   }
 
   stopwatchUs(): number {

@@ -26,6 +26,7 @@ import { Backoff } from '../backoff.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
 import type { Done, Outcome } from '../flaredb/router/outcome.ts'
 import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { statusOf } from './status.ts'
 
 export interface ExportRequest {
@@ -109,7 +110,7 @@ export class ExportReader {
   }
 
   #scan({ from, to }: RowRange, readTs: Timestamp): Promise<ScanPage> {
-    const backoff = new Backoff(this.#clients.external, this.#timeoutMs)
+    const backoff: TracedBackoff = new Backoff(this.#clients.external, this.#timeoutMs)
     const reader = new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', backoff)
     const range = { from: keyBytes(from), to: keyBytes(to) }
     return settled((done) => reader.scan({ ...range, ...SCAN, readTs }, done))

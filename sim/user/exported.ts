@@ -1,0 +1,84 @@
+/** The actors with which a simulation starts, from the file of `plasma actor export`. */
+
+import { readFileSync } from 'node:fs'
+import { type Bytes, type KeyText, keyBytes } from '../../src/base/bytes.ts'
+import { connectionRange } from '../../src/core/durable/connections.ts'
+import { actorOfRow, actorRow, parseRow } from '../../src/core/durable/keys.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  overflowRecord,
+  rowRecord,
+  type Send,
+  type Task,
+  taskRecord,
+} from '../../src/core/durable/record.ts'
+import type { ActorId } from '../../src/core/durable/types.ts'
+import { type ExportedRow, InvalidExport, readExport } from '../../src/formats/actor-export.ts'
+
+export interface ExportedActor {
+  readonly id: ActorId
+  readonly record: ActorRecord
+  readonly rows: Map<KeyText, Bytes>
+  /** Those in its outbox and its overflow rows. */
+  readonly messages: Send[]
+  readonly tasks: Task[]
+  /** The IDs of its connections. */
+  readonly connections: string[]
+}
+
+export interface Exported {
+  /** Cluster time in Unix milliseconds. */
+  readonly timeMs: number
+  /** By row. */
+  readonly actors: ReadonlyMap<KeyText, ExportedActor>
+}
+
+/** Throws what `errorOf` makes of a problem, which names the file. */
+export function readExported(file: string, errorOf: (problem: string) => Error): Exported {
+  try {
+    const { timeMs, rows } = readExport(readFileSync(file, 'utf8'))
+    return { timeMs, actors: actorsOf(rows) }
+  } catch (error) {
+    const { message } = error as Error
+    throw errorOf(
+      error instanceof InvalidExport ? `${file} ${message}` : `cannot read ${file}: ${message}`,
+    )
+  }
+}
+
+/** The requests that were delivered to an actor outside the export, so that no reply can come. */
+export const unanswerable = ({ actors }: Exported, { tasks, messages }: ExportedActor): Task[] =>
+  tasks.filter(
+    ({ type, id, peer }) =>
+      type === 'request' &&
+      !actors.has(actorRow(peer as ActorId)) &&
+      !messages.some(({ handler, task }) => handler !== '' && task === id),
+  )
+
+function actorsOf(rows: readonly ExportedRow[]): Map<KeyText, ExportedActor> {
+  const actors = new Map<KeyText, ExportedActor>()
+  for (const [row, value] of rows) if (!row.includes('\0')) actors.set(row, newActor(row, value))
+  for (const [row, value] of rows) {
+    const [owner = '', rest] = row.split('\0')
+    const actor = actors.get(owner)
+    if (actor === undefined || rest === undefined) continue
+    const { type } = parseRow(keyBytes(row))
+    // A sender outside the export starts anew, and its numbers may be below the cursor.
+    const sender = type === 'cursor' && rest.slice(1)
+    if (sender && !actors.has(sender)) continue
+    actor.rows.set(row, value)
+    if (type === 'task') actor.tasks.push(taskRecord.decode(value))
+    if (type === 'overflow') actor.messages.push(...overflowRecord.decode(value))
+    if (row.startsWith(connectionRange(owner, actor.record).from))
+      actor.connections.push(JSON.parse(rowRecord.decode(value).json).id)
+  }
+  return actors
+}
+
+function newActor(row: KeyText, value: Bytes): ExportedActor {
+  // The wake-up index is not exported.
+  const record = { ...actorRecord.decode(value), wakeMs: undefined }
+  const lists = { messages: [...record.outbox], tasks: [], connections: [] }
+  return { id: actorOfRow(row), record, rows: new Map(), ...lists }
+}

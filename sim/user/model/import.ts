@@ -1,0 +1,38 @@
+/** Puts the actors of an export into the model. They rest until the workload starts, so that faults reach their work. */
+
+import { failedOutcome } from '../../../src/core/durable/tasks.ts'
+import type { ActorId } from '../../../src/core/durable/types.ts'
+import { type Exported, unanswerable } from '../exported.ts'
+import type { LevelOptions } from '../levels.ts'
+import { nameOf } from '../states.ts'
+import type { Model } from './model.ts'
+
+type Services = Pick<LevelOptions, 'committed' | 'journal' | 'runs'>
+
+export function loadActors(model: Model, { actors }: Exported, services: Services): void {
+  const { committed, journal, runs } = services
+  for (const actor of actors.values()) {
+    const { id, record, rows } = actor
+    model.actor(id).load(record, rows)
+    committed.add(id, record, rows)
+    const entry = journal.add(() => ({
+      ...{ lane: nameOf(id), type: 'start', name: 'is loaded', detail: ' from the export' },
+      state: record.state,
+      isMinor: true,
+    }))
+    runs.adopt(actor, entry)
+  }
+}
+
+export function resumeActors(model: Model, exported: Exported): void {
+  for (const actor of exported.actors.values()) {
+    const resumed = model.actor(actor.id)
+    resumed.resume()
+    for (const connection of actor.connections) resumed.disconnect(connection)
+    for (const { id, peer } of unanswerable(exported, actor)) {
+      const message = `no reply can come, because ${nameOf(peer as ActorId)} is not in the export`
+      const text = failedOutcome({ reason: 'timeout', message, isUndetermined: true })
+      resumed.report({ actor: actor.id, task: id, attempt: 0, afterMs: undefined, text })
+    }
+  }
+}
