@@ -119,6 +119,7 @@ describe('end users', { timeout: 300_000 }, () => {
     assert.equal(await codeOf(client.actor<typeof vault>('vault', 'ada').open()), 'denied')
     assert.equal(await codeOf(client.subscribe('room', 'bob').next()), 'denied')
     assert.equal(await codeOf(grpc.actors.delete('room', 'ada')), 'denied')
+    assert.equal(await codeOf(grpc.actors.export([{ kind: 'room', key: 'ada' }]).next()), 'denied')
     const paths = [
       'actors/room/bob/events',
       'actors/room/ada/state',

@@ -57,6 +57,7 @@ function requestOf(rpc: string, overrides: object = {}): object {
     compare: [keys],
     mutations: [{ namespace: 'shop' }],
     keys: [{ namespace: 'shop' }],
+    selections: [false, true].map((isPrefix) => ({ kind: 'shop', key: 'a', isPrefix })),
     requestUnion: { $case: 'createRequest', value: { ...keys, ...overrides } },
     ...overrides,
   }
