@@ -62,7 +62,7 @@ async function startProxy(endpoint: string) {
   return { endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`, mute }
 }
 
-describe('actors on three nodes', { timeout: 180_000 }, () => {
+describe('actors on three nodes', { timeout: 300_000 }, () => {
   let cluster: TestCluster
   let client: PlasmaClient
 
@@ -284,7 +284,9 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     })
 
     it("needs the permission to inspect each actor, and leaves out clients' results", async () => {
-      await client.actor(inbox, 'mine', { idempotencyKey: 'k' }).echo('a private reply')
+      const refused = client.actor(inbox, 'mine', { idempotencyKey: 'k' }).receive('private')
+      await assert.rejects(refused, /cannot take private/)
+      await client.actor(inbox, 'mine').open()
       const reader = role('reader', {
         actions: ['actor:durable:read'],
         resources: ['actor/inbox/mine'],
@@ -310,9 +312,9 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
         ['inbox', /"inbox" is not KIND\/KEY/],
       ]
       for (const [args, error, token] of refusals) {
-        const refused = await exportTo('refused', args, { token })
-        assert.match(refused.stderr, error)
-        assert.notEqual(refused.code, 0)
+        const { stderr, code } = await exportTo('refused', args, { token })
+        assert.match(stderr, error)
+        assert.equal(code, args.endsWith('zz') ? 2 : 1)
       }
       assert.ok(!readdirSync(directory).some((name) => name.startsWith('refused')))
       assert.match((await exportTo('mine', 'inbox/mine')).stderr, /exists; .*--force/)

@@ -2,11 +2,12 @@
 
 import { createInterface } from 'node:readline'
 import type { Command } from 'commander'
-import type { ActorSelection } from '../../client/index.ts'
+import { ActorError, type ActorSelection, type ExportChunk } from '../../client/index.ts'
 import { saveFile } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
 import { EXIT } from '../output.ts'
 import { Progress } from '../progress.ts'
+import { printActorError } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
 import { type Session, timeOf, withActors } from './session.ts'
 
@@ -33,30 +34,46 @@ export function defineExportCommand(actor: Command): void {
 
 async function exportActors({ actors, out, options }: Session, names: string[]) {
   const { out: file, prefix = [], force = false } = options as unknown as ExportFlags
-  const selections = prefix.map((name) => parseName(name, true))
-  const isPiped = names.length + prefix.length === 0 && !process.stdin.isTTY
-  for (const name of isPiped ? ['-'] : names) {
-    if (name === '-') for await (const each of readNames()) selections.push(each)
-    else selections.push(parseName(name, false))
+  const selections = await selectionsOf(names, prefix)
+  try {
+    const summary = await save(actors.export(selections), file, force)
+    const count = `${summary.actors} ${summary.actors === 1 ? 'actor' : 'actors'}`
+    out.result(summary, `saved ${count} as of ${timeOf(summary.timeMs)} in ${file}`)
+    return EXIT.ok
+  } catch (error) {
+    if (!(error instanceof ActorError) || error.code !== 'not-found') throw error
+    printActorError(options, error)
+    return EXIT.notFound
   }
-  if (selections.length === 0) throw new NodeError('name an actor as KIND/KEY, or use --prefix')
+}
+
+async function save(chunks: AsyncIterable<ExportChunk>, file: string, overwrite: boolean) {
   // Exiting removes the partial file.
   onShutdownSignal(() => process.exit(130))
   const progress = new Progress('exported', { quiet: !process.stderr.isTTY })
   const summary = { file, actors: 0, timeMs: 0 }
   progress.start()
-  await saveFile(file, force, async (write) => {
-    for await (const chunk of actors.export(selections)) {
-      await write(chunk.bytes)
-      progress.add(chunk.rows, chunk.bytes.length)
-      summary.actors += chunk.actors
-      summary.timeMs = chunk.timeMs
+  await saveFile(file, overwrite, async (write) => {
+    for await (const { bytes, rows, actors, timeMs } of chunks) {
+      await write(bytes)
+      progress.add(rows, bytes.length)
+      summary.actors += actors
+      summary.timeMs = timeMs
     }
     return file
   }).finally(() => progress.stop())
-  const count = `${summary.actors} ${summary.actors === 1 ? 'actor' : 'actors'}`
-  out.result(summary, `saved ${count} as of ${timeOf(summary.timeMs)} in ${file}`)
-  return EXIT.ok
+  return summary
+}
+
+async function selectionsOf(names: readonly string[], prefixes: readonly string[]) {
+  const selections = prefixes.map((name) => parseName(name, true))
+  const isPiped = names.length + prefixes.length === 0 && !process.stdin.isTTY
+  for (const name of isPiped ? ['-'] : names) {
+    if (name === '-') for await (const each of readNames()) selections.push(each)
+    else selections.push(parseName(name, false))
+  }
+  if (selections.length > 0) return selections
+  throw new NodeError('name an actor as KIND/KEY, or use --prefix')
 }
 
 /** In a pipe, the commands that list actors print JSON. */
