@@ -300,8 +300,10 @@ describe('actors on three nodes', { timeout: 300_000 }, () => {
       const { file, code, stderr } = await exportTo('mine', 'inbox/mine', { token })
       assert.equal(code, 0, stderr)
       const rows = readFileSync(file, 'utf8').split('\n').slice(1, -2)
-      assert.equal(rows.length, 1)
-      assert.doesNotMatch(atob(JSON.parse(`${rows[0]}`)[1]), /private/)
+      for (const [key, value] of rows.map((row) => JSON.parse(row))) {
+        assert.match(key, /^inbox\/mine(.[qt]|$)/)
+        assert.doesNotMatch(atob(value), /private/)
+      }
 
       const refusals: [args: string, error: RegExp, token?: string][] = [
         ['inbox/mine order/o1', /may not actor:durable:read on actor\/order\/o1/, token],

@@ -137,15 +137,16 @@ it('starts at the time of the export, with its states, rows and timers', async (
 })
 
 it('finishes messages, effects and timers once, and faults strike them', async () => {
-  const firstSequence = paying('b', 1)(NEW_RECORD, undefined as never).lastSequence
+  // b has applied two messages that a still has.
+  const applied = paying('b', 8, 1)(NEW_RECORD, undefined as never).lastSequence
   const from = exportOf({
     a(record, rows) {
       const later = [newSend(id('b'), 'add', '4')]
       rows.set(overflowRow(rows.actor, 0), overflowRecord.encode(later))
-      return addOverflow(paying('b', 1, 2)(record, rows), later)
+      return addOverflow(paying('b', 8, 1, 2)(record, rows), later)
     },
     b(record, rows) {
-      rows.set(cursorRow(rows.actor, id('a')), numberRecord.encode(firstSequence))
+      rows.set(cursorRow(rows.actor, id('a')), numberRecord.encode(applied))
       return withEffect(withTimer(record, rows), rows)
     },
   })

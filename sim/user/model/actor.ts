@@ -168,7 +168,8 @@ export class ModelActor {
     const applied = this.#run((batch, actor) =>
       runDelivery(this.#environment, batch, actor, delivery),
     )
-    return applied === message.sequence
+    // The receiver in an export may be several messages ahead of its sender.
+    return applied !== undefined && applied >= message.sequence
   }
 
   acknowledge({ to, sequence }: OutboxMessage): void {
