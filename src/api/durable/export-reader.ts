@@ -38,7 +38,7 @@ export interface ExportRequest {
 type Kinds = ReadonlyMap<string, KindAccess>
 type Row = ExportActorsResponse['rows'][number]
 
-/** Events need another permission, and the other rows are for clients' retries or belong to a region. */
+/** Events need another permission, and a simulation has no use for the other rows. */
 const EXPORTED = ['record', 'cursor', 'dead-letter', 'overflow', 'queue', 'row', 'task']
 const SCAN = { limit: 1000, reverse: false, keysOnly: false }
 const TOO_OLD = 'the export took so long that its snapshot was collected; export fewer actors'
@@ -127,7 +127,7 @@ export class ExportReader {
     if (this.#actor === undefined) return []
     // A deleted actor matches nothing, but its cursors keep messages from being applied again.
     if (snapshotOf(record) !== undefined) this.#match(row.actor)
-    return [{ key, value: actorRecord.encode(withoutSessions(record)) }]
+    return [{ key, value: actorRecord.encode(withoutOmitted(record)) }]
   }
 
   #mayRead(actor: ActorId, record: ActorRecord): boolean {
@@ -157,12 +157,13 @@ function rangeOf(selection: ActorSelection): RowRange {
 const skipOmitted = (row: KeyText): KeyText =>
   EXPORTED.includes(parseRow(keyBytes(row)).type) ? row : afterType(row)
 
-/** Sessions hold the replies to other principals. */
-const withoutSessions = (record: ActorRecord): ActorRecord => ({
+/** Sessions hold the replies to other principals. The rest describes rows that are left out. */
+const withoutOmitted = (record: ActorRecord): ActorRecord => ({
   ...record,
   sessions: [],
   evicted: NO_TS,
   sessionRows: undefined,
+  history: undefined,
 })
 
 async function settled<T>(start: (done: Done<T>) => void): Promise<T> {

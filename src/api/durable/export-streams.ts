@@ -23,8 +23,8 @@ export function exportStreams(
       )
       if (!opened.ok) throw statusOf(opened.problem.code, opened.problem.text)
       for await (const page of opened.value.pages()) {
-        if (!call.send(page) && !call.isClosed) await new Promise<void>((done) => (resume = done))
         if (call.isClosed) return
+        if (!call.send(page) && !call.isClosed) await new Promise<void>((done) => (resume = done))
       }
     }
     return {
