@@ -321,7 +321,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     return { calls: [encode(input, await deposit(target)), encode(input, ACCOUNT)] }
   }),
   'plasma.v1.Actors/Subscribe': reads({ ...ACCOUNT, after: 0 }),
-  'plasma.v1.Actors/Export': reads({ selections: [ACCOUNT, { kind: 'account', isPrefix: true }] }),
+  'plasma.v1.Actors/Export': reads({ selections: [ACCOUNT, { kind: 'account', is_prefix: true }] }),
   'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(
     ACCOUNT,
