@@ -3,11 +3,16 @@
 import { failedOutcome } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { type Exported, unanswerable } from '../exported.ts'
-import type { LevelOptions } from '../levels.ts'
-import { nameOf } from '../states.ts'
+import type { Runs } from '../runs.ts'
+import { type CommittedStates, nameOf } from '../states.ts'
+import type { Journal } from '../story/journal.ts'
 import type { Model } from './model.ts'
 
-type Services = Pick<LevelOptions, 'committed' | 'journal' | 'runs'>
+interface Services {
+  readonly committed: CommittedStates
+  readonly journal: Journal
+  readonly runs: Runs
+}
 
 export function loadActors(model: Model, { actors }: Exported, services: Services): void {
   const { committed, journal, runs } = services

@@ -104,7 +104,8 @@ export class ExportReader {
       )
       if (leaseMs === 0) return first
       await new Promise<void>((resolve, reject) => {
-        if (!external.after(leaseMs, resolve)) reject(statusOf('unavailable', 'the node is stopping'))
+        if (!external.after(leaseMs, resolve))
+          reject(statusOf('unavailable', 'the node is stopping'))
       })
     }
   }
