@@ -18,12 +18,12 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { inbox } from '../support/inbox-actors.ts'
-import { order, orderWith } from '../support/order-actors.ts'
+import { order, orderWith } from '../support/parked-actors.ts'
 import { account, binding, org, project, role, user } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 import { machine } from '../support/project-actors.ts'
 
-const ACTORS = ['bank', 'project', 'inbox', 'order'].map((name) =>
+const ACTORS = ['bank', 'project', 'inbox', 'parked'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
 const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']

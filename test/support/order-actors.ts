@@ -1,32 +1,32 @@
-/** A workflow with a bug that parks some of its runs, and its fix. */
+/** Durable actors with histories and indexes. */
 
-import { defineEffect, z } from 'plasma-cluster/actors'
+import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 
-const quote = defineEffect({
-  name: 'quote',
-  input: z.string(),
-  output: z.object({ cents: z.int().optional() }),
-  run: async (sku) => (sku === 'gift' ? {} : { cents: 500 }),
+export const order = defineDurableActor({
+  kind: 'order',
+  state: z.object({ customer: z.string().optional(), sinceMs: z.number().default(0) }),
+  history: { omit: ['card'] },
+  indexes: {
+    customer: (state) => state.customer && [state.customer, state.sinceMs],
+    actors: (state) => state.customer,
+  },
+  handlers: {
+    place: handler(
+      z.object({ customer: z.string(), card: z.string() }),
+      (state, input, { nowMs }) => {
+        state.customer = input.customer
+        state.sinceMs = nowMs
+      },
+    ),
+  },
 })
 
-const bill = defineEffect({
-  name: 'bill',
-  input: z.string(),
-  output: z.void(),
-  run: async () => {},
+export const review = defineWorkflow({
+  kind: 'review',
+  input: z.void(),
+  signals: { approve: z.void() },
+  *run(_, flow) {
+    yield* flow.signal('approve')
+  },
 })
-
-export const orderWith = (format: (cents: number | undefined) => string) =>
-  defineWorkflow({
-    kind: 'order',
-    input: z.string(),
-    effects: [quote, bill],
-    *run(sku, flow) {
-      const price = format((yield* flow.run('quote', quote, sku)).cents)
-      yield* flow.run('bill', bill, price)
-      return price
-    },
-  })
-
-export const order = orderWith((cents) => (cents as number).toFixed())
