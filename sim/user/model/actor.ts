@@ -158,7 +158,7 @@ export class ModelActor {
 
   disconnect(connection: string): void {
     this.#run((batch, actor) =>
-      batch.setRecord(actor, applyDisconnect(actor.record, connection, this.id, this.#environment)),
+      batch.setRecord(actor, applyDisconnect(actor.record, connection, this.#environment)),
     )
   }
 
