@@ -18,6 +18,7 @@ import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/type
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
+import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
@@ -29,6 +30,7 @@ import { toNumber } from '../limits.ts'
 import { ActorCallTrace } from './call-trace.ts'
 import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
+import { exportStreams } from './export-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
 import { readAccess } from './rules.ts'
 import { SharedSession } from './shared-session.ts'
@@ -194,6 +196,12 @@ export function actorService(
 
     subscribe: eventStreams(deps.durable ?? DISABLED, meter),
 
+    export: exportStreams(deps.durable ?? DISABLED, (call) => {
+      const { kinds } = catalog.current
+      return ({ kind, key }) =>
+        projects ? projects.readableKeys(call, kind, kinds.get(kind)?.iam)(key) : true
+    }),
+
     listKinds: async () => {
       const kinds = Array.from(catalog.current.kinds.values(), (each) => ({
         kind: each.kind,
@@ -279,7 +287,7 @@ export class ProjectAccess {
    * A list can span projects, and each has its own restrictions. Denying the list instead would let one
    * tenant stop a service that lists all of them.
    */
-  readableKeys(call: Call, kind: string, iam: ActorIam | undefined): KeyFilter {
+  readableKeys(call: InterceptedCall, kind: string, iam: ActorIam | undefined): KeyFilter {
     return (key) => {
       const required = readAccess(iam, { kind, key })
       if (required === undefined) return false

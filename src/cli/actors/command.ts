@@ -7,6 +7,7 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
+import { defineExportCommand } from './export.ts'
 import { defineHistoryCommands } from './history.ts'
 import {
   checkLoaded,
@@ -63,6 +64,7 @@ export function defineCommand(actor: Command): void {
     .action(withActors(subscribe))
   defineHistoryCommands(actor)
   defineDeadLetterCommands(actor)
+  defineExportCommand(actor)
 }
 
 async function call(session: Session, kind: string, key: string, handler: string, text?: string) {

@@ -5,7 +5,6 @@ import type { ServiceError } from '@grpc/grpc-js'
 import type { SearchRequest } from '../../core/durable/indexes.ts'
 import type {
   ActorCall,
-  EventPage,
   InspectRequest,
   ListOptions,
   SubscribeRequest,
@@ -17,6 +16,7 @@ import { type Endpoints, responsesOf, StreamSilent, type UnaryMethod } from '../
 import { CallFailed } from '../failure.ts'
 import { CallSender } from './call-sender.ts'
 import { ActorClient, notApplied, withRetries } from './client.ts'
+import { type ActorSelection, type ExportChunk, exportChunks } from './export.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
 /** A kind of actor that a node has loaded. */
@@ -45,6 +45,14 @@ export class Actors extends ActorClient {
     )
     if (!outcome.ok) throw notApplied(outcome.problem)
     return outcome.value
+  }
+
+  /** Yields the file of `plasma actor export` in pieces. It is whole only if no `ActorError` is thrown. */
+  export(actors: readonly ActorSelection[]): AsyncGenerator<ExportChunk, void, void> {
+    const selections = actors.map(({ kind, key, isPrefix = false }) => ({ kind, key, isPrefix }))
+    return exportChunks(this.#transport, this.#timeoutMs, () =>
+      this.#transport.stream(methods.export, { selections }),
+    )
   }
 }
 
@@ -100,17 +108,19 @@ class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.search, request, timeoutMs, (page) => page)
   }
 
-  async *subscribe(
-    request: SubscribeRequest,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<TransportOutcome<EventPage>, void, void> {
+  subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
+    return this.stream(methods.subscribe, request, signal)
+  }
+
+  /** It ends without a problem if the node is silent, or a new login is needed. */
+  async *stream<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    signal?: AbortSignal,
+  ): AsyncGenerator<TransportOutcome<Response>, void, void> {
     if (this.#endpoints.isClosed) return yield CLOSED
     const needsNewLogin = this.#endpoints.loginCheck()
-    const { stream, failOver, failure } = this.#endpoints.stream(
-      fullName,
-      methods.subscribe,
-      request,
-    )
+    const { stream, failOver, failure } = this.#endpoints.stream(fullName, method, request)
     const cancel = (): void => stream.cancel()
     const unwatch = this.#endpoints.onClose(cancel)
     signal?.addEventListener('abort', cancel)
