@@ -332,6 +332,9 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     { kind: 'account', prefix: 'a', after: 'a' },
     { kind: 'machine', prefix: 'acme/shop/' },
   ),
+  'plasma.v1.Actors/Search': [
+    { request: () => ({ kind: 'account', index: 'balance' }), rejected: 'it has no index' },
+  ],
   ...AUTH_SEEDS,
   'etcdserverpb.Auth/Authenticate': [
     {
