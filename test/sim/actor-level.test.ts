@@ -24,6 +24,7 @@ import {
   query,
   z,
 } from '../../src/actors/index.ts'
+import { collect } from '../support/collect.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-actor-level-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -431,3 +432,31 @@ it('refuses what only nodes can do', async () => {
     /the option nodes needs level: 'cluster'/,
   )
 })
+
+for (const level of ['actor', 'cluster'] as const) {
+  it(`a workload at the ${level} level can search and read histories`, async () => {
+    const score = defineDurableActor({
+      kind: 'score',
+      state: z.object({ points: z.int().default(0) }),
+      history: true,
+      indexes: { points: (state) => state.points },
+      handlers: { add: handler(z.int(), (state, points) => (state.points += points)) },
+    })
+    await simulate({
+      actors: [score],
+      directory,
+      level,
+      clients: 1,
+      faults: [],
+      seeds: 1,
+      async workload({ cluster }) {
+        await cluster.actor(score, 'a').add(2)
+        await cluster.actor(score, 'b').add(1)
+        const entries = await collect(cluster.search(score, 'points', { from: 2 }))
+        assert.deepEqual(entries, [{ key: 'a', value: 2 }])
+        const [entry] = await collect(cluster.history(score, 'a'))
+        assert.deepEqual(entry?.notes, ['points: 0 → 2', 'returns 2'])
+      },
+    })
+  })
+}

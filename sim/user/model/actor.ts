@@ -11,7 +11,7 @@ import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-a
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
 import { runDelivery } from '../../../src/actors/durable/host/jobs.ts'
-import { EMPTY } from '../../../src/base/bytes.ts'
+import { type Bytes, EMPTY, type KeyText } from '../../../src/base/bytes.ts'
 import { applyCall, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
@@ -24,6 +24,7 @@ import {
   NEW_RECORD,
   type OutboxMessage,
 } from '../../../src/core/durable/record.ts'
+import type { RowScan } from '../../../src/core/durable/row-cache.ts'
 import type { CallOutcome } from '../../../src/core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
@@ -64,6 +65,8 @@ export class ModelActor {
   readonly #chores: Chores
   /** By number. */
   readonly #events = new Map<number, EventPage['events'][number] & { readonly atMs: number }>()
+  /** The rows of the history, oldest first. The actor never reads them, so they are not among its rows. */
+  readonly #history = new Map<KeyText, { readonly value: Bytes; readonly expiryMs: number }>()
   readonly #wakeUp: Timer
   #wakeMs: number | undefined
 
@@ -190,6 +193,13 @@ export class ModelActor {
       : undefined
   }
 
+  /** Also finds the rows of the history, which may exceed the limit. */
+  scan(range: RowScan, visit: (row: KeyText, value: Bytes) => void): void {
+    this.active.rows.scan(range, visit)
+    for (const [row, { value, expiryMs }] of this.#history)
+      if (row >= range.from && row < range.to && expiryMs > this.#context.wallMs) visit(row, value)
+  }
+
   #run<T>(job: (batch: Batch, actor: ActiveActor) => T, done?: () => void): T {
     const actor = this.active
     const nowMs = this.#context.wallMs
@@ -212,6 +222,11 @@ export class ModelActor {
       const value = writes.get(eventRow(actor.row, number))
       if (value) this.#events.set(number, { number, ...eventRecord.decode(value), atMs: nowMs })
       this.#events.delete(number - LIMITS.keptEvents)
+    }
+    for (const [row, value] of writes) {
+      const ttlMs = batch.ttlsMs.get(row)
+      if (value && ttlMs) this.#history.set(row, { value, expiryMs: nowMs + ttlMs })
+      else this.#history.delete(row)
     }
     const { wakeMs } = actor.record
     if (wakeMs === undefined) this.#wakeUp.cancel()

@@ -106,7 +106,8 @@ export class ModelTransport implements ActorTransport {
   }
 
   inspect({ rows, ...id }: InspectRequest): Result<'inspect'> {
-    return this.#read(id, ({ active, record }) => {
+    return this.#read(id, (actor) => {
+      const { active, record } = actor
       const definition = this.#definitionOf(id)
       const declared = definition && Object.keys(definition.collections)
       const selection = rows && selectRows(active.row, record, rows, declared)
@@ -115,7 +116,7 @@ export class ModelTransport implements ActorTransport {
       if (!value || !selection) return { ok: true, value }
       const { from, to, limit, show } = selection.value
       const found: object[] = []
-      active.rows.scan({ from, to, limit: limit + 1, reverse: false }, (key, stored) =>
+      actor.scan({ from, to, limit: limit + 1, reverse: false }, (key, stored) =>
         found.push(show({ key: keyBytes(key), value: stored })),
       )
       const page = JSON.stringify({ rows: found.slice(0, limit), more: found.length > limit })
