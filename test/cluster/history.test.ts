@@ -90,7 +90,7 @@ describe('searches and histories', { timeout: 300_000 }, () => {
     assert.deepEqual(linesOf(await plasma('actor search order customer --count')), [{ count: 4 }])
     assert.equal(linesOf(await plasma('actor history order b1'))[0].notes[0].includes('→'), true)
     await assert.rejects(plasma('actor history order nobody'), /has no history/)
-    for (const key of 'xy') await client.actors.call('review', key, 'start')
+    for (const key of 'xy') await client.actors.call(review.kind, key, 'start')
     await client.actors.call('review', 'y', 'approve')
     assert.equal(keysOf(linesOf(await plasma('workflow list review --status running'))), 'x')
     assert.match(linesOf(await plasma('actor history review y'))[0].heading, /^step "approve/)

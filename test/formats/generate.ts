@@ -31,6 +31,8 @@ const EXEMPT = [
   // Protobuf, whose field numbers are in `proto`.
   'putVarint(target, offset + 1,',
   'putVarint64(target, offset + 1,',
+  // A page's content security policy.
+  "hash('sha256', importMap",
   // gRPC's framing.
   'frame.writeUInt8(0)',
   'frame.writeUInt32BE(message.length, 1)',
