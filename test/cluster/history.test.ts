@@ -7,7 +7,7 @@ import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
-import { order } from '../support/order-actors.ts'
+import { order, review } from '../support/order-actors.ts'
 
 const ACTORS = join(import.meta.dirname, '../support/order-actors.ts')
 const CUSTOMERS = { a1: 'ada', b1: 'bob', a2: 'ada', b2: 'ada' }
