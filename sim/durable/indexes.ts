@@ -6,20 +6,11 @@ import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
 import { entryAt, type IndexEntry } from '../../src/core/durable/indexes.ts'
 import { actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
 import { logOf } from './checkers/calls.ts'
+import { INDEXES, type IndexName, indexValue } from './checkers/indexes.ts'
 import type { LedgerState } from './ledger.ts'
-
-/** One changes with each handler, and the other so rarely that a rebuild must write it. */
-export const INDEXES = ['fine', 'coarse'] as const
-export type IndexName = (typeof INDEXES)[number]
 
 /** So small that entries are dropped every few runs. */
 const KEEP_BYTES = 8192
-
-/** What a version of the code has in an index for a log of this length. It never falls as the log grows. */
-export const indexValue = (index: IndexName, version: number, length: number): number[] => [
-  version,
-  index === 'fine' ? length : Math.floor(length / (20 * version)),
-]
 
 export function withIndexes(ledger: DurableActor): DurableActor {
   const indexOf = (name: IndexName) => (state: LedgerState) =>

@@ -27,11 +27,17 @@ import {
   hasCauses,
 } from './checkers/effects.ts'
 import { checkEvents } from './checkers/events.ts'
-import { checkEntries, checkKeptHistory, checkSearches } from './checkers/indexes.ts'
+import {
+  checkEntries,
+  checkKeptHistory,
+  checkSearches,
+  INDEXES,
+  indexValue,
+} from './checkers/indexes.ts'
 import { checkRows } from './checkers/rows.ts'
 import { checkNoLoss, checkRepeats, checkResults } from './checkers/tasks.ts'
 import { createFake } from './effects.ts'
-import { INDEXES, indexValue, StoredRows, withHistory, withIndexes } from './indexes.ts'
+import { StoredRows, withHistory, withIndexes } from './indexes.ts'
 import { type LedgerState, ledgerV1, ledgerV2, TICKS } from './ledger.ts'
 import { COLLECTIONS } from './rows.ts'
 import { collect, FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'

@@ -5,9 +5,8 @@ import { ActorError } from '../../src/client/actors/error.ts'
 import { FAULT_ERRORS } from '../user/tasks.ts'
 import type { SimulatedRandom, WorkloadContext } from '../user/types.ts'
 import type { Subscriber } from './checkers/events.ts'
-import type { RecordedSearch } from './checkers/indexes.ts'
+import { INDEXES, type RecordedSearch } from './checkers/indexes.ts'
 import type { DeadLetters } from './checkers/tasks.ts'
-import { INDEXES } from './indexes.ts'
 import { type Action, type Answer, FAILS } from './ledger.ts'
 
 /** Some keys are prefixes of others, so that the rows of different actors are adjacent. */

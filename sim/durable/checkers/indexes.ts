@@ -4,9 +4,18 @@ import type { HistoryEntry } from '../../../src/core/durable/history-entry.ts'
 import type { IndexEntry } from '../../../src/core/durable/indexes.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
 import type { RecordedCall } from '../../user/client.ts'
-import { type IndexName, indexValue } from '../indexes.ts'
 import type { Action, Answer, Entry } from '../ledger.ts'
 import type { Logs } from './effects.ts'
+
+/** One changes with each handler, and the other so rarely that a rebuild must write it. */
+export const INDEXES = ['fine', 'coarse'] as const
+export type IndexName = (typeof INDEXES)[number]
+
+/** What a version of the code has in an index for a log of this length. It never falls as the log grows. */
+export const indexValue = (index: IndexName, version: number, length: number): number[] => [
+  version,
+  index === 'fine' ? length : Math.floor(length / (20 * version)),
+]
 
 /** One that has succeeded. There are so few actors that it has one page. */
 export interface RecordedSearch {

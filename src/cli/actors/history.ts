@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { stringifyJson } from '../../base/json.ts'
-import type { SearchOptions } from '../../core/durable/indexes.ts'
+import type { SearchOptions } from '../../client/index.ts'
 import { jsonOrText } from '../../formats/actors.ts'
 import { show, showDuration } from '../../formats/history.ts'
 import type { StepStatus } from '../../workflows/status.ts'
