@@ -48,9 +48,8 @@ export interface AttemptEntry {
   readonly error?: string | undefined
 }
 
-/** Something that a run has done. */
+/** Something that a run has done. A `path` is in the state, as in `cart.total`, or in a row, as in `items['a'].count`. */
 export type HistoryAction =
-  /** In the state, as in `cart.total`, or in a row, as in `items['a'].count`. A value that is absent is undefined. */
   | { readonly type: 'change'; readonly path: string; before?: unknown; after?: unknown }
   | { readonly type: 'effect'; readonly name: string; input?: unknown; readonly task: number }
   | {

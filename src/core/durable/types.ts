@@ -40,9 +40,8 @@ export interface ClientIdentity {
   readonly user?: VerifiedUser | undefined
 }
 
-/** What an end user asks of an actor. Watching a query counts as calling it. */
+/** What an end user asks of an actor. Watching a query counts as calling it. `input` has not been checked against its schema yet. */
 export type Operation =
-  /** `input` has not been checked against the handler's schema yet. */
   | { readonly type: 'call'; readonly name: string; readonly input: unknown }
   | { readonly type: 'subscribe' | 'connect' }
   /** `name` is that of the broadcast, or of the effect. */
