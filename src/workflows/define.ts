@@ -101,7 +101,7 @@ export function defineWorkflow<
     handlers: handlersOf(workflow),
     // The journal has the rest.
     history: {
-      only: 'retries',
+      only: 'problems',
       keepMs: Math.ceil(Math.min(Math.max(workflow.keepMs, WEEK_MS), 500 * WEEK_MS)),
     },
     indexes: indexesOf(workflow) as never,

@@ -38,6 +38,7 @@ export const SMALL_BYTES = 65_536
 const MAX_MESSAGE_LENGTH = 1000
 const MAX_STACK_LENGTH = 1500
 const SHOWN_STEPS = 10
+const SLOW_STEP_MS = 1000
 /** A parked run looks for new code after this share of the time that it has waited. */
 const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
 const REPLAY_BACKOFF_MS = 500
@@ -119,6 +120,7 @@ class Driver {
     if (this.#state.replay) this.#state.replay = undefined
     // The memory is invalid if this handler throws before it has written what it applies.
     execution.reader.row = Infinity
+    if (entry?.entry === 'end') this.#noteIfSlow(entry)
     if (entry !== undefined) this.#record(entry)
     try {
       this.#proceed()
@@ -127,6 +129,12 @@ class Driver {
     }
     append(journal, this.#lines)
     execution.reader.row = journal.count()
+  }
+
+  #noteIfSlow({ id, atMs }: End): void {
+    const start = this.#execution.steps.startOf(id)
+    const ms = start?.type === 'run' ? atMs - start.atMs : 0
+    if (ms >= (this.#state.slowest?.ms ?? SLOW_STEP_MS)) this.#state.slowest = { step: id, ms }
   }
 
   /** Replays that do not fit in memory together would evict each other forever, so they back off. */

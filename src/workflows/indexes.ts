@@ -24,6 +24,7 @@ export const RUN_INDEXES: Record<string, Index> = {
   started: (state) => state.startedMs,
   duration: ({ startedMs = 0, endedMs }) => endedMs && endedMs - startedMs,
   retries: (state) => state.retries,
+  slow: ({ slowest }) => slowest && [slowest.ms, stepNameOf(slowest.step)],
 }
 
 /** Without the numbers that tell the steps of a loop apart. */
@@ -32,11 +33,20 @@ const stepNameOf = (id: string): string => shorten(id.replace(/#\d+/g, ''), MAX_
 export function indexesOf(workflow: Settings): Record<string, Index> {
   const indexes = { ...RUN_INDEXES }
   for (const [name, attribute] of Object.entries(workflow.indexes ?? {})) {
-    const index: Index = (_, context) => {
+    const read = (context: Context): Indexed => {
       // It is absent while its rows are being loaded.
       const [entry] = new JournalReader().read(context.collections.journal).next().value ?? []
       const input = entry && load(workflow.input, entry as Stored)
       return input && input.problem === undefined ? attribute(input.value) : null
+    }
+    const index: Index = (state, context) => {
+      try {
+        return read(context)
+      } catch (error) {
+        // A bug in an index must not keep a run from being cancelled.
+        if (state.isCancelled) return null
+        throw error
+      }
     }
     // An index is rebuilt when its text changes.
     indexes[name] = Object.assign(index, { toString: () => `${attribute}` })

@@ -11,6 +11,8 @@ export const runState = z.object({
   sinceMs: z.array(z.number()).optional(),
   /** The attempts of its effects that were repeated. */
   retries: z.int().optional(),
+  /** The longest of its effects, if that took a second or more. */
+  slowest: z.object({ step: z.string(), ms: z.number() }).optional(),
   value: z.unknown().optional(),
   error: z.custom<RunError>().optional(),
   startedMs: z.number().optional(),

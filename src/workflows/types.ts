@@ -139,7 +139,7 @@ export interface WorkflowOptions<
   /** The names of steps that you have removed, moved later, or given another input. A run that has one does not repeat it. */
   readonly editedSteps?: readonly string[]
   /**
-   * What clients can search the runs by, besides `status`, `step`, `started`, `duration` and `retries`. Each gets the
+   * What clients can search the runs by, besides `status`, `step`, `started`, `duration`, `retries` and `slow`. Each gets the
    * run's input, or that of its last checkpoint.
    */
   readonly indexes?: Readonly<Record<string, (input: z.output<Input>) => Indexed>>

@@ -87,6 +87,12 @@ describe('searches and histories', { timeout: 300_000 }, () => {
   it('on the command line', async () => {
     const recent = await plasma('actor search order customer ada --limit 2 --from', '10m ago')
     assert.equal(keysOf(linesOf(recent)), 'a1,a2')
+    assert.equal(await plasma('actor search order customer ada --to 2020-01-01'), '')
+    await assert.rejects(plasma('actor search order customer ada --to yesterday'), /pass a number/)
+    await assert.rejects(
+      plasma('actor search order customer --to', '1s ago'),
+      /name that part first/,
+    )
     assert.deepEqual(linesOf(await plasma('actor search order customer --count')), [{ count: 4 }])
     assert.equal(linesOf(await plasma('actor history order b1'))[0].notes[0].includes('→'), true)
     await assert.rejects(plasma('actor history order nobody'), /has no history/)

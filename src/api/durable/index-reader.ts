@@ -30,6 +30,7 @@ export class IndexReader {
   readonly #search: Search
   readonly #kind: string
   readonly #name: string
+  #isBuilding = false
 
   constructor(clients: Clients, backoff: TracedBackoff, search: Search) {
     const [kind = '', name = ''] = search.id.split('/')
@@ -50,7 +51,11 @@ export class IndexReader {
       runAll(
         regions,
         (region, next) => this.#readRegion(region, limit, found, next),
-        (failure) => this.#backoff.retry(this.#delayOf(failure), failure, retry, done),
+        // The last attempt before the deadline has too little time to learn the reason.
+        (failure) =>
+          this.#isBuilding
+            ? this.#backoff.retry(BUILDING_RETRY_MS, this.#building, retry, done)
+            : this.#backoff.retry(0, failure, retry, done),
         () => done(success(found)),
         CONCURRENT_REGIONS,
       )
@@ -93,6 +98,7 @@ export class IndexReader {
     this.#query(region, query, done, ({ rows: [row] }) => {
       const built = row && builtRecord.decode(row.value)
       const isBuilt = built?.version === epoch.version && built.ids.includes(this.#search.id)
+      this.#isBuilding ||= !isBuilt
       done(row && isBuilt ? success(row.version) : this.#building)
     })
   }
@@ -131,9 +137,5 @@ export class IndexReader {
   get #building() {
     const index = `the index ${this.#name} of ${this.#kind}`
     return errorOutcome('unavailable', `${index} is being built; search again later`)
-  }
-
-  #delayOf({ problem }: { readonly problem: { readonly text: string } }): number {
-    return problem.text === this.#building.problem.text ? BUILDING_RETRY_MS : 0
   }
 }

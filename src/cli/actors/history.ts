@@ -5,7 +5,8 @@ import { stringifyJson } from '../../base/json.ts'
 import type { SearchOptions } from '../../client/index.ts'
 import { jsonOrText } from '../../formats/actors.ts'
 import { show, showDuration } from '../../formats/history.ts'
-import type { StepStatus } from '../../workflows/status.ts'
+import { NodeError } from '../../node/error.ts'
+import type { RunStatus, StepStatus } from '../../workflows/status.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, printNotice } from '../output.ts'
 import {
@@ -19,6 +20,7 @@ import {
 import { isWorkflow } from './workflow.ts'
 
 const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
+const ISO_DATE = /^\d{4}-\d\d-\d\d/
 const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** An entry of a history, or a step of a workflow. */
@@ -50,23 +52,32 @@ export function defineHistoryCommands(actor: Command): void {
     .action(withActors(history))
 }
 
-function boundOf(text: string | undefined): unknown {
-  const [, amount, unit = ''] = AGO.exec(text ?? '') ?? []
-  if (amount !== undefined) return Date.now() - Number(amount) * (UNITS_MS[unit] as number)
-  return text === undefined ? undefined : jsonOrText(text)
+/** A bound of another type than the values would silently select all of them or none, so an entry tells the type. */
+async function boundOf(flag: string, text: string | undefined, sample: () => Promise<unknown>) {
+  if (text === undefined) return undefined
+  const [, amount, unit = ''] = AGO.exec(text) ?? []
+  const value = amount ? Date.now() - Number(amount) * (UNITS_MS[unit] as number) : jsonOrText(text)
+  const part = await sample()
+  if (part === undefined || typeof part === typeof [value].flat()[0]) return value
+  if (typeof part === 'number' && ISO_DATE.test(text) && Date.parse(text)) return Date.parse(text)
+  const fix =
+    typeof part === 'number'
+      ? "pass a number, or a time such as '10m ago' or 2026-03-02T09:00Z"
+      : `pass a string such as '"12"', or name that part first`
+  throw new NodeError(`${flag} applies to a part such as ${JSON.stringify(part)}; ${fix}`)
 }
 
 async function search(session: Session, kind: string, index: string, parts: string[]) {
   const { actors, out, options } = session
-  const { prefix, reverse, from, to } = options
-  const equals = parts.flatMap((part) => jsonOrText(part))
-  const selection = {
-    equals,
-    prefix,
-    reverse,
-    from: boundOf(from),
-    to: boundOf(to),
-  } as SearchOptions
+  const { prefix, reverse } = options
+  const equals = parts.flatMap((part) => jsonOrText(part)) as string[]
+  const sample = async (): Promise<unknown> => {
+    const { value: first } = await actors.search(kind, index, { equals }).next()
+    return first && [first.value].flat()[equals.length]
+  }
+  const from = await boundOf('--from', options.from, sample)
+  const to = await boundOf('--to', options.to, sample)
+  const selection = { equals, prefix, reverse, from, to } as SearchOptions
   if (options.count) {
     const count = await actors.count(kind, index, selection)
     out.result({ count }, `${count}`)
@@ -90,10 +101,14 @@ async function search(session: Session, kind: string, index: string, parts: stri
 async function history(session: Session, kind: string, key: string) {
   const { actors, out } = session
   const hasSteps = (await actors.kinds()).some((each) => each.kind === kind && isWorkflow(each))
-  const steps = hasSteps ? await actors.workflow(kind, key).steps() : []
-  const all: Shown[] = steps.map(describeStep)
+  const all: Shown[] = []
   for await (const entry of actors.history(kind, key)) all.push(entry)
-  if (hasSteps) all.sort((a, b) => a.atMs - b.atMs)
+  if (hasSteps) {
+    const run = actors.workflow(kind, key)
+    for (const step of await run.steps()) all.push(describeStep(step))
+    all.sort((a, b) => a.atMs - b.atMs)
+    all.push(...describeError(await run.status()))
+  }
   for (const entry of all) {
     const lines = [
       `${timeOf(entry.atMs)}  ${entry.heading}`,
@@ -104,7 +119,7 @@ async function history(session: Session, kind: string, key: string) {
   if (all.length > 0) return EXIT.ok
   await checkLoaded(session, kind)
   printNotice(
-    `${kind}/${key} has no history${hasSteps ? '' : '; a kind keeps one with `history: true`'}`,
+    `${kind}/${key} has no history${hasSteps ? '' : '; it may have expired or been erased, or its kind lacks the option `history`'}`,
   )
   return EXIT.notFound
 }
@@ -117,4 +132,12 @@ function describeStep(step: StepStatus) {
   const outcome = error?.message ?? (value === undefined ? '' : show(value))
   const notes = [`${status}${after}${outcome && `: ${outcome}`}`]
   return { type: 'step', atMs: startedMs, step, heading: `step "${id}": ${call}`, notes }
+}
+
+function describeError({ status, error, endedMs = Date.now() }: RunStatus) {
+  if (error === undefined) return []
+  const notes = [error.message, ...(error.stack?.split('\n') ?? [])]
+  return [
+    { type: 'status', atMs: endedMs, status, heading: `the run's status is ${status}`, notes },
+  ]
 }

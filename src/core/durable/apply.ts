@@ -10,7 +10,7 @@ import {
 } from './connections.ts'
 import { deleteState, endLife, isFormer } from './deletion.ts'
 import { type Authorizer, checkUser, denied, durableCallerOf } from './end-users.ts'
-import { eraseHistory } from './history.ts'
+import { eraseHistory, hasEntries } from './history.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { hashOfCall, keyRow } from './keys.ts'
 import { isLarge, RETENTION_MS } from './limits.ts'
@@ -210,7 +210,10 @@ function repair(before: ActorRecord, call: Invocation, environment: Environment)
     environment.settle('deleted')
     const deleted = deleteState(rows.actor, eraseHistory(before), nextEvictMs(environment))
     const record = endLife(deleted, environment)
-    return { record, outcome: { type: 'returned', reply: `${exists(before)}` } }
+    return {
+      record,
+      outcome: { type: 'returned', reply: `${exists(before) || hasEntries(before)}` },
+    }
   }
   if (!/^\d{1,16}$/.test(call.input)) return { record: before, outcome: NO_ID }
   const taken = takeDeadLetter(before, rows, Number(call.input))

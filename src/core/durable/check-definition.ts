@@ -109,7 +109,7 @@ function checkHistory(history: unknown): string | undefined {
   const { keepMs, keepBytes, omit, only } = { ...HISTORY_DEFAULTS, ...history }
   if (!Array.isArray(omit) || !omit.every((name) => typeof name === 'string'))
     return "history.omit must list names, like ['password']"
-  if (only !== 'all' && only !== 'retries') return "history.only must be 'all' or 'retries'"
+  if (only !== 'all' && only !== 'problems') return "history.only must be 'all' or 'problems'"
   return (
     checkKnown(history, Object.keys(HISTORY_DEFAULTS), 'history.') ??
     checkInteger('history.keepMs', keepMs, 3650 * DAY_MS) ??

@@ -83,6 +83,6 @@ export interface HistoryOptions {
   readonly keepBytes?: number
   /** The names of members, at any depth, and of handlers, timers, effects, events and collections, whose values are not kept. */
   readonly omit?: readonly string[]
-  /** `retries` keeps only the attempts of effects that have failed or were repeated. Default: `all`. */
-  readonly only?: 'all' | 'retries'
+  /** `problems` keeps only the attempts of effects that have failed, were repeated, or took a second or more. Default: `all`. */
+  readonly only?: 'all' | 'problems'
 }

@@ -22,6 +22,7 @@ export const HISTORY_DEFAULTS: KeptHistory = {
   only: 'all',
 }
 
+const SLOW_ATTEMPT_MS = 1000
 const EMPTY_HISTORY = { swept: 1, first: 1, half: 1, next: 1, bytes: 0 }
 
 export interface HistoryEnvironment {
@@ -61,7 +62,8 @@ export function addAttempt(
   environment: HistoryEnvironment,
 ): ActorRecord {
   const kept = environment.historyOf(kind)
-  if (kept === undefined || (kept.only === 'retries' && attempt === 1 && !error)) return record
+  const isUsual = attempt === 1 && !error && (durationMs ?? 0) < SLOW_ATTEMPT_MS
+  if (kept === undefined || (kept.only === 'problems' && isUsual)) return record
   const effect = environment.effectNameOf(kind, task.handler)
   const ended = { atMs: environment.nowMs, durationMs, error: error && abbreviate(error) }
   const entry = { type: 'attempt', effect, task: task.id, attempt, ...ended } as const
@@ -73,6 +75,9 @@ export function eraseHistory(record: ActorRecord): ActorRecord {
   if (history === undefined) return record
   return { ...record, history: { ...history, first: history.next, half: history.next, bytes: 0 } }
 }
+
+export const hasEntries = ({ history }: ActorRecord): boolean =>
+  history !== undefined && history.first < history.next
 
 export const hasDroppedEntries = ({ history }: ActorRecord): boolean =>
   history !== undefined && history.swept < history.first

@@ -238,7 +238,7 @@ test('each attempt has one entry with its duration and its error, even if it is 
 })
 
 test('an attempt that is lost with its node has an entry, and `retries` keeps no others', async () => {
-  const { world, charge, attempts, act, advance, lines } = setUp({ only: 'retries' })
+  const { world, charge, attempts, act, advance, lines } = setUp({ only: 'problems' })
   const start = () => act((_, { run }) => void run(charge, 1, { onResult: 'charged' }))
   await start()
   attempts[0]?.resolve(1)

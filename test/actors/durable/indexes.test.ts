@@ -246,7 +246,7 @@ const pay = defineEffect({
   name: 'pay',
   input: z.int(),
   output: z.void(),
-  retry: { backoffMs: 10 },
+  retry: { backoffMs: 10, attempts: 10 },
   run: async (failures, { attempt }) => assert.ok(attempt > failures),
 })
 
@@ -289,4 +289,23 @@ test('a workflow is indexed by its progress and by its input', async () => {
   assert.equal(await keys('customer'), 'adb')
   assert.equal(await keys('status', { equals: 'completed' }), 'ab')
   assert.deepEqual([await keys('duration'), await keys('step')], ['ab', 'd'])
+})
+
+test('a run can be cancelled although one of its indexes fails', async () => {
+  const { world, advance, keys, deploy } = setUp(defineCheckout(), { durable: {} })
+  await world.call('checkout/a', 'start', { customer: 'ada', failures: 0, padding: '' })
+  await world.call('checkout/b', 'start', { customer: 'bob', failures: 0, padding: '' })
+  await advance(1000)
+  await deploy(defineCheckout({ customer: () => assert.fail() }))
+  assert.deepEqual([await keys('customer'), await keys('step')], ['', 'ab'])
+  await world.call('checkout/a', 'cancel', { force: true })
+  assert.equal(await keys('status', { equals: 'cancelled' }), 'a')
+})
+
+test('a run whose effect took long is found with that step', async () => {
+  const { world, advance, search } = setUp(defineCheckout(), { durable: {} })
+  await world.call('checkout/a', 'start', { customer: 'ada', failures: 0, padding: '' })
+  await world.call('checkout/b', 'start', { customer: 'bob', failures: 8, padding: '' })
+  await advance(10_000)
+  assert.match(inspect(await search('slow')), /^\[ { key: 'b', value: \[ \d{4}, 'pay' ] } ]$/)
 })

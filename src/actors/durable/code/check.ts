@@ -74,7 +74,7 @@ interface Trial extends ActorId {
 const MIGRATE = 'accept the stored values, or raise the version and convert them in a migration'
 const KEEP = 'keep accepting them until none is pending, and change that in a later deployment'
 const REINDEX =
-  'make the indexes work for these actors; if they depend on code that has changed, raise the version'
+  'make the indexes work for these actors; rename one that calls code that has changed, so that it is rebuilt'
 const REVISE = 'change the code so that these actors pass its check'
 /** Stands for any outcome, so that only the result handler and its `data` are tried. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'

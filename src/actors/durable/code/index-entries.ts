@@ -32,12 +32,13 @@ export function indexesOf(definition: DurableActor): KindIndexes {
   return all
 }
 
-/** Returns the record's own entries if they have not changed. Throws what a function throws. It may miss rows. */
+/** Returns the record's own entries if they have not changed. `onError` gets what a function throws. It may miss rows. */
 export function entriesOf(
   definition: DurableActor,
   record: ActorRecord,
   state: LiveState,
   actor: Pick<ActiveActor, 'row' | 'rows'>,
+  onError = raise,
 ): ActorRecord['indexed'] {
   const { indexes } = definition
   if (indexes === undefined) return undefined
@@ -55,7 +56,7 @@ export function entriesOf(
   }
   const entries = new Set<string>()
   for (const [name, index] of Object.entries(indexes)) {
-    for (const value of encoded(name, () => index(view as never, context as never)))
+    for (const value of encoded(name, () => index(view as never, context as never), onError))
       entries.add(ids[name] + value)
   }
   const problem = access?.incompatibility ?? access?.excess?.message
@@ -68,7 +69,11 @@ export function entriesOf(
   return isSame && old.signature === signature ? old : { signature, entries: [...entries] }
 }
 
-function encoded(name: string, run: () => unknown): string[] {
+function raise(error: Error): void {
+  throw error
+}
+
+function encoded(name: string, run: () => unknown, onError: typeof raise): string[] {
   try {
     const result = run()
     const values = result instanceof Set ? [...result] : [result]
@@ -77,7 +82,8 @@ function encoded(name: string, run: () => unknown): string[] {
     // Not an `ApplicationError`, which would tell the caller that its request was wrong.
     const message = exceptionOf(error).message.replace("a row's key", 'its value')
     const named = new TypeError(`the index ${name} has failed: ${message}`)
-    throw error instanceof Error ? Object.assign(named, { stack: error.stack }) : named
+    onError(error instanceof Error ? Object.assign(named, { stack: error.stack }) : named)
+    return []
   }
 }
 

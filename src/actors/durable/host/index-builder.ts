@@ -118,7 +118,7 @@ export class IndexBuilder {
     batch.needsSpace ||= indexed !== undefined
   }
 
-  /** An actor that the code cannot index has no entries, so that it does not keep the others from being found. */
+  /** An actor has no entries in an index that fails for it, so that it does not keep the others from being found. */
   #compute(definition: DurableActor, actor: ActiveActor, runs: number): ActorRecord['indexed'] {
     const { context, code } = this.#options
     const { record } = actor
@@ -128,17 +128,22 @@ export class IndexBuilder {
     const mismatch = newer ?? checkStoredIam(label.kind, definition, record)
     let error = mismatch?.text ?? code.suspensionOf?.(label)
     if (runs > MAX_RUNS) error = `its indexes still needed more rows after ${MAX_RUNS} loads`
-    try {
-      const compute = () => entriesOf(definition, record, loadState(definition, record), actor)
-      if (error === undefined) return code.run(label, compute)
-    } catch (thrown) {
+    const onError = (thrown: unknown): void => {
       error = exceptionOf(thrown).message
     }
-    if (actor.usedRows?.hasMissed) return undefined
+    const compute = () =>
+      entriesOf(definition, record, loadState(definition, record), actor, onError)
+    let indexed: ActorRecord['indexed']
+    try {
+      if (error === undefined) indexed = code.run(label, compute)
+    } catch (thrown) {
+      onError(thrown)
+    }
+    if (error === undefined || actor.usedRows?.hasMissed) return indexed
     context.meter.count(`plasma_actor_reported_errors_total{kind="${label.kind}"}`)
     if (!this.#hasLogged) context.log.warn({ ...label, error }, 'actor cannot be indexed')
     this.#hasLogged = true
-    return undefined
+    return indexed
   }
 
   #finish(kind: string): void {
