@@ -65,7 +65,7 @@ async function showPeople(): Promise<void> {
     find('#present').replaceChildren(...[...present.values()].sort().map(chipOf))
     find('#guests').replaceChildren(...people.guests.map(removeButtonOf))
     drawSelections()
-    // Broadcasts are not stored, so a newcomer has missed the last one.
+    // Broadcasts are not stored, so a page that joins has missed the last one.
     announceSelection()
   }
 }
