@@ -70,6 +70,8 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'send-messages.error': writeErrors,
   'report-attempts.error': writeErrors,
   'await-events.error': writeErrors,
+  'change-attachments.error': writeErrors,
+  'await-pushes.error': writeErrors,
   details: [{}, scalars],
   resource: [
     { kind: 'key', id: 'a' },

@@ -26,6 +26,7 @@ function createExecutor() {
     environment: {
       limits: DURABLE_LIMITS,
       run: ({ job, actor }: { job: Job; actor: never }, batch: never) => job.run(batch, actor),
+      reports: { endQueries() {} },
       endBatch: ignore,
     },
     scheduler: {

@@ -26,7 +26,7 @@ export const FAULTS: Readonly<Record<TokenFault, string>> = {
   forged: 'has an invalid signature, or one by an algorithm that its key does not allow',
   expired: 'has expired',
   'invalid-claims':
-    'is for another audience, is not valid yet, or lacks one of the claims sub, iat and exp',
+    'is for another audience, is not valid yet, or is not an ID token with the claims sub, iat and exp',
 }
 
 type IssuerKeysDeps = Pick<TokenDeps, 'clock' | 'fetch'>
