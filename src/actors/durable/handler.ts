@@ -259,7 +259,7 @@ export function query<
 export type Result<Value, Data = undefined> = {
   readonly id: number
   readonly data: Data
-  /** The attempts of the effect before the last, if there were any. */
+  /** The attempts of the effect before the last, if there were any and it was not cancelled. */
   readonly retries?: number
 } & (
   | { readonly ok: true; readonly value: Value }

@@ -33,7 +33,9 @@ export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
     .filter(([row]) => parseRow(keyBytes(row)).type !== 'queue')
     .map(([row, , value]) => [row, value])
   const state = record.stateVersion === 0 ? '' : actor.state?.text
-  return { type, reply, state, rows, sends, events, timers: record.timers }
+  // A timer that was loaded has its absent members as undefined.
+  const timers = record.timers.map((timer) => ({ trace: undefined, ...timer }))
+  return { type, reply, state, rows, sends, events, timers }
 }
 
 const attemptedBy = ({ actor }: Parameters<WatchRun>[0]): number[] =>

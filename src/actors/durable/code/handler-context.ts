@@ -273,7 +273,8 @@ export class HandlerContext
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
     const outcome = failedOutcome({ reason: 'cancelled', message, isUndetermined })
-    const result = resultOf(task, outcome, this.#services.nowMs)
+    // No attempt has had this outcome, so the result has no retries.
+    const result = resultOf({ ...task, attempts: 0 }, outcome, this.#services.nowMs)
     this.#record = replaceTask(this.#record, rows, task, result)
   }
 
