@@ -14,6 +14,7 @@ import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/idempotency.ts'
 import { must } from '../../../src/base/assert.ts'
+import { isFormer } from '../../../src/core/durable/deletion.ts'
 import { taskRow } from '../../../src/core/durable/keys.ts'
 import { type OutboxMessage, snapshotOf, taskRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
@@ -185,12 +186,14 @@ class Director {
     return kind
   }
 
-  /** No handler runs for these, so a history does not have them. */
+  /** No handler runs for these, nor for what a deleted actor has sent to itself, so a history does not have them. */
   #deliverLateReplies(): void {
     for (const [pair, { message }] of this.#inFlight) {
-      const task = taskOf(this.#model.actor(message.to), message.task)
-      if (message.handler === '' && !awaitsOutcome(task))
+      const receiver = this.#model.actor(message.to)
+      const isOwn = pair === pairOf(message.to, message.to)
+      if (message.handler === '' && !awaitsOutcome(taskOf(receiver, message.task)))
         this.kinds.push(this.#deliver(pair, 'late reply'))
+      else if (isOwn && isFormer(receiver.record, message.sequence)) this.#deliver(pair, 'dropped')
     }
   }
 
