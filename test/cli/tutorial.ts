@@ -133,7 +133,8 @@ export async function develop(t: TestContext, project: string): Promise<void> {
   await waitForOutput(dev, /running order/)
 
   await browse(`http://${env.PLASMA_ENDPOINTS}/inspector`, async (page) => {
-    await page.getByRole('link', { name: 'ada', exact: true }).click()
+    const keys = page.getByRole('navigation', { name: 'Actors' })
+    await keys.getByRole('link', { name: 'ada', exact: true }).click()
     await shows(page, '#state', 'approval/given')
     await page.selectOption('#handler', 'approve')
     await page.getByRole('button', { name: 'Call', exact: true }).click()

@@ -3,8 +3,7 @@
 import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
-import { takesConnections } from './connections.ts'
-import { HISTORY_DEFAULTS } from './history.ts'
+import { HISTORY_DEFAULTS } from './history-entry.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_INDEXES, MAX_NAME_LENGTH } from './limits.ts'
@@ -92,6 +91,14 @@ export function checkDefinition(options: Options): string | undefined {
     checkIam(options.iam, options.kind, options.handlers as KindAccess['handlers'])
   )
 }
+
+/** A connection is a write, so a kind must ask for them. */
+export const takesConnections = (kind: {
+  readonly onConnect?: unknown
+  readonly onDisconnect?: unknown
+  readonly broadcasts?: unknown
+}): boolean =>
+  !!(kind.onConnect || kind.onDisconnect) || Object.keys(kind.broadcasts ?? {}).length > 0
 
 function checkHooks(options: Options): string | undefined {
   for (const name of ['check', 'authorize', 'onConnect', 'onDisconnect'] as const) {

@@ -61,11 +61,3 @@ const count = (record: ActorRecord, change: number): ActorRecord => ({
     each.name === CONNECTIONS ? { ...each, count: each.count + change } : each,
   ),
 })
-
-/** A connection is a write, so a kind must ask for them. */
-export const takesConnections = (kind: {
-  readonly onConnect?: unknown
-  readonly onDisconnect?: unknown
-  readonly broadcasts?: unknown
-}): boolean =>
-  !!(kind.onConnect || kind.onDisconnect) || Object.keys(kind.broadcasts ?? {}).length > 0

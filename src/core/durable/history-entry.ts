@@ -86,3 +86,10 @@ export interface HistoryOptions {
   /** `problems` keeps only the attempts of effects that have failed, were repeated, or took a second or more. Default: `all`. */
   readonly only?: 'all' | 'problems'
 }
+
+export const HISTORY_DEFAULTS: Required<HistoryOptions> = {
+  keepMs: 7 * 24 * 60 * 60 * 1000,
+  keepBytes: 256 * 1024,
+  omit: [],
+  only: 'all',
+}

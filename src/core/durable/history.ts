@@ -15,13 +15,6 @@ export const HISTORY = '$history'
 
 export type KeptHistory = Required<HistoryOptions>
 
-export const HISTORY_DEFAULTS: KeptHistory = {
-  keepMs: 7 * 24 * 60 * 60 * 1000,
-  keepBytes: 256 * 1024,
-  omit: [],
-  only: 'all',
-}
-
 const SLOW_ATTEMPT_MS = 1000
 const EMPTY_HISTORY = { swept: 1, first: 1, half: 1, next: 1, bytes: 0 }
 

@@ -3,7 +3,8 @@
  * host's data.
  */
 
-import { CONNECT, DISCONNECT, takesConnections } from '../../../core/durable/connections.ts'
+import { takesConnections } from '../../../core/durable/check-definition.ts'
+import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'

@@ -13,8 +13,8 @@ import {
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
-import { HISTORY_DEFAULTS, type KeptHistory } from '../../../core/durable/history.ts'
-import type { RunEntry } from '../../../core/durable/history-entry.ts'
+import type { KeptHistory } from '../../../core/durable/history.ts'
+import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
