@@ -9,12 +9,12 @@ import { SHORT_TICKS, TestCluster } from '../support/cluster.ts'
 import { desk } from '../support/desk-actors.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
-import { order, stock } from '../support/inspected-orders.ts'
+import { order, stock } from '../support/inspected-actors.ts'
 import { postJson } from '../support/json-client.ts'
 import { account, binding, role, user } from '../support/policy-requests.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
-const MODULES = ['desk', 'order'].map((name) =>
+const MODULES = ['desk', 'inspected'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
 const ACTORS = `actors=${JSON.stringify(MODULES)}`
