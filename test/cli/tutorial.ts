@@ -137,7 +137,7 @@ export async function develop(t: TestContext, project: string): Promise<void> {
     await keys.getByRole('link', { name: 'ada', exact: true }).click()
     await shows(page, '#state', 'approval/given')
     await page.selectOption('#handler', 'approve')
-    await page.getByRole('button', { name: 'Call', exact: true }).click()
+    await page.getByRole('button', { name: 'Signal', exact: true }).click()
     await shows(page, '#state', '"paid 1500 cents"')
   })
   await waitForOutput(dev, /^charged 1500 cents/m, 0)
