@@ -64,7 +64,7 @@ function actorsOf(rows: readonly ExportedRow[]): Map<KeyText, ExportedActor> {
     const actor = actors.get(owner)
     if (actor === undefined || rest === undefined) continue
     const { type } = parseRow(keyBytes(row))
-    // A sender outside the export starts anew, and its numbers may be below the cursor.
+    // A sender outside the export starts empty, and its numbers may be below the cursor.
     const sender = type === 'cursor' && rest.slice(1)
     if (sender && !actors.has(sender)) continue
     actor.rows.set(row, value)
