@@ -67,6 +67,8 @@ function generateLimits(random: RandomStream): DurableLimits {
     | 'attachmentBytes'
     | 'keepsHistory'
     | 'sharedEntriesMs'
+    | 'userMsPerSecond'
+    | 'userStoredBytes'
   > = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,

@@ -11,6 +11,9 @@ export const sha256: Digest = (bytes) => {
 
 export const sha256OfText = (text: string): string => hash('sha256', text, 'base64url')
 
+/** 132 bits of `sha256OfText`. */
+export const shortDigest = (text: string): string => sha256OfText(text).slice(0, 22)
+
 /** The DER prefixes of a 32-byte Ed25519 seed and public key (RFC 8410). */
 const PRIVATE_KEY_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const PUBLIC_KEY_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')

@@ -7,7 +7,7 @@ import ipaddr from 'ipaddr.js'
 
 export type IpAddress = ipaddr.IPv4 | ipaddr.IPv6
 
-interface IpNetwork {
+export interface IpNetwork {
   readonly address: IpAddress
   readonly prefixLength: number
 }

@@ -57,21 +57,46 @@ const mayHaveMarker = (text: string): boolean => text.includes(MARKER) || text.i
  * Restores the bytes in a result of `JSON.parse`, which it changes in place. A marker without canonical base64
  * stays an object, and is passed to `onMalformed`.
  */
-export function reviveJson(value: unknown, onMalformed?: (path: string) => void): unknown {
+export function reviveJson(
+  value: unknown,
+  onMalformed?: (path: string) => void,
+  steps: (string | number)[] = [],
+): unknown {
   if (typeof value !== 'object' || value === null) return value
   const members = value as Members
-  const keys = Object.keys(members)
-  const marker = soleMarker(keys)
+  const keys = Array.isArray(value) ? undefined : Object.keys(members)
+  const marker = keys && soleMarker(keys)
   if (marker === MARKER) {
     const bytes = fromBase64(members[marker])
     if (bytes !== undefined) return bytes
-    onMalformed?.('')
+    onMalformed?.(pathOf(steps))
   }
-  for (const key of keys) {
-    const step = Array.isArray(value) ? `[${key}]` : `.${key}`
-    members[key] = reviveJson(members[key], onMalformed && ((path) => onMalformed(step + path)))
+  for (const key of keys ?? (value as unknown[]).keys()) {
+    if (typeof members[key] !== 'object') continue
+    steps.push(key)
+    members[key] = reviveJson(members[key], onMalformed, steps)
+    steps.pop()
   }
   return marker === undefined || marker === MARKER ? value : { [marker.slice(1)]: members[marker] }
+}
+
+const pathOf = (steps: readonly (string | number | undefined)[]): string =>
+  steps.map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`)).join('')
+
+/** The same for all texts of one value, whatever their spaces and the order of their keys. Other text is unchanged. */
+export function canonicalJson(text: string): string {
+  try {
+    return JSON.stringify(withSortedKeys(JSON.parse(text)))
+  } catch {
+    return text
+  }
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map(withSortedKeys)
+  const keys = Object.keys(value).sort()
+  return Object.fromEntries(keys.map((key) => [key, withSortedKeys((value as Members)[key])]))
 }
 
 /** Returns what `JSON.stringify` must get instead of `value`. */
@@ -201,13 +226,9 @@ export function parseStrictJson(text: string, name: string): unknown {
 /** Like `parseStrictJson`, for an API that has no bytes. */
 export function parsePlainJson(text: string, name: string): unknown {
   const value: unknown = JSON.parse(text)
-  const problem = findProblem(value, 0, { hasMarker: false })
-  // Most texts were written by `JSON.stringify`, and need no scan.
-  if (problem === undefined && JSON.stringify(value) === text) return value
   const open: Container[] = []
   const fail = (reason: string): never => {
-    const steps = open.map(({ names, key }) => (names ? `.${key}` : `[${key}]`))
-    throw new TypeError(`${name}${shortened(steps.join(''))} ${reason}`)
+    throw new TypeError(`${name}${shortened(pathOf(open.map(({ key }) => key)))} ${reason}`)
   }
   const checkNumber = (source: string): void => {
     if (!/^[-\d]/.test(source) || isKept(source)) return

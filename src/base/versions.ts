@@ -15,8 +15,11 @@ export const FIRST_VERSION = 21
 /** That of Plasma 0.3. Its additions to formats are written only once the cluster has reached it. */
 export const VERSION_0_3 = 22
 
+/** That of Plasma 0.4, likewise. */
+export const VERSION_0_4 = 23
+
 /** The cluster versions of this build. `min` is the `max` of the previous minor release. */
-export const VERSIONS: VersionRange = { min: 21, max: 22 }
+export const VERSIONS: VersionRange = { min: 21, max: 23 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max

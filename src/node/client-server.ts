@@ -17,7 +17,7 @@ import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
-import { VERSION_0_3 } from '../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { HttpGuard } from '../rpc/http.ts'
@@ -142,6 +142,7 @@ export async function startClientServer(
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
       isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
+      parsesInputs: () => !hasClusterVersion(thread, VERSION_0_4),
     }),
     tracer,
     deployRefusal: spec.deployed.refusal,
@@ -159,7 +160,8 @@ export async function startClientServer(
     ...startGate(spec, shard, access, ready, roster),
     endUsers: spec.users && {
       ...spec.users,
-      ...{ clock: platform.clock, fetch: fetchJson, meter, ownIssuer: spec.tokens.issuer },
+      ...{ clock: platform.clock, fetch: fetchJson, meter, log },
+      isOwnKey: async (kid) => (await tokens.keyring.verifier(kid)) !== undefined,
     },
     Transport: Http2Transport,
     limits: spec.clientLimits,

@@ -57,16 +57,23 @@ interface ActorServiceOptions {
   readonly secrets: readonly string[]
   readonly catalog: Catalog
   isUpgrading?(): boolean
+  parsesInputs?(): boolean
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets, isUpgrading } = options
+  const { node, timeoutMs, catalog, secrets, isUpgrading, parsesInputs } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, isUpgrading })
+      ? DurableRouter.create(external, {
+          node,
+          timeoutMs,
+          kinds: catalog,
+          isUpgrading,
+          parsesInputs,
+        })
       : undefined,
     catalog,
     secrets,

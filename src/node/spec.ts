@@ -20,7 +20,7 @@ import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { KindManifest } from '../core/durable/deployments.ts'
-import { DURABLE_LIMITS } from '../core/durable/limits.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../core/durable/limits.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
@@ -143,7 +143,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       limits: groupLimits(config),
       flare: flareOptions(config),
       hasDeployer: true,
-      durable: { ...DURABLE_LIMITS, keepsHistory: config.debug.history },
+      durable: durableLimits(config),
       ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
     },
     audit: {
@@ -185,6 +185,12 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     faults: config.debug.faults,
   }
 }
+
+const durableLimits = ({ debug, users }: NodeConfig): DurableLimits => ({
+  ...DURABLE_LIMITS,
+  keepsHistory: debug.history,
+  ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
+})
 
 function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed'] {
   const status = { running: actors.length === 0 ? -1 : 0, hasFailed: false }

@@ -1,19 +1,22 @@
 /**
  * Limits the time that a thread spends on its clients' input in one turn of the event loop. The time is measured,
- * because a few bytes can cost much: a compressed message, a header block, a signature. Connections take turns, and
- * those without valid credentials have a budget of their own, so they cannot displace the others.
+ * because a few bytes can cost much: a compressed message, a header block, a signature. Connections take turns. Those
+ * of end users, and those without valid credentials, have budgets of their own, so they cannot displace the others.
  */
 
+import type { MemoryAccount } from './memory-budget.ts'
 import type { Peer } from './transport.ts'
 import { TurnBudget } from './turn-budget.ts'
 
 const TRUSTED_MS_PER_TURN = 20
+const END_USER_MS_PER_TURN = 10
 const UNTRUSTED_MS_PER_TURN = 5
 
 const trusted = new TurnBudget(TRUSTED_MS_PER_TURN)
+const endUsers = new TurnBudget(END_USER_MS_PER_TURN)
 const untrusted = new TurnBudget(UNTRUSTED_MS_PER_TURN)
 const pacers = new WeakMap<Peer, Pacer>()
-/** The total of both budgets. */
+/** The total of all budgets. */
 let chargedMs = 0
 
 /** A clock that omits what was charged, so that a step is not charged for the steps within it. */
@@ -36,13 +39,15 @@ export function runPaced(peer: Peer, step: () => void, resume: () => void): bool
   return pacer.run(step, resume)
 }
 
+type Standing = Pick<MemoryAccount, 'isTrusted' | 'isEndUser'>
+
 /** One connection. It has one place in the budget's queue, however many of its calls wait. */
 class Pacer {
-  readonly #account: { readonly isTrusted: boolean }
+  readonly #account: Standing
   /** Oldest first. */
   readonly #waiting = new Set<() => void>()
 
-  constructor(account: { readonly isTrusted: boolean }) {
+  constructor(account: Standing) {
     this.#account = account
   }
 
@@ -54,6 +59,7 @@ class Pacer {
   }
 
   get #budget(): TurnBudget {
+    if (this.#account.isEndUser) return endUsers
     return this.#account.isTrusted ? trusted : untrusted
   }
 

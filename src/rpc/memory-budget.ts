@@ -1,9 +1,11 @@
 /**
  * Limits the memory that the connections of one thread hold: unfinished requests, unread responses, and the
  * connections and streams themselves. At the limit, old holders are evicted and new ones are served, as in
- * `ConnectionSlots`. A holder is also evicted if the rest of its message does not arrive.
+ * `ConnectionSlots`. A holder is also evicted if the rest of its message does not arrive, or if it is an end
+ * user's, and that user holds more than its share.
  */
 
+import { Holdings } from '../base/holdings.ts'
 import type { Log, Meter } from '../base/ports.ts'
 
 /** A connection or a stream. */
@@ -38,6 +40,9 @@ export const threadMemoryBytes = (workers: number, shard: number): number =>
     ? MIN_THREAD_BYTES
     : Math.max(MIN_THREAD_BYTES, NODE_BYTES / Math.max(1, workers))
 
+/** For the connections of one end user. */
+const USER_BYTES = 16 * MIB
+
 const MIN_PROGRESS_BYTES = 1024
 /** Time is counted in checks, so that a pause of this process expires nothing. */
 const CHECKS_PER_TIMEOUT = 30
@@ -54,8 +59,12 @@ export class MemoryAccount {
   bytes = 0
   /** Since when it has held its memory without getting a request to a handler. */
   sinceMs = performance.now()
-  /** Whether a call on it had valid credentials, or needed none. The gate sets it. */
+  /** Whether a call on it had valid credentials, or needed none. */
   isTrusted = false
+  /** All of those were end users'. */
+  isEndUser = false
+  /** The end user whose share it takes. Undefined if it carries others too, as a proxy's may. */
+  user: string | undefined
   /** It had no unfinished message at the last check, and has not been updated since. */
   isQuiet = false
   #connection: Holder | undefined
@@ -68,6 +77,18 @@ export class MemoryAccount {
   /** Undefined once closed. */
   get connection(): Holder | undefined {
     return this.#connection
+  }
+
+  /** The gate calls it for each caller that it has verified. `user` is the ID of an end user. */
+  trust(user?: string): void {
+    const isFirst = !this.isTrusted
+    const owner = isFirst || user === this.user ? user : undefined
+    this.isTrusted = true
+    this.isEndUser = user !== undefined && (isFirst || this.isEndUser)
+    if (owner === this.user) return
+    this.budget.charge(-this.bytes, this.user)
+    this.user = owner
+    this.budget.charge(this.bytes, owner)
   }
 
   /** Sets the connection's holder, which changes when its protocol is known. */
@@ -106,7 +127,7 @@ export class MemoryAccount {
     if (this.bytes <= IDLE_BYTES && this.bytes + bytes > IDLE_BYTES)
       this.sinceMs = performance.now()
     this.bytes += bytes
-    this.budget.charge(bytes)
+    this.budget.charge(bytes, this.user)
   }
 }
 
@@ -115,6 +136,9 @@ export class MemoryBudget {
   readonly #accounts = new Set<MemoryAccount>()
   /** The holders with an unfinished message, and for how many checks it has not grown enough. */
   #stalls = new Map<Holder, { readonly progress: number; checks: number }>()
+  readonly #users = new Holdings(USER_BYTES, Number.POSITIVE_INFINITY)
+  /** Those that are over their share, until the end of the current callback. */
+  readonly #overdrawn = new Set<string>()
   #timer: NodeJS.Timeout | undefined
   #checks = 0
   #usedBytes = 0
@@ -164,14 +188,37 @@ export class MemoryBudget {
     this.#stalls.clear()
   }
 
-  charge(bytes: number): void {
+  charge(bytes: number, user?: string): void {
     this.#usedBytes += bytes
+    if (user !== undefined && bytes !== 0) this.#chargeUser(user, bytes)
     if (this.#usedBytes <= this.#options.limitBytes || this.#isEvicting) return
     this.#isEvicting = true
     process.nextTick(() => {
       this.#makeRoom()
       this.#isEvicting = false
     })
+  }
+
+  #chargeUser(user: string, bytes: number): void {
+    this.#users.add(user, bytes)
+    if (this.#users.fits(user, 0) || this.#overdrawn.has(user)) return
+    this.#overdrawn.add(user)
+    process.nextTick(() => {
+      this.#restoreShare(user)
+      this.#overdrawn.delete(user)
+    })
+  }
+
+  /** Takes from the user's largest connections. */
+  #restoreShare(user: string): void {
+    const fits = (): boolean => this.#users.fits(user, 0)
+    const accounts = [...this.#accounts].filter((account) => account.user === user)
+    for (const account of accounts) account.refresh()
+    for (const account of accounts.sort((a, b) => b.bytes - a.bytes)) {
+      this.#shed(account, fits)
+      if (fits()) return
+      if (account.connection) this.#evict(account, account.connection, 'memory')
+    }
   }
 
   get #hasRoom(): boolean {
@@ -184,7 +231,9 @@ export class MemoryBudget {
     const nowMs = performance.now()
     // By size alone, many small holders would displace a large honest request; by age alone, a few fast ones.
     const cost = ({ bytes, sinceMs }: MemoryAccount): number => bytes * (nowMs - sinceMs)
-    accounts.sort((a, b) => Number(a.isTrusted) - Number(b.isTrusted) || cost(b) - cost(a))
+    const rank = ({ isTrusted, isEndUser }: MemoryAccount): number =>
+      isEndUser ? 1 : isTrusted ? 2 : 0
+    accounts.sort((a, b) => rank(a) - rank(b) || cost(b) - cost(a))
     const quarter = this.#options.limitBytes / 4
     let untrustedBytes = accounts.reduce(
       (sum, { isTrusted, bytes }) => sum + (isTrusted ? 0 : bytes),
@@ -197,7 +246,7 @@ export class MemoryBudget {
         untrustedBytes -= account.bytes
       }
       // A client that sends too much at once should finish some of it. Any other is closed, which slows a flood.
-      if (account.isTrusted || account.bytes > 2 * quarter) this.#shed(account)
+      if (account.isTrusted || account.bytes > 2 * quarter) this.#shed(account, () => this.#hasRoom)
       if (this.#hasRoom) return
       const { connection } = account
       if (connection && connection.chargedBytes > 0) this.#evict(account, connection, 'memory')
@@ -205,11 +254,11 @@ export class MemoryBudget {
   }
 
   /** Evicts stalled streams first, and then the newest, so that retries do not displace older requests. */
-  #shed(account: MemoryAccount): void {
+  #shed(account: MemoryAccount, isEnough: () => boolean): void {
     const stalled = (stream: Holder): number => this.#stalls.get(stream)?.checks ?? 0
     const streams = account.connection?.streams?.() ?? []
     for (const stream of streams.sort((a, b) => stalled(b) - stalled(a))) {
-      if (this.#hasRoom) return
+      if (isEnough()) return
       if (stream.chargedBytes > 0) this.#evict(account, stream, 'memory')
     }
   }

@@ -12,6 +12,7 @@ import {
   z,
 } from 'plasma-cluster/actors'
 import { advance, beginJournal, type Settings, SMALL_BYTES, sizeOf } from './driver.ts'
+import { errorForUser, forEndUsers } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { indexesOf, RUN_INDEXES } from './indexes.ts'
 import type { End } from './journal.ts'
@@ -91,7 +92,7 @@ export function defineWorkflow<
 >(options: WorkflowOptions<Input, Value, S>): Workflow<z.input<Input>, Value, NoInfer<S>> {
   checkOptions(`workflow ${options?.kind}`, workflowOptions, options)
   const workflow = { ...options, keepMs: options.keepMs ?? WEEK_MS } as unknown as Settings
-  const { iam } = workflow
+  const { iam, authorize } = workflow
   const proceed = (state: RunState, _: string, context: RunContext) =>
     advance(workflow, state, context)
   const actor = defineDurableActor({
@@ -116,7 +117,7 @@ export function defineWorkflow<
       if (progress === 'done') checkSignals(workflow, context.collections)
     },
     ...(iam && { iam: { ...iam, actions: { steps: iam.read, ...iam.actions } } }),
-    ...(workflow.authorize && { authorize: workflow.authorize as never }),
+    ...(authorize && { authorize: forEndUsers(authorize as never) as never }),
   })
   return { ...actor, isWorkflow: true } as never
 }
@@ -213,9 +214,10 @@ function resume(workflow: Settings, state: RunState, _: unknown, context: RunCon
   return true
 }
 
-function status(state: object, _: unknown, { lastEvent }: QueryContext) {
+function status(state: object, _: unknown, { lastEvent, caller, self }: QueryContext) {
   const { status, waitingFor, value, error, startedMs, endedMs } = state as RunState
-  return { status, waitingFor, value, error, startedMs, endedMs, lastEvent }
+  const whole = { status, waitingFor, value, error, startedMs, endedMs, lastEvent }
+  return caller.user ? { ...whole, waitingFor: [], error: errorForUser(whole, self) } : whole
 }
 
 function steps(

@@ -14,6 +14,7 @@ import {
   stringifyJson,
   z,
 } from 'plasma-cluster/actors'
+import { errorForUser, logConcealed } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { type Outcome, withoutStack } from './fiber.ts'
 import { append, type End, type Entry, lineOf, STEP_TYPES, type Start } from './journal.ts'
@@ -299,7 +300,15 @@ class Driver {
     const context = this.#context
     Object.assign(this.#state, outcome, { endedMs: context.nowMs })
     Object.assign(context.memory, { value: undefined, bytes: 0 })
-    context.emit('ended', outcome)
+    if (outcome.status === 'completed' || !this.#workflow.authorize) context.emit('ended', outcome)
+    else {
+      // End users may subscribe too.
+      context.emit('ended', {
+        ...outcome,
+        error: errorForUser(this.#state, context.self),
+      } as RunOutcome)
+      logConcealed(this.#state, context)
+    }
     context.collections.signals.clear()
     if (context.collections.waiters.count() > 0) context.setTimer('answer', 0)
     context.setTimer('expire', this.#workflow.keepMs)
@@ -309,10 +318,12 @@ class Driver {
     const [state, context] = [this.#state, this.#context]
     const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
     const stack = userFrames(error)
-    if (state.error?.message !== message)
+    const isNew = state.error?.message !== message
+    if (isNew)
       context.reportError(Object.assign(new Error(`the run is parked by ${message}`), { stack }))
     state.status = 'parked'
     state.error = { message, stack }
+    if (isNew && this.#workflow.authorize) logConcealed(state, context)
     state.waitingFor = []
     state.parkedMs ??= context.nowMs
     const delayMs = RETRY.share * (context.nowMs - state.parkedMs)

@@ -19,7 +19,7 @@ export type RunOutcome<Value = unknown> =
 export interface RunStatus<Value = unknown> {
   /** `none`: the key was not started, or its run has expired. */
   readonly status: 'none' | 'running' | 'parked' | RunOutcome['status']
-  /** The IDs of the first ten steps in progress. */
+  /** The IDs of the first ten steps in progress. An end user gets none. */
   readonly waitingFor: readonly string[]
   readonly value?: Value | undefined
   readonly error?: RunError | undefined

@@ -11,6 +11,7 @@ import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-a
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
 import { runDelivery } from '../../../src/actors/durable/host/jobs.ts'
+import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { type Bytes, EMPTY, type KeyText } from '../../../src/base/bytes.ts'
 import { applyCall, applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
@@ -108,6 +109,7 @@ export class ModelActor {
     const shared = {
       code: this.#code,
       limits: LIMITS,
+      usage: new UserUsage(context, LIMITS),
       scheduler: ONE_HANDLER_PER_JOB,
       hasClusterVersion: () => true,
       codeAgeMs: () => YEAR_MS,

@@ -95,6 +95,7 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
   'key-reused',
   'unavailable',
   'denied',
+  'undetermined',
 )
 
 const callOutcome: Schema<CallOutcome> = union('type', {

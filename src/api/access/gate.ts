@@ -44,8 +44,15 @@ export interface EndUserCaller {
   readonly user: VerifiedUser
   /** In Unix milliseconds. */
   readonly expiresMs: number
-  /** Counts a request of this size towards the user's rate. Returns false if that is used up. */
-  spend(bytes: number): boolean
+  readonly account: UserAccount
+}
+
+/** An end user's budgets on this thread. A status tells that one is used up. */
+export interface UserAccount {
+  /** Counts a request of this size towards the user's rate. */
+  spend(bytes: number): Status | undefined
+  /** Reserves memory for a call. The function releases that, and counts the reply towards the rate. */
+  beginCall(bytes: number): Status | ((replyBytes: number) => void)
 }
 
 export const endUserCallerOf = ({ caller }: { readonly caller: unknown }) =>
@@ -57,9 +64,9 @@ export function identityOf(call: { readonly caller: unknown }): ClientIdentity {
   return user ? { user } : { principal: subjectOf((call.caller as Caller).principal) }
 }
 
-/** Makes the connection one of the last to be evicted when memory is scarce. */
-export function trustPeer({ account }: Peer): void {
-  if (account) account.isTrusted = true
+/** Makes the connection one of the last to be evicted when memory is scarce. `user` is the ID of an end user. */
+export function trustPeer({ account }: Peer, user?: string): void {
+  account?.trust(user)
 }
 
 /** The caller with its source address, for the privilege escalation checks. */
@@ -83,6 +90,19 @@ export interface Caller {
   /** For an access token that is not delegated: the ID of that key or session. */
   readonly credentialId?: string | undefined
   readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
+}
+
+export const FORWARDED_FOR = 'x-forwarded-for'
+
+/** The fields of an HTTP request from which a gate learns who calls. */
+export function callerFields({
+  authorization,
+  [FORWARDED_FOR]: forwarded,
+}: HeaderFields): HeaderFields {
+  return {
+    ...(authorization && { authorization }),
+    ...(forwarded && { [FORWARDED_FOR]: forwarded }),
+  }
 }
 
 /** The parts of a call that carry credentials. */

@@ -1,11 +1,12 @@
 /**
  * An end user's subscription. Its events are read like any other's, but a page waits until the actor's host has
- * found the user authorized as of the page's last event.
+ * found the user authorized as of the page's last event. Nothing is read before the first decision.
  */
 
 import type { Rejected } from '../../core/durable/run.ts'
 import type { ActorOutcome, EventPage, VerifiedUser } from '../../core/durable/types.ts'
 import type { Attachment, OnPush } from './attachments.ts'
+import { outcomeForUser } from './concealment.ts'
 import { type Done, problem } from './outcome.ts'
 import type { Subscription } from './subscriptions.ts'
 
@@ -21,21 +22,20 @@ export class GuardedSubscription implements Subscription {
   constructor(events: Subscription, attach: (onPush: OnPush) => Attachment) {
     this.#events = events
     this.#guard = attach(({ type, data }) => {
+      const isFirst = this.#cleared === undefined
       if (type === 'value') this.#cleared = Number(data)
       else {
         const { code, text } = JSON.parse(data) as Rejected
         this.#end = problem(code, text)
       }
+      if (isFirst) this.#readPage()
       this.#answer()
     })
   }
 
   read(done: Done<EventPage>): void {
     this.#done = done
-    this.#events.read((page) => {
-      this.#page = page
-      this.#answer()
-    })
+    this.#readPage()
     this.#answer()
   }
 
@@ -49,6 +49,14 @@ export class GuardedSubscription implements Subscription {
     this.#guard.close()
   }
 
+  #readPage(): void {
+    if (this.#done === undefined || this.#cleared === undefined) return
+    this.#events.read((page) => {
+      this.#page = outcomeForUser(page)
+      this.#answer()
+    })
+  }
+
   #answer(): void {
     const done = this.#done
     const outcome = this.#end ?? (this.#isCleared() ? this.#page : undefined)
@@ -58,9 +66,7 @@ export class GuardedSubscription implements Subscription {
     done(outcome)
   }
 
-  /** Even a problem tells something about the actor. */
   #isCleared(): boolean {
-    if (this.#cleared === undefined) return false
-    return !this.#page?.ok || this.#page.value.last <= this.#cleared
+    return !this.#page?.ok || this.#page.value.last <= (this.#cleared ?? 0)
   }
 }

@@ -7,7 +7,7 @@ import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { parseStrictJson } from '../../base/json.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
-import { clientNameOf } from '../../core/durable/end-users.ts'
+import { clientNameOf, closedToUsers } from '../../core/durable/end-users.ts'
 import { HISTORY } from '../../core/durable/history.ts'
 import {
   checkCallable,
@@ -64,6 +64,7 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
+import { outcomesFor, pushesFor } from './concealment.ts'
 import { checkExport, ExportReader, type ExportRequest } from './export-reader.ts'
 import { GuardedSubscription } from './guarded-subscription.ts'
 import { onceOf } from './idempotency.ts'
@@ -81,6 +82,8 @@ export interface DurableRouterOptions {
   readonly kinds: readonly Kind[] | Catalog
   /** Whether the cluster version is below 22, so that an actor's node may be unable to read a large input. */
   readonly isUpgrading?: (() => boolean) | undefined
+  /** Whether it is below 23, so that an actor's node may rely on this one to parse inputs. */
+  readonly parsesInputs?: (() => boolean) | undefined
 }
 
 export interface ClientCall extends ActorCall, ClientIdentity {
@@ -100,7 +103,7 @@ export interface ListRequest extends ListOptions {
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading'> {
+interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading' | 'parsesInputs'> {
   known(): KnownKinds<Kind>
   readonly subscriptions: Subscriptions
   readonly attachments: Attachments
@@ -134,7 +137,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs, isUpgrading } = options
+    const { node, timeoutMs, isUpgrading, parsesInputs } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -148,7 +151,7 @@ export class DurableRouter {
     const batcher = new CallBatcher(clients)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { clients, catalog, known, batcher, subscriptions, attachments, isUpgrading },
+      { clients, catalog, known, batcher, subscriptions, attachments, isUpgrading, parsesInputs },
       timeoutMs,
     )
   }
@@ -191,11 +194,12 @@ export class DurableRouter {
     const permission = definition && permissionOf(definition, handler)
     const access = permission === undefined ? undefined : { permission, lacksProject }
     const deployment = this.#known.deploymentOf(actor.kind) || undefined
-    const once = onceOf(request, clientNameOf(request))
+    const once = onceOf(request, clientNameOf(request), this.#shared.parsesInputs?.())
     const trace = request.trace && !this.#shared.isUpgrading?.() ? request.trace : undefined
     const call = { actor, handler, input, id, access, principal, user, once, deployment, trace }
     const isQuery = roleOf(definition, handler) === 'query'
-    this.#begin(checkCall(request) ?? this.#checkFinalized(request), done, (backoff) =>
+    const error = checkCall(request) ?? this.#checkFinalized(request) ?? this.#checkJson(input)
+    this.#begin(error, done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
     )
   }
@@ -233,16 +237,18 @@ export class DurableRouter {
   }
 
   /** The caller must close the subscription. */
-  subscribe(request: SubscribeRequest & ClientIdentity, done: Done<Subscription>): void {
+  subscribe(request: SubscribeRequest & ClientIdentity, onOutcome: Done<Subscription>): void {
+    const done = outcomesFor(request, onOutcome)
     const { kind, key, after, isResumed, user } = request
     const actor = { kind, key }
     const isValid = after === undefined || (Number.isSafeInteger(after) && after >= 0)
     const error = isValid ? this.#checkRead(actor) : '"after" must be the number of an event, or 0'
     const isPermitted = this.#watchPermission(kind, '')
-    this.#beginStream(kind, error ?? this.#checkFinalized({ user, input: '' }), done, () => {
+    this.#beginStream(kind, user, error ?? this.#checkFinalized({ user, input: '' }), done, () => {
       const events = this.#shared.subscriptions.open(actor, { after, isResumed })
       const guard = { actor, type: 'subscribe', name: '', input: '', user } as const
-      const attach = (onPush: OnPush) => this.#shared.attachments.open(guard, onPush)
+      const attach = (onPush: OnPush) =>
+        this.#shared.attachments.open(guard, pushesFor(request, onPush))
       const read: Subscription['read'] = (onPage) =>
         events.read((page) => onPage(isPermitted() ? page : NEW_PERMISSION))
       const value = user ? new GuardedSubscription(events, attach) : { read, close: events.close }
@@ -251,18 +257,29 @@ export class DurableRouter {
   }
 
   /** Begins a connection, a watch or a stream. The caller must close it. */
-  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
-    const { actor, name } = request
+  attach(request: AttachmentRequest, onPush: OnPush, onOutcome: Done<Attachment>): void {
+    const done = outcomesFor(request, onOutcome)
+    const { actor, name, input, user } = request
     const definition = this.#kinds.get(actor.kind)
     const permission = definition && permissionOf(definition, name)
     const access = permission === undefined ? undefined : { permission, lacksProject: false }
     const isPermitted = this.#watchPermission(actor.kind, name)
     const tooEarly = this.#shared.isUpgrading?.() ? NOT_FINALIZED : undefined
-    const error = this.#checkRead(actor) ?? checkAttachment(request) ?? tooEarly
+    const error =
+      this.#checkRead(actor) ?? checkAttachment(request) ?? tooEarly ?? this.#checkJson(input)
     const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
-    this.#beginStream(actor.kind, error, done, () =>
-      done({ ok: true, value: this.#shared.attachments.open({ ...request, access }, checked) }),
-    )
+    this.#beginStream(actor.kind, user, error, done, () => {
+      const opened = this.#shared.attachments.open(
+        { ...request, access },
+        pushesFor(request, checked),
+      )
+      const broadcast: Attachment['broadcast'] = (name, data) => {
+        const text = this.#checkJson(data)
+        if (text === undefined) opened.broadcast(name, data)
+        else onPush({ ...endedBy({ code: 'invalid', text }), type: 'refused' })
+      }
+      done({ ok: true, value: { ...opened, broadcast } })
+    })
   }
 
   /** Returns a function that tells whether the kind still requires the permissions that it does now. */
@@ -282,8 +299,25 @@ export class DurableRouter {
     return user ? NOT_FINALIZED : checkOldSize('the input', input)
   }
 
-  #beginStream(kind: string, error: string | undefined, done: Done<never>, run: () => void): void {
+  /** Once all nodes have Plasma 0.4, only actor processes parse what clients send. */
+  #checkJson(text: string): string | undefined {
+    try {
+      if (text !== '' && this.#shared.parsesInputs?.()) parseStrictJson(text, 'input')
+      return undefined
+    } catch (error) {
+      return `the value is invalid: ${(error as Error).message}`
+    }
+  }
+
+  #beginStream(
+    kind: string,
+    user: ClientIdentity['user'],
+    error: string | undefined,
+    done: Done<never>,
+    run: () => void,
+  ): void {
     if (error !== undefined || this.#kinds.has(kind)) this.#begin(error, done, run)
+    else if (user !== undefined) done(problem('denied', closedToUsers(kind)))
     else done(problem('not-found', `there is no actor kind ${kind}`))
   }
 
@@ -420,7 +454,7 @@ export class DurableRouter {
 const checkActor = ({ kind, key }: ActorId): string | undefined =>
   checkKind(kind) ?? checkActorKey(key)
 
-/** Returns an error message if a part of the call is malformed or too large. */
+/** Returns an error message if a part of the call is malformed or too large. Of the input, it checks only the size. */
 export function checkCall(call: ClientCall): string | undefined {
   const { actor, handler, input, id, idempotencyKey, principal = '' } = call
   const { session, sequence, ackedBelow } = id
@@ -438,8 +472,7 @@ export function checkCall(call: ClientCall): string | undefined {
     checkActor(actor) ??
     checkSize('the input', input, MAX_INPUT_BYTES) ??
     checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
-    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES) ??
-    checkJson(`the input of ${actor.kind}.${handler}`, input)
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
   )
 }
 
@@ -448,18 +481,6 @@ export function checkAttachment({ name, input, principal = '' }: AttachmentReque
     return 'the name of the query or the effect is invalid'
   return (
     checkSize('the input of a watch', input, MAX_DATA_BYTES) ??
-    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES) ??
-    checkJson(`the input of ${name}`, input)
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
   )
-}
-
-/** Only what clients send needs this: the inputs of messages were written by `strictJson`. */
-export function checkJson(what: string, input: string): string | undefined {
-  try {
-    if (input !== '') parseStrictJson(input, 'input')
-    return undefined
-  } catch (error) {
-    const problem = error instanceof SyntaxError ? 'is not JSON' : 'is invalid'
-    return `${what} ${problem}: ${(error as Error).message}`
-  }
 }

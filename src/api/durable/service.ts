@@ -15,6 +15,7 @@ import {
   roleOf,
 } from '../../core/durable/iam.ts'
 import { NODE_LOCAL_REMOVED } from '../../core/durable/keys.ts'
+import { resultBytes } from '../../core/durable/sessions.ts'
 import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
@@ -24,12 +25,13 @@ import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Authorizer } from '../access/gate.ts'
-import { identityOf } from '../access/gate.ts'
+import { endUserCallerOf, identityOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import { ActorCallTrace } from './call-trace.ts'
 import type { Catalog } from './catalog.ts'
+import { outcomesFor } from './concealment.ts'
 import { eventStreams } from './event-streams.ts'
 import { exportStreams } from './export-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
@@ -120,9 +122,9 @@ export function actorService(
     async openSession(_, call) {
       const router = routerFor(call)
       if (router instanceof Status) return router
-      return respond(router.openSession.bind(router), (session) => ({
-        session: signer.sign(session, clientNameOf(identityOf(call))),
-      }))
+      const identity = identityOf(call)
+      const open: Start<Timestamp> = (done) => router.openSession(outcomesFor(identity, done))
+      return respond(open, (session) => ({ session: signer.sign(session, clientNameOf(identity)) }))
     },
 
     async call({ kind, key, input, ...request }, call) {
@@ -138,6 +140,9 @@ export function actorService(
       const iam = catalog.get(kind)?.iam
       const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
       const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
+      const claimsLength = identity.user?.claims.length ?? 0
+      const endCall = endUserCallerOf(call)?.account.beginCall(call.requestBytes + claimsLength)
+      if (endCall instanceof Status) return endCall
       const actor = { kind, key }
       const trace = new ActorCallTrace({ actor, handler })
       call.trace = trace
@@ -155,7 +160,11 @@ export function actorService(
             isEndUser: identity.user !== undefined,
           }),
       }
-      return respondToCall(kind, trace, (done) => {
+      return respondToCall(kind, trace, (onOutcome) => {
+        const done = outcomesFor<CallResult>(identity, (outcome) => {
+          endCall?.(outcome.ok ? resultBytes(outcome.value) : 0)
+          onOutcome(outcome)
+        })
         if (session === undefined) return shared.call(router, actorCall, call, done)
         const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
         router.call({ ...actorCall, id }, done)

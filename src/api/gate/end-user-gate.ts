@@ -4,172 +4,142 @@
  */
 
 import { GenerationCache } from '../../base/generation-cache.ts'
+import { parseIpNetwork } from '../../base/ip.ts'
+import type { Meter } from '../../base/ports.ts'
 import { isRepair } from '../../core/durable/iam.ts'
-import { checkSize, MAX_CLAIMS_BYTES } from '../../core/durable/limits.ts'
-import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
-import { isSubject, NO_SUBJECT } from '../../core/iam/token/federation.ts'
-import { looksLikeJwt } from '../../formats/iam/jwt.ts'
+import { MAX_CLAIMS_BYTES } from '../../core/durable/limits.ts'
+import {
+  headerOf,
+  isAccessTokenHeader,
+  looksLikeJwt,
+  MAX_TOKEN_LENGTH,
+} from '../../formats/iam/jwt.ts'
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
-import { Code, Status } from '../../rpc/grpc/status.ts'
+import { Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
-import { type EndUserCaller, endUserCallerOf, type Gate, trustPeer } from '../access/gate.ts'
+import { type EndUserCaller, type Gate, trustPeer } from '../access/gate.ts'
 import { statusOf } from '../durable/status.ts'
 import { bearerCredentialOf } from '../iam/tokens/authenticator.ts'
-import type { TokenDeps } from '../iam/tokens/deps.ts'
-import { unverifiedIssuerOf } from '../iam/tokens/id-token.ts'
-import { IssuerKeys } from '../iam/tokens/issuer-keys.ts'
 import { isStream } from './open-streams.ts'
-import { WaitingCalls } from './waiting-calls.ts'
+import { PendingLogins } from './pending-logins.ts'
+import { type UserAccountOptions, UserAccounts } from './user-accounts.ts'
+import { type UserToken, type UserTokenOptions, UserTokens } from './user-tokens.ts'
 
-/** The `users` section of the config. */
-export interface EndUserConfig {
-  readonly issuer: string
-  readonly audience: string
-  readonly jwks?: string | undefined
-  readonly requestsPerSecond: number
+/** Most are the `users` section of the config. */
+export interface EndUserOptions extends UserTokenOptions, Omit<UserAccountOptions, 'onRefused'> {
   readonly connections: number
-}
-
-export interface EndUserOptions
-  extends EndUserConfig,
-    Pick<TokenDeps, 'clock' | 'fetch' | 'meter'> {
-  /** That of the cluster's own tokens. */
-  readonly ownIssuer: string
+  readonly trustedProxies: readonly string[]
+  readonly meter: Meter
+  /** Whether the cluster signs its own tokens with this key. */
+  isOwnKey(kid: string): Promise<boolean>
 }
 
 const { fullName, methods } = ActorsDefinition
 const OPEN_METHODS: readonly string[] = [methods.openSession, methods.call, methods.subscribe].map(
   ({ name }) => name,
 )
-/** A request counts once more for each multiple of this size. */
-const REQUEST_UNIT_BYTES = 16 * 1024
-const BURST_SECONDS = 2
 /** Per generation. */
 const CACHED_TOKENS = 2048
-/** A token is verified again after this long, because the issuer may have withdrawn its key. */
-const CACHE_MS = 300_000
 const SWEEP_MS = 1000
 
-const unauthenticated = (text: string): Status => new Status(Code.UNAUTHENTICATED, text)
-const EXPIRED = unauthenticated('the token has expired')
 const CLOSED = statusOf('denied', 'an end user can only call actors and subscribe to them')
+const TOO_MANY_LOGINS = statusOf(
+  'overloaded',
+  'too many tokens from this address are being verified',
+)
 
 export const withEndUsers = (gate: Gate, options: EndUserOptions | undefined): Gate =>
   options === undefined ? gate : new EndUserGate(gate, options)
 
-/** What is known of a token: a verified user, or that it is one of the cluster's own. */
-interface Known {
-  readonly caller: EndUserCaller | undefined
-  readonly untilMs: number
-}
+type User = EndUserCaller & UserToken
 
 class EndUserGate implements Gate {
   readonly #gate: Gate
   readonly #options: EndUserOptions
-  readonly #keys: IssuerKeys
-  readonly #tokens = new GenerationCache<Known>(CACHED_TOKENS)
-  readonly #waiting = new WaitingCalls()
-  readonly #requests = new RateLimiter()
-  readonly #rate: RateLimit
+  readonly #tokens: UserTokens
+  readonly #accounts: UserAccounts
+  /** By token. `own` is one of the cluster's. */
+  readonly #known = new GenerationCache<User | 'own'>(CACHED_TOKENS)
+  readonly #verifying: PendingLogins
+  /** Apart from those, so that a key set that hangs keeps no valid token out. */
+  readonly #awaitingKeys: PendingLogins
   /** By user. */
   readonly #streams = new Map<string, Set<InterceptedStream>>()
 
   constructor(gate: Gate, options: EndUserOptions) {
-    const { issuer, jwks, requestsPerSecond } = options
+    const proxies = options.trustedProxies.flatMap((each) => parseIpNetwork(each) ?? [])
     this.#gate = gate
     this.#options = options
-    this.#keys = new IssuerKeys(
-      { issuer, jwks, origins: [new URL(jwks ?? issuer).origin] },
-      options,
-    )
-    this.#rate = { burst: BURST_SECONDS * requestsPerSecond, intervalMs: 1000 / requestsPerSecond }
+    this.#tokens = new UserTokens(options)
+    this.#accounts = new UserAccounts({ ...options, onRefused: (reason) => this.#count(reason) })
+    this.#verifying = new PendingLogins(proxies)
+    this.#awaitingKeys = new PendingLogins(proxies)
+    this.#tokens.refreshIfDue()
     setInterval(() => this.#sweep(), SWEEP_MS).unref()
   }
 
   admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
     const token = bearerCredentialOf(call.fields)
     if (token === undefined || !looksLikeJwt(token)) return this.#gate.admit(call, request)
-    const known = this.#tokens.get(token)
-    if (known === undefined || known.untilMs <= this.#nowMs)
-      return this.#admitNew(token, call, request)
-    return known.caller
-      ? this.#admitUser(known.caller, call, request)
-      : this.#gate.admit(call, request)
+    const known = this.#known.get(token)
+    if (known === 'own') return this.#gate.admit(call, request)
+    if (known && !this.#tokens.check(known)) return this.#admitUser(known, call, request)
+    return this.#admitNew(token, call, request)
   }
 
   identify(call: Pick<InterceptedCall, 'fields' | 'peer'>): void {
-    if (this.#tokens.get(bearerCredentialOf(call.fields) ?? '')?.caller) trustPeer(call.peer)
-    else this.#gate.identify?.(call)
+    const known = this.#known.get(bearerCredentialOf(call.fields) ?? '')
+    if (typeof known !== 'object') this.#gate.identify?.(call)
+    else if (!this.#tokens.check(known)) trustPeer(call.peer, known.user.id)
   }
 
-  get #nowMs(): number {
-    return this.#options.clock.wallMs()
-  }
-
-  #admitNew(token: string, call: InterceptedCall, request: unknown) {
-    const { issuer, ownIssuer } = this.#options
-    const claimed = unverifiedIssuerOf(token)
-    if (claimed === issuer) {
-      return this.#waiting.decideAfter(call, this.#verify(token), (caller) =>
-        caller instanceof Status
-          ? this.#refuse('token', caller)
-          : this.#admitUser(caller, call, request),
-      )
+  /** The header alone decides whose token it is, because nothing may look at a payload that is not verified. */
+  async #admitNew(token: string, call: InterceptedCall, request: unknown): Promise<Rejection> {
+    const header = headerOf(token, MAX_TOKEN_LENGTH)
+    if (header && isAccessTokenHeader(header) && !this.#tokens.hasKey(header.kid)) {
+      const admit = () => this.#admitOwn(token, `${header.kid}`, call, request)
+      const decision = await this.#verifying.hold(call, admit)
+      if (decision === 'full') return this.#refuse('logins', TOO_MANY_LOGINS)
+      if (decision !== 'foreign') return decision
     }
-    if (claimed === ownIssuer) this.#remember(token, undefined)
-    else if (call.method.service === fullName)
-      return this.#refuse(
-        'token',
-        unauthenticated(`the token is not a JWT of the issuer ${issuer}`),
-      )
-    return this.#gate.admit(call, request)
+    const verified = await this.#verify(token, call)
+    if (verified === 'full') return this.#refuse('logins', TOO_MANY_LOGINS)
+    if (verified instanceof Status) return this.#refuse('token', verified)
+    if (typeof verified === 'string') return this.#refuse('token', this.#tokens.explain(verified))
+    const user = { ...verified, account: this.#accounts.accountOf(verified.user.id) }
+    if (token.length <= 2 * MAX_CLAIMS_BYTES) this.#known.set(token, user)
+    const ended = this.#tokens.check(user)
+    return ended ? this.#refuse('token', ended) : this.#admitUser(user, call, request)
   }
 
-  async #verify(token: string): Promise<EndUserCaller | Status> {
-    const verified = await this.#keys.verify(token, this.#options.audience)
-    if (!verified.ok) {
-      const { text, lacksKeys } = verified.problem
-      return lacksKeys ? statusOf('unavailable', text) : unauthenticated(text)
-    }
-    const { sub: id, exp } = verified.value
-    const claims = JSON.stringify(verified.value)
-    const tooLarge = checkSize("the token's payload", claims, MAX_CLAIMS_BYTES)
-    if (!isSubject(id) || tooLarge) return unauthenticated(tooLarge ?? NO_SUBJECT)
-    const spend = (bytes: number): boolean => this.#spend(id, bytes)
-    const caller = { user: { id, claims }, expiresMs: Number(exp) * 1000, spend }
-    this.#remember(token, caller)
-    return caller
+  /** Other services than that of actors have no end users, so their own gate gets what could be its token. */
+  async #admitOwn(token: string, kid: string, call: InterceptedCall, request: unknown) {
+    if (call.method.service === fullName && !(await this.#options.isOwnKey(kid))) return 'foreign'
+    const rejection = await this.#gate.admit(call, request)
+    if (call.caller !== undefined) this.#known.set(token, 'own')
+    return rejection
   }
 
-  #remember(token: string, caller: EndUserCaller | undefined): void {
-    if (token.length <= 2 * MAX_CLAIMS_BYTES)
-      this.#tokens.set(token, { caller, untilMs: this.#nowMs + CACHE_MS })
+  /** A new key can also appear under an old ID. A forgery is more likely, so that waits only for a fetch that can begin now. */
+  async #verify(token: string, call: InterceptedCall) {
+    const verify = () => this.#verifying.hold(call, () => this.#tokens.verify(token))
+    const first = await verify()
+    const needsKeys = first === 'unknown-key' || (first === 'forged' && this.#tokens.mayFetchNow)
+    if (!needsKeys) return first
+    const waited = await this.#awaitingKeys.hold(call, () => this.#tokens.refresh())
+    return waited === 'full' ? waited : verify()
   }
 
-  #admitUser(caller: EndUserCaller, call: InterceptedCall, request: unknown): Rejection {
+  #admitUser(caller: User, call: InterceptedCall, request: unknown): Rejection {
     const { service, name } = call.method
     const { handler = '' } = request as { readonly handler?: string }
-    if (caller.expiresMs <= this.#nowMs) return this.#refuse('token', EXPIRED)
     if (service !== fullName || !OPEN_METHODS.includes(name) || isRepair(handler))
       return this.#refuse('closed', CLOSED)
-    if (!caller.spend(call.requestBytes ?? 0)) {
-      const rate = `${this.#options.requestsPerSecond} requests per second`
-      return statusOf('overloaded', `a user may send ${rate}; see users.requestsPerSecond`)
-    }
+    const tooFast = caller.account.spend(call.requestBytes ?? 0)
+    if (tooFast !== undefined) return tooFast
     call.caller = caller
-    trustPeer(call.peer)
+    trustPeer(call.peer, caller.user.id)
     return isStream(call) ? this.#addStream(caller.user.id, call) : undefined
-  }
-
-  #spend(id: string, bytes: number): boolean {
-    const nowMs = this.#options.clock.monotonicMs()
-    if (this.#requests.isExhausted(id, this.#rate, nowMs)) {
-      this.#count('rate')
-      return false
-    }
-    for (let left = bytes; left >= 0; left -= REQUEST_UNIT_BYTES)
-      this.#requests.add(id, this.#rate, nowMs)
-    return true
   }
 
   #addStream(id: string, call: InterceptedStream): Rejection {
@@ -185,13 +155,13 @@ class EndUserGate implements Gate {
     return undefined
   }
 
-  /** Ends the streams whose token has expired. */
+  /** Ends the streams whose token has expired, or has lost its key. */
   #sweep(): void {
-    const nowMs = this.#nowMs
+    this.#tokens.refreshIfDue()
     for (const [id, streams] of this.#streams) {
       for (const call of streams) {
-        const isExpired = (endUserCallerOf(call)?.expiresMs ?? 0) <= nowMs
-        if (isExpired && !call.isClosed) call.abort(EXPIRED)
+        const ended = call.isClosed ? undefined : this.#tokens.check(call.caller as User)
+        if (ended !== undefined) call.abort(ended)
         if (call.isClosed) streams.delete(call)
       }
       if (streams.size === 0) this.#streams.delete(id)

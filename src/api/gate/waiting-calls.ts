@@ -12,6 +12,12 @@ const MAX_BYTES = 128 * 1024 * 1024
 const MAX_UNTRUSTED_BYTES = MAX_BYTES / 4
 const CALL_BYTES = 4096
 
+export function waitingBytesOf({ fields, requestBytes = 0 }: InterceptedCall): number {
+  let bytes = CALL_BYTES + requestBytes
+  for (const value of Object.values(fields)) bytes += value.length
+  return bytes
+}
+
 export class WaitingCalls {
   #bytes = 0
 
@@ -21,8 +27,7 @@ export class WaitingCalls {
     awaited: Promise<T>,
     decide: (value: T) => Rejection | Promise<Rejection>,
   ): Rejection | Promise<Rejection> {
-    let bytes = CALL_BYTES + (call.requestBytes ?? 0)
-    for (const value of Object.values(call.fields)) bytes += value.length
+    const bytes = waitingBytesOf(call)
     const limit = call.peer.account?.isTrusted === false ? MAX_UNTRUSTED_BYTES : MAX_BYTES
     if (this.#bytes + bytes > limit) {
       awaited.catch(() => {})

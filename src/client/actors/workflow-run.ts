@@ -64,8 +64,12 @@ async function awaitOutcome(actor: RunActor, options: { signal?: AbortSignal }) 
     throw actor.error('not-found', `${actor.name} was not started, or has expired`)
   if (run.endedMs !== undefined) return run as unknown as RunOutcome
   try {
-    for await (const { data } of actor.subscribe({ ...options, after: lastEvent }))
-      return data as RunOutcome
+    for await (const { data } of actor.subscribe({ ...options, after: lastEvent })) {
+      if ((data as RunOutcome).status === 'completed') return data as RunOutcome
+      // The event has only what end users may see of an error.
+      const ended = await statusOf(actor)
+      return (ended.startedMs === run.startedMs ? ended : data) as RunOutcome
+    }
   } catch (error) {
     if ((error as ActorError).code !== 'fell-behind') throw error
   }

@@ -9,11 +9,17 @@ import {
   removeConnection,
 } from './connections.ts'
 import { deleteState, endLife, isFormer } from './deletion.ts'
-import { type Authorizer, checkUser, denied, durableCallerOf } from './end-users.ts'
+import {
+  type Authorizer,
+  checkUser,
+  denied,
+  durableCallerOf,
+  RESULT_NOT_KEPT,
+} from './end-users.ts'
 import { eraseHistory, hasEntries } from './history.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { hashOfCall, keyRow } from './keys.ts'
-import { isLarge, RETENTION_MS } from './limits.ts'
+import { isLarge, LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
 import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
 import { type ActorRecord, exists, keyRecord, type PendingTimer } from './record.ts'
 import {
@@ -97,7 +103,7 @@ export function applyCall(
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
   }
-  const earlier = once && lookUpKey(once, environment)
+  const earlier = once && lookUpKey(call, environment)
   if (earlier !== undefined) return { record: before, outcome: earlier }
   // Only now, because a retry must get its result even if the call itself has removed its user.
   const denial = checkCaller(before, call, environment)
@@ -105,9 +111,7 @@ export function applyCall(
   const applied = (isRepair(handler) ? repair : run)(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
-  const needsRow = outcome.type === 'returned' && isLarge(outcome.reply)
-  if (once !== undefined || needsRow) storeKey(keyOf(call), outcome, environment)
-  const result = needsRow ? IN_ROW : outcome
+  const result = storeResult(call, outcome, environment)
   const added = addResult(table, id, result, environment.limits, inlineBytes(environment))
   const stored = storeTable(added, record, environment)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
@@ -172,43 +176,62 @@ export function applyDisconnect(
   return record
 }
 
-type Once = NonNullable<RoutedCall['once']>
-
-const keyOf = ({ once, id }: RoutedCall): Once => once ?? { hash: hashOfCall(id), checksum: '' }
-
 const isInRow = (known: ReturnType<typeof lookUpResult>): boolean =>
   typeof known === 'object' && known.type === 'returned' && known.reply === IN_ROW.reply
 
-function lookUpLargeReply(call: RoutedCall, environment: Environment): Applied['outcome'] {
-  const found = lookUpKey(keyOf(call), environment)
+const keyRowOf = ({ once, id }: RoutedCall, { rows }: Environment) =>
+  keyRow(rows.actor, once?.hash ?? hashOfCall(id))
+
+const checksumOf = (call: RoutedCall, environment: Authorizer): string =>
+  call.once === undefined ? '' : environment.checksumOf(call)
+
+function lookUpLargeReply(call: RoutedCall, environment: Environment & Authorizer) {
+  const found = lookUpKey(call, environment)
   // The call was applied, so no other error may suggest that it was not.
   return found === undefined || found === KEY_REUSED ? SESSION_EXPIRED : found
 }
 
-function lookUpKey({ hash, checksum }: Once, environment: Environment) {
+function lookUpKey(call: RoutedCall, environment: Environment & Authorizer) {
   const { rows, nowMs } = environment
-  const value = rows.get(keyRow(rows.actor, hash))
+  const value = rows.get(keyRowOf(call, environment))
   if (rows.hasMissed) return MISSED
   const stored = value && keyRecord.decode(value)
   if (stored === undefined || stored.atMs + RETENTION_MS <= nowMs) return undefined
   environment.mark('durable.duplicate-key')
-  return stored.checksum === checksum ? stored.result : KEY_REUSED
+  if (stored.checksum !== checksumOf(call, environment)) return KEY_REUSED
+  return stored.isDropped ? RESULT_NOT_KEPT : stored.result
 }
 
-function storeKey({ hash, checksum }: Once, result: CallResult, environment: Environment): void {
+/** Writes the row of a call that needs one, and returns what its session keeps. */
+function storeResult(
+  call: RoutedCall,
+  result: CallResult,
+  environment: Environment & Authorizer,
+): CallResult | undefined {
+  const { once, user } = call
+  const ttlMs = once === undefined ? LARGE_REPLY_MS : RETENTION_MS
+  const isKept = user === undefined || environment.mayStore(user, result, ttlMs)
+  const needsRow = isKept && result.type === 'returned' && isLarge(result.reply)
   // A webhook that has met a bug is sent again, and should work once that is fixed.
-  if (result.type === 'threw' && result.code === undefined) return
-  const { rows, nowMs: atMs } = environment
-  rows.set(keyRow(rows.actor, hash), keyRecord.encode({ checksum, result, atMs }))
-  environment.keepRows()
+  const isBug = result.type === 'threw' && result.code === undefined
+  if (needsRow || (once !== undefined && !isBug)) {
+    const stored = isKept ? { result, isDropped: undefined } : { result: IN_ROW, isDropped: true }
+    const row = { ...stored, checksum: checksumOf(call, environment), atMs: environment.nowMs }
+    environment.rows.set(keyRowOf(call, environment), keyRecord.encode(row))
+    environment.keepRows()
+  }
+  if (!isKept) return undefined
+  return needsRow ? IN_ROW : result
 }
 
 /** Replays or discards a dead letter, or deletes the actor. None of these needs its code. */
 function repair(before: ActorRecord, call: Invocation, environment: Environment): Applied {
   const { rows, nowMs } = environment
   if (call.handler === DELETE) {
-    environment.settle('deleted')
+    if (!environment.checkAudience(before)) return { record: before, outcome: MISSED }
     const deleted = deleteState(rows.actor, eraseHistory(before), nextEvictMs(environment))
+    environment.announce(before, deleted, [])
+    environment.settle('deleted')
     const record = endLife(deleted, environment)
     return {
       record,

@@ -51,7 +51,6 @@ export class Batch {
   readonly emitters = new Set<LoadedActor>()
   /** The records that the changed actors had before it. */
   readonly before = new Map<LoadedActor, ActorRecord>()
-  readonly broadcasts = new Map<LoadedActor, Broadcast[]>()
   /** For the rows whose keys do not tell when they expire. */
   readonly ttlsMs = new Map<KeyText, number>()
   readonly #start: KeyText
@@ -95,8 +94,7 @@ export class Batch {
   }
 
   /** They are not written, but they take memory until the commit. */
-  broadcast(actor: LoadedActor, broadcasts: readonly Broadcast[]): void {
-    this.broadcasts.set(actor, [...(this.broadcasts.get(actor) ?? []), ...broadcasts])
+  holdBroadcasts(broadcasts: readonly Broadcast[]): void {
     for (const { data } of broadcasts) this.#bytes += ROW_BYTES + data.length
   }
 

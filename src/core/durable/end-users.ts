@@ -2,7 +2,15 @@
 
 import type { ActorRecord } from './record.ts'
 import type { Missed, Rejected } from './run.ts'
-import type { ActorId, ClientIdentity, DurableCaller, EndUser, VerifiedUser } from './types.ts'
+import type {
+  ActorCall,
+  ActorId,
+  CallResult,
+  ClientIdentity,
+  DurableCaller,
+  EndUser,
+  VerifiedUser,
+} from './types.ts'
 
 /** An `Operation` whose input is still text. `name` and `input` are empty if it has none. */
 export interface AccessRequest {
@@ -13,21 +21,27 @@ export interface AccessRequest {
   readonly input: string
 }
 
-/** What a decision has read. It holds until one of those changes. */
-export interface Dependencies {
-  readonly state: boolean
-  readonly rows: boolean
-}
-
-export interface Decision extends Dependencies {
+export interface Decision {
   readonly type: 'decided'
   /** Undefined if the request is allowed. */
   readonly denial: Rejected | undefined
+  /** The parts of the actor that it has read. It holds until one of those changes. */
+  readonly reads: readonly string[]
 }
 
+/** The names of those parts. */
+export const WHOLE_STATE = 'state'
+export const stateMember = (name: string): string => `state.${name}`
+export const wholeCollection = (name: string): string => `collections.${name}`
+
+/** What a host does for the calls of clients, and not for those of actors. */
 export interface Authorizer {
   /** Changes nothing. */
   authorize(request: AccessRequest, record: ActorRecord): Decision | Missed
+  /** A hash of a call's handler and input. */
+  checksumOf(call: Pick<ActorCall, 'handler' | 'input'>): string
+  /** Charges the user for storing a result for this long, or returns false. */
+  mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean
 }
 
 /** Returns why a client's request cannot run now. IAM has already decided for those of principals. */
@@ -43,6 +57,19 @@ export function checkUser(
 }
 
 export const denied = (text: string): Rejected => ({ type: 'rejected', code: 'denied', text })
+
+export const closedToUsers = (kind: string): string =>
+  `${kind} is closed to end users: there is no such kind, or it has no authorize function`
+
+/** All that an end user learns of an unexpected exception. The node's log has the rest. */
+export const concealed = (errorId: string): string =>
+  `an unexpected error has occurred (ID ${errorId})`
+
+export const RESULT_NOT_KEPT: Rejected = {
+  type: 'rejected',
+  code: 'undetermined',
+  text: 'the call has already run, but its result was not kept, because this user has too many large ones; see users.storedBytes',
+}
 
 export const endUserOf = ({ id, claims }: VerifiedUser): EndUser => ({
   id,

@@ -28,7 +28,7 @@ export interface CallAccess {
 export interface RoutedCall
   extends Omit<ActorCall, 'idempotencyKey' | 'traceparent'>,
     ClientIdentity {
-  /** Hashes of the principal with its idempotency key, and of the handler with its input. */
+  /** Hashes of the principal with its idempotency key, and for releases before 0.4, of the handler with its input. */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined

@@ -77,7 +77,7 @@ export const MAX_MESSAGES_PER_DELIVERY = 64
 /** A request, or a delivery, ends with the item that reaches this size. */
 export const REQUEST_BYTES = 128 * KIB
 
-/** The limits that tests and the simulator lower. None may be raised above its default. */
+/** The limits that tests and the simulator lower. Only those of end users may be raised. */
 export interface DurableLimits {
   /** The actors in memory, per thread. */
   readonly cacheBytes: number
@@ -120,6 +120,10 @@ export interface DurableLimits {
   readonly retryMs: number
   /** After a split, the left part keeps the entries of the right part's actors for this long. */
   readonly sharedEntriesMs: number
+  /** Per end user and thread: the milliseconds of each second in which its requests may run. */
+  readonly userMsPerSecond: number
+  /** Per end user and thread: the results that may be stored within the time for which they are kept. */
+  readonly userStoredBytes: number
 }
 
 /** The longest time for which the parts of a split share their indexes. */
@@ -147,6 +151,8 @@ export const DURABLE_LIMITS: DurableLimits = {
   attachmentBytes: 64 * MIB,
   leaseMs: 10_000,
   retryMs: 1000,
+  userMsPerSecond: 250,
+  userStoredBytes: 16 * MIB,
 }
 
 const NON_ASCII = /[^\0-\x7f]/

@@ -301,9 +301,9 @@ export const builtRecord = recordCodec(
 export interface Split extends Infer<typeof splitRecord> {}
 export const splitRecord = recordCodec(struct({ version: count, isLeft: bool, ids: indexIds }))
 
-/** The result of the call with an idempotency key. `checksum` covers its handler and input. */
+/** The result of the call with an idempotency key, unless that `isDropped`. `checksum` covers its handler and input. */
 export const keyRecord = recordCodec(
-  struct({ checksum: nameSchema, result: callResultSchema, atMs: count }),
+  struct({ checksum: nameSchema, result: callResultSchema, atMs: count, isDropped: added(bool) }),
 )
 
 /** A row of a collection: its value as JSON text, and the version of the definition that wrote it. */

@@ -6,6 +6,7 @@ import type { Mark } from '../../base/marks.ts'
 import type { Broadcast } from './attachments.ts'
 import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
+import { concealed } from './end-users.ts'
 import { writeEvents } from './events.ts'
 import { addEntry, eraseHistory, type HistoryEnvironment, type KeptHistory } from './history.ts'
 import type { RunEntry } from './history-entry.ts'
@@ -78,7 +79,8 @@ export type InvocationResult =
       readonly reported?: (Exception & { readonly stack: string }) | undefined
     }
   | { readonly type: 'answered'; readonly reply: string }
-  | ((Threw | Rejected) & { readonly stack?: string })
+  /** With `errorId`, the caller gets only that. */
+  | ((Threw | Rejected) & { readonly stack?: string; readonly errorId?: string })
   | Missed
 
 export interface Environment extends EffectEnvironment, HistoryEnvironment {
@@ -101,8 +103,10 @@ export interface Environment extends EffectEnvironment, HistoryEnvironment {
     result: InvocationResult,
     kept: KeptHistory,
   ): RunEntry
-  /** Sends these once the batch is committed. */
-  broadcast(broadcasts: readonly Broadcast[]): void
+  /** Before a change: removes the end users whom the last one has shut out. Returns false if rows were missed. */
+  checkAudience(record: ActorRecord): boolean
+  /** After a change, and before it is settled. The broadcasts are sent once the batch is committed. */
+  announce(before: ActorRecord, after: ActorRecord, broadcasts: readonly Broadcast[]): void
   /** The state and the rows are changed in place, so `settle` must follow. A query has `answered`. */
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult
   settle(outcome: 'kept' | 'deleted' | 'undone'): void
@@ -159,6 +163,7 @@ function invoke(
     const isAlive = record.stateVersion > 0 && !isFormer(record, Number(invocation.input))
     return { type: 'answered', reply: `${isAlive}` }
   }
+  if (!environment.checkAudience(record)) return { type: 'missed' }
   const result = environment.invoke(invocation, record)
   const { handler, sinceMs = invocation.dueMs } = invocation
   if (result.type !== 'rejected' || sinceMs === undefined || !CODE_PROBLEMS.includes(result.code))
@@ -204,12 +209,13 @@ export function run(
   }
   const history = historyAfter(before, invocation, result, environment)
   let record = before
-  if (result.type === 'returned') record = keep(result, invocation, environment)
+  if (result.type === 'returned') record = keep(before, result, invocation, environment)
   else environment.settle('undone')
   if (history !== record.history) record = { ...record, history }
   if (outcome.type === 'threw' && outcome.code === undefined) {
     const stack = ('stack' in result && result.stack) || ''
-    record = addFailure(record, invocation, { message: outcome.message, stack }, environment)
+    const { message } = result.type === 'threw' ? result : outcome
+    record = addFailure(record, invocation, { message, stack }, environment)
   }
   if (place === 'overflow') environment.mark('durable.outbox-overflow')
   record =
@@ -256,6 +262,11 @@ export function outcomeFor(result: InvocationResult, { source }: Invocation): Ap
   if (result.type === 'returned' || result.type === 'answered') {
     return { type: 'returned', reply: result.reply }
   }
+  if ('errorId' in result) {
+    const text = concealed(result.errorId)
+    if (result.type === 'rejected') return { type: 'rejected', code: result.code, text }
+    return { type: 'threw', name: 'Error', message: text }
+  }
   if ('stack' in result) {
     const { stack: _, ...exception } = result
     return exception
@@ -266,15 +277,16 @@ export function outcomeFor(result: InvocationResult, { source }: Invocation): Ap
 }
 
 function keep(
+  before: ActorRecord,
   result: Extract<InvocationResult, { type: 'returned' }>,
   invocation: Invocation,
   environment: Environment,
 ): ActorRecord {
   const record = startEffects(result.record, invocation, result.effects, environment)
   const isDeleted = record.stateVersion === 0
+  environment.announce(before, record, result.broadcasts)
   environment.settle(isDeleted ? 'deleted' : 'kept')
   const lastEvent = writeEvents(record, result.events, environment)
-  if (result.broadcasts.length > 0) environment.broadcast(result.broadcasts)
   const iamVersion = environment.iamVersion(invocation.kind)
   const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
   if (!isDeleted) return kept

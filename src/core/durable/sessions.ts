@@ -21,11 +21,11 @@ export function lookUpResult(
   return key.sequence < session.ackedBelow ? 'expired' : 'new'
 }
 
-/** Adds the result of a `new` call. Its session becomes the last. The replies of others may take `spareBytes` beyond the limit. */
+/** Adds a `new` call, with its result if that is kept. Its session becomes the last. The replies of others may take `spareBytes` beyond the limit. */
 export function addResult(
   table: SessionTable,
   key: IdempotencyKey,
-  result: CallResult,
+  result: CallResult | undefined,
   { sessionBytes }: DurableLimits,
   spareBytes = 0,
 ): SessionTable {
@@ -51,9 +51,9 @@ export function evict(table: SessionTable, maxSessions: number): SessionTable {
 function addToSession(
   known: Session | undefined,
   key: IdempotencyKey,
-  result: CallResult,
+  result: CallResult | undefined,
 ): Session {
-  const bytes = utf8Length(textOf(result))
+  const bytes = result === undefined ? 0 : resultBytes(result)
   const all = [...(known?.results ?? []), { sequence: key.sequence, result, bytes }]
   let ackedBelow = Math.max(known?.ackedBelow ?? 0, key.ackedBelow)
   if (all.length > MAX_SESSION_RESULTS) {
@@ -63,10 +63,12 @@ function addToSession(
   return { id: key.session, ackedBelow, results }
 }
 
-const textOf = (result: CallResult): string =>
-  result.type === 'returned'
-    ? result.reply
-    : result.name + result.message + (result.code ?? '') + (result.data ?? '')
+export const resultBytes = (result: CallResult): number =>
+  utf8Length(
+    result.type === 'returned'
+      ? result.reply
+      : result.name + result.message + (result.code ?? '') + (result.data ?? ''),
+  )
 
 /** Drops the oldest replies but keeps their sequence numbers, so that other calls are unaffected. */
 function dropReplies(sessions: readonly Session[], maxBytes: number): readonly Session[] {

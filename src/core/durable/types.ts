@@ -226,6 +226,8 @@ export interface UserCodeLabel extends ActorId {
   readonly handler: string
   /** The input as JSON, or a timer's ID. It tells the call that got stuck from other calls. */
   readonly input?: string
+  /** The ID of the end user whose request it serves. */
+  readonly user?: string | undefined
 }
 
 /**

@@ -14,13 +14,18 @@ import {
   SignJWT,
 } from 'jose'
 import { jsonMembers } from '../../base/json.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { AccessClaims } from '../../core/iam/token/claims.ts'
 
 /** Whether valid JSON repeats a key in one object. Parsers disagree on such input. */
 export const hasDuplicateKeys = (json: string): boolean =>
-  [...jsonMembers(json)].some(({ isDuplicate }) => isDuplicate)
+  jsonMembers(json).some(({ isDuplicate }) => isDuplicate)
 
 export const MAX_TOKEN_LENGTH = 8_192
+/** The header is parsed before anything is verified. This has room for a chain of certificates. */
+const MAX_HEADER_LENGTH = 8_192
+/** Signatures are checked in libuv's pool, where a long queue would delay the disk's work. */
+const signatureChecks = new Semaphore(16)
 /** The tolerated clock skew. */
 export const SKEW_SECONDS = 30
 
@@ -97,14 +102,14 @@ export async function verifyOwnJwt(
   return { ok: true, claims: { ...result.claims, aud } }
 }
 
-/** Checks the signature and the standard claims. */
+/** Checks the signature, and only then parses the payload and checks the standard claims. */
 export async function verifyJwt(
   token: string,
   { key, algorithms }: VerifyingKey,
   { type, issuer, audience, claims, nowMs, allowExpired }: JwtChecks,
 ): Promise<JwtResult<JWTPayload>> {
-  try {
-    const { payload } = await jwtVerify(token, key, {
+  const verify = () =>
+    jwtVerify(token, key, {
       algorithms: [...algorithms],
       ...(issuer !== undefined && { issuer }),
       ...(audience !== undefined && { audience }),
@@ -113,6 +118,9 @@ export async function verifyJwt(
       clockTolerance: allowExpired ? Number.MAX_SAFE_INTEGER : SKEW_SECONDS,
       currentDate: new Date(nowMs),
     })
+  try {
+    const { payload } = await signatureChecks.run(verify)
+    if (isAmbiguous(token)) return invalid('malformed')
     const early = typeof payload.iat === 'number' && payload.iat > nowMs / 1000 + SKEW_SECONDS
     return early ? invalid('invalid-claims') : { ok: true, claims: payload }
   } catch (error) {
@@ -120,24 +128,19 @@ export async function verifyJwt(
   }
 }
 
-/** Undefined: it is not a signed token, is longer than `maxLength` characters, or repeats a JSON key. */
+/** Undefined: it is not a signed token, or is longer than `maxLength` characters. The payload is not looked at. */
 export function headerOf(token: string, maxLength: number): ProtectedHeaderParameters | undefined {
-  if (token.length > maxLength) return undefined
-  const parts = token.split('.')
-  if (parts.length !== 3) return undefined
+  if (token.length > maxLength || token.indexOf('.') > MAX_HEADER_LENGTH) return undefined
   try {
-    const hasDuplicates = parts.slice(0, 2).some((part) => hasDuplicateKeys(decodeJson(part)))
-    return hasDuplicates ? undefined : decodeProtectedHeader(token)
+    return token.split('.', 4).length === 3 ? decodeProtectedHeader(token) : undefined
   } catch {
     return undefined
   }
 }
 
-function decodeJson(part: string): string {
-  const text = Buffer.from(part, 'base64url').toString('utf8')
-  JSON.parse(text)
-  return text
-}
+/** Call it only once the signature is verified, and both parts are known to be JSON. */
+const isAmbiguous = (token: string): boolean =>
+  token.split('.', 2).some((part) => hasDuplicateKeys(Buffer.from(part, 'base64url').toString()))
 
 function faultOf(error: unknown): TokenFault {
   if (error instanceof errors.JWTExpired) return 'expired'
@@ -154,6 +157,11 @@ export const looksLikeJwt = (text: string): boolean => text.startsWith('eyJ')
 
 const ACCESS_TOKEN_TYPE = 'at+jwt'
 export const ALGORITHM = 'EdDSA'
+
+/** Whether this cluster could have written the header. So could other issuers. */
+export const isAccessTokenHeader = ({ typ, alg }: ProtectedHeaderParameters): boolean =>
+  typ === ACCESS_TOKEN_TYPE && alg === ALGORITHM
+
 const ACCESS_TOKEN_CLAIMS = ['iss', 'sub', 'aud', 'exp', 'iat', 'jti', 'client_id']
 
 /** Signs an access token (RFC 9068) with EdDSA. */

@@ -12,7 +12,7 @@ import type { ActivityFile } from '../../runtime/threads/activity-file.ts'
 export interface Verdicts {
   /** By *site*, which is a handler or an effect with one actor and one input. */
   readonly stuck: ReadonlyMap<string, string>
-  /** By `handlerOf`. */
+  /** By `handlerOf`, `usersOf` or `userOf`. */
   readonly suspended: ReadonlyMap<string, string>
 }
 
@@ -20,14 +20,19 @@ type Handler = Pick<UserCodeLabel, 'kind' | 'handler'>
 
 export const handlerOf = ({ kind, handler }: Handler): string => `${kind}\0${handler}`
 
+/** Stands for a handler where it serves end users. */
+export const usersOf = (handler: string): string => `${handler}\0users`
+
+export const userOf = (id: string): string => `\0${id}`
+
 const siteOf = (label: UserCodeLabel): string =>
   `${handlerOf(label)}\0${label.key}\0${label.input ? crc32(label.input) : 0}`
 
 /** Reads an activity that `UserCodeGuard` has written. */
 export function parseActivity(activity: string) {
-  const [, site = '', kind = '', handler = '', key] =
-    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)$/.exec(activity) ?? []
-  return key === undefined ? undefined : { site, kind, handler, key }
+  const [, site = '', kind = '', handler = '', key, user] =
+    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+))?$/.exec(activity) ?? []
+  return key === undefined ? undefined : { site, kind, handler, key, ...(user && { user }) }
 }
 
 export class UserCodeGuard {
@@ -46,26 +51,28 @@ export class UserCodeGuard {
 
   /** Throws an error named `HandlerStuck` instead of running a site that is stuck. */
   readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
-    const { kind, key, handler } = label
+    const { kind, key, handler, user } = label
     const site = siteOf(label)
     const reason = this.#verdicts().stuck.get(site)
     if (reason !== undefined) {
       const error = new Error(`${handler} of ${kind}/${abbreviate(key, 100)} ${reason}`)
       throw Object.assign(error, { name: HANDLER_STUCK })
     }
-    this.#name(site)
-    return runAs({ kind, key, handler, site }, code)
+    const name = user === undefined ? site : `${site}\0${user}`
+    this.#name(name)
+    return runAs({ kind, key, handler, site: name }, code)
   }
 
   /** A site that is stuck need not wait, because `run` refuses it. */
   readonly suspensionOf = (code: UserCodeLabel): string | undefined => {
     const { suspended, stuck } = this.#verdicts()
     if (suspended.size === 0 || stuck.has(siteOf(code))) return undefined
-    const reason = suspended.get(handlerOf(code))
-    return (
-      reason &&
-      `${code.kind}.${code.handler} is suspended for a while, because it has repeatedly ${reason}`
-    )
+    const { user } = code
+    const handler = handlerOf(code)
+    const ofUser = user && suspended.get(userOf(user))
+    const reason = ofUser ?? suspended.get(handler) ?? (user && suspended.get(usersOf(handler)))
+    const subject = ofUser ? 'this user' : `${code.kind}.${code.handler}`
+    return reason && `${subject} is suspended for a while, because it has repeatedly ${reason}`
   }
 
   /** Also names the code that runs later, as after an `await`. */

@@ -2,25 +2,37 @@
  * The node's record of the users' code that was running when an actor process died. One death proves nothing: the
  * machine may have stalled, or the process may have been killed. Code that was running twice is not run again, so its
  * call fails or its work becomes a dead letter, which no restart or new leader forgets.
+ *
+ * The death in an end user's request counts against that user. It takes several users to suspend a handler, and then
+ * only for end users.
  */
 
 import type { Log, Meter } from '../../base/ports.ts'
 import type { Death } from '../../runtime/threads/actor-process.ts'
 import { LEAKED } from '../../runtime/threads/protocol.ts'
-import { handlerOf, parseActivity, type Verdicts } from './guard.ts'
+import { handlerOf, parseActivity, userOf, usersOf, type Verdicts } from './guard.ts'
 
 interface Incident {
   readonly site: string
   readonly handler: string
+  readonly user: string | undefined
   readonly reason: string
   /** Otherwise the site is only a suspect. */
   readonly isProven: boolean
+}
+
+interface Suspension {
+  /** A key of `Verdicts.suspended`. */
+  readonly subject: string
+  readonly reason: string
 }
 
 const KEEP_MS = 600_000
 const MAX_INCIDENTS = 256
 /** One bad input causes two deaths. With more, the handler itself is at fault, and is suspended between them. */
 const DEATHS_OF_HANDLER = 3
+const DEATHS_OF_USER = 2
+const USERS_OF_HANDLER = 3
 const FIRST_SUSPENSION_MS = 15_000
 const MAX_SUSPENSION_MS = 300_000
 
@@ -35,8 +47,7 @@ export interface IncidentLogDeps {
 export class IncidentLog {
   readonly #deps: IncidentLogDeps
   readonly #incidents = new Set<Incident>()
-  /** Each suspends its handler. */
-  readonly #suspensions = new Set<Incident>()
+  readonly #suspensions = new Set<Suspension>()
 
   constructor(deps: IncidentLogDeps) {
     this.#deps = deps
@@ -46,7 +57,7 @@ export class IncidentLog {
     const proven = [...this.#incidents].filter(({ isProven }) => isProven)
     return {
       stuck: new Map(proven.map(({ site, reason }) => [site, reason])),
-      suspended: new Map([...this.#suspensions].map(({ handler, reason }) => [handler, reason])),
+      suspended: new Map([...this.#suspensions].map(({ subject, reason }) => [subject, reason])),
     }
   }
 
@@ -61,26 +72,26 @@ export class IncidentLog {
     if (running === undefined) return false
     const { site, ...label } = running
     const handler = handlerOf(label)
-    const earlier = [...this.#incidents].filter((each) => each.handler === handler)
-    const excess = earlier.length + 1 - DEATHS_OF_HANDLER
+    const { user } = label
+    const earlier = [...this.#incidents].filter((each) =>
+      user === undefined ? each.handler === handler && each.user === undefined : each.user === user,
+    )
+    const excess = earlier.length + 1 - (user === undefined ? DEATHS_OF_HANDLER : DEATHS_OF_USER)
     const isProven = excess >= 0 || earlier.some((each) => each.site === site)
-    const incident = {
-      site,
-      handler,
-      isProven,
-      reason: `ended the actor process of ${node}: ${cause}`,
-    }
+    const reason = `ended the actor process of ${node}: ${cause}`
     log.error({ shard, ...label, reason: cause }, 'actor code ended its process')
     meter.count(
       `plasma_actor_stopped_handlers_total{kind="${label.kind}",handler=${JSON.stringify(label.handler)}}`,
     )
     if (this.#incidents.size >= MAX_INCIDENTS)
       this.#incidents.delete([...this.#incidents][0] as Incident)
-    this.#keep(this.#incidents, incident, KEEP_MS)
-    if (excess >= 0) {
-      const forMs = Math.min(MAX_SUSPENSION_MS, FIRST_SUSPENSION_MS * 2 ** excess)
-      log.error({ kind: label.kind, handler: label.handler, forMs }, 'actor handler suspended')
-      this.#keep(this.#suspensions, incident, forMs)
+    this.#keep(this.#incidents, { site, handler, user, isProven, reason }, KEEP_MS)
+    const fields = { kind: label.kind, handler: label.handler }
+    if (user === undefined) this.#suspend({ subject: handler, reason }, excess, fields)
+    else if (isProven) {
+      this.#suspend({ subject: userOf(user), reason }, excess, { user })
+      const usersExcess = this.#provenUsers(handler) - USERS_OF_HANDLER
+      this.#suspend({ subject: usersOf(handler), reason }, usersExcess, fields)
     }
     this.#deps.onChange()
     return true
@@ -92,8 +103,22 @@ export class IncidentLog {
     this.#suspensions.clear()
   }
 
-  #keep(set: Set<Incident>, incident: Incident, forMs: number): void {
-    set.add(incident)
-    setTimeout(() => set.delete(incident) && this.#deps.onChange(), forMs).unref()
+  #provenUsers(handler: string): number {
+    const proven = [...this.#incidents].filter((each) => each.handler === handler && each.isProven)
+    return new Set(proven.flatMap(({ user }) => user ?? [])).size
+  }
+
+  /** Does nothing if `excess` is negative. Each further one doubles the time. */
+  #suspend(suspension: Suspension, excess: number, fields: object): void {
+    if (excess < 0) return
+    const forMs = Math.min(MAX_SUSPENSION_MS, FIRST_SUSPENSION_MS * 2 ** excess)
+    const phrase = 'user' in fields ? 'end user suspended' : 'actor handler suspended'
+    this.#deps.log.error({ ...fields, forMs }, phrase)
+    this.#keep(this.#suspensions, suspension, forMs)
+  }
+
+  #keep<T>(set: Set<T>, item: T, forMs: number): void {
+    set.add(item)
+    setTimeout(() => set.delete(item) && this.#deps.onChange(), forMs).unref()
   }
 }

@@ -9,6 +9,8 @@ import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, GROUP_LIMITS } from '../../actors/options.ts'
 import { ETCD_LIMITS } from '../../api/limits.ts'
 import { NAME_PATTERN } from '../../base/ids.ts'
+import { parseIpNetwork } from '../../base/ip.ts'
+import { DURABLE_LIMITS } from '../../core/durable/limits.ts'
 import { canonicalHost, parseAdvertised } from './addresses.ts'
 import { MIN_ACTOR_BYTES, SIZING } from './sizing.ts'
 
@@ -295,7 +297,29 @@ const users = z
       ),
     requestsPerSecond: integer(1, 1_000_000)
       .default(100)
-      .describe('Rate limit per user on each thread of a node. Each 16 KiB counts as a request'),
+      .describe(
+        'Rate limit per user on each thread of a node. Each 16 KiB of a request or a reply counts as one more',
+      ),
+    totalRequestsPerSecond: integer(1, 1_000_000)
+      .default(10_000)
+      .describe('The same for all users together. Beyond it, the busiest get equal parts'),
+    handlerMsPerSecond: integer(1, 1000)
+      .default(DURABLE_LIMITS.userMsPerSecond)
+      .describe(
+        "Milliseconds of each second for which one user's requests may run in an actor process",
+      ),
+    storedBytes: integer(0, 1024 * MIB)
+      .default(DURABLE_LIMITS.userStoredBytes)
+      .describe("Bytes of one user's results that an actor process may store for retries"),
+    maxTokenSeconds: integer(1, 10 * 365 * 86_400)
+      .default(86_400)
+      .describe('A token expires this long after its iat claim at the latest'),
+    trustedProxies: z
+      .array(z.string().refine(parseIpNetwork, 'must be a network, such as 10.0.0.0/8'), {
+        error: 'must be a list of networks, like [10.0.0.0/8]',
+      })
+      .default([])
+      .describe('Networks of the proxies whose X-Forwarded-For header is believed'),
     connections: integer(2, 1_000_000)
       .default(128)
       .describe(

@@ -8,7 +8,7 @@ import { closeSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-const MAX_BYTES = 1024
+const MAX_BYTES = 4096
 const END = '\0\0'
 
 export class ActivityFile {
@@ -43,7 +43,7 @@ export class ActivityFile {
     return file
   }
 
-  /** `activity` has under 1000 bytes, and no two NULs in a row. It is empty between activities. */
+  /** `activity` has under 4000 bytes, and no two NULs in a row. It is empty between activities. */
   write(activity: string): void {
     writeSync(this.fd, activity + END, 0)
   }

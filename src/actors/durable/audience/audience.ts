@@ -1,25 +1,30 @@
 /**
  * The members of one actor. After a commit, a *round* checks those whose grant or query may have changed. Only then
  * do the commit's events, broadcasts and chunks go out, so a user whom it has removed gets none of them.
+ *
+ * A round sees only the last state, although the next handler may have admitted a user again. So whatever `authorize`
+ * has to say about one handler's changes is also asked before the next one runs.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
-import type { CallOutcome } from '../../../core/durable/run.ts'
+import type { CallOutcome, Rejected } from '../../../core/durable/run.ts'
 import { rejected } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/environment.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
+import { Changes } from './changes.ts'
 import {
   type CheckServices,
   checkMember,
+  decide,
   type SharedResults,
   shortValue,
   type Verdict,
 } from './check.ts'
-import type { Member } from './member.ts'
+import type { Grant, Member } from './member.ts'
 import type { Outlet, Value } from './outlet.ts'
 import type { Stream, StreamView } from './stream.ts'
 
@@ -28,6 +33,8 @@ const JOB_MEMBERS = 256
 const BROADCAST_BYTES = 128
 
 const GIVEN_UP: Verdict = { outcome: TOO_MANY_RUNS }
+
+const NOT_COMMITTED = rejected('unavailable', 'a change of the actor could not be committed')
 
 export const NO_MEMORY = rejected(
   'overloaded',
@@ -42,16 +49,19 @@ export interface AudienceServices extends CheckServices {
   end(member: Member, outcome: CallOutcome): void
 }
 
-export interface HeldBroadcast {
+export interface OutgoingBroadcast {
   readonly data: string
   /** The ID of the only connection that gets it, or the one that does not. */
   readonly to?: string | undefined
   readonly except?: string | undefined
 }
 
+/** `step` is the actor's when it was sent. */
+type HeldBroadcast = OutgoingBroadcast & { readonly step: number }
+
 /** What has happened since the round before. */
 class Round {
-  readonly changed = { state: false, rows: false, life: false }
+  hasChanges = false
   lastEvent: number | undefined
   /** The members that are new, or whose request is. */
   readonly joined = new Set<Member>()
@@ -61,31 +71,23 @@ class Round {
   readonly views = new Map<Stream, StreamView>()
   readonly results: SharedResults = new Map()
   checked: ReadonlySet<Member> = this.joined
-
-  get hasChanges(): boolean {
-    const { state, rows, life } = this.changed
-    return state || rows || life || this.lastEvent !== undefined
-  }
-
-  keepsGrant(member: Member): boolean {
-    const { state, rows, life } = this.changed
-    const { grant } = member
-    if (grant === undefined || life || this.joined.has(member)) return false
-    return !(state && grant.state) && !(rows && grant.rows)
-  }
-
-  needsCheck(member: Member): boolean {
-    return !this.keepsGrant(member) || (member.request.type === 'watch' && this.hasChanges)
-  }
 }
 
 export class Audience {
   /** By ID. */
   readonly #members = new Map<string, Member>()
+  /** The connections that are being stored. */
+  readonly #expected = new Set<Member>()
   readonly #row: KeyText
   readonly #services: AudienceServices
   /** Returns the latest views of the actor's streams. */
   readonly #views: () => readonly StreamView[]
+  readonly #changes = new Changes()
+  /** Some member's decision may no longer hold. */
+  #needsCheck = false
+  /** Of the present batch: those whom one of its handlers has shut out, and its broadcasts. */
+  readonly #denied = new Map<Member, Rejected>()
+  #uncommitted: HeldBroadcast[] = []
   #running: Round | undefined
   #next: Round | undefined
 
@@ -96,16 +98,24 @@ export class Audience {
   }
 
   get size(): number {
-    return this.#members.size
+    return this.#members.size + this.#expected.size
   }
 
   has(member: Member): boolean {
     return this.#members.get(member.id) === member
   }
 
+  /** Call it before `onConnect`. The member gets the broadcasts from now on, once it is added. */
+  expect(member: Member): void {
+    member.since = this.#changes.step
+    this.#expected.add(member)
+    this.#needsCheck = true
+  }
+
   /** Adds a member, or checks it again. */
   add(member: Member): void {
     this.#members.set(member.id, member)
+    this.#expected.delete(member)
     const round = this.#nextRound()
     round.joined.add(member)
     const views = member.request.type === 'stream' ? this.#views() : []
@@ -115,29 +125,60 @@ export class Audience {
 
   remove(member: Member): void {
     this.#members.delete(member.id)
+    this.#expected.delete(member)
+    this.#denied.delete(member)
     this.#next?.joined.delete(member)
   }
 
-  onCommit(before: ActorRecord, after: ActorRecord, broadcasts: readonly HeldBroadcast[]): void {
-    const round = this.#nextRound()
-    round.changed.state ||= before.state !== after.state
-    round.changed.rows ||= before.collections !== after.collections
-    round.changed.life ||= before.formerLife !== after.formerLife
-    if (before.lastEvent !== after.lastEvent) round.lastEvent = after.lastEvent
-    this.broadcast(broadcasts)
+  /** Runs within a job, before a handler. The rows that it misses are the job's. */
+  checkBeforeChange(actor: ActiveActor, record: ActorRecord): void {
+    if (!this.#needsCheck) return
+    const { environment } = this.#services
+    const missed = [environment.endPart()]
+    for (const member of [...this.#members.values(), ...this.#expected]) {
+      if (!this.#mayBeShutOut(member)) continue
+      const ask = () => decide(member, record, this.#services)
+      const { denial, reads } = environment.usage.charge(member.request.user, ask)
+      const misses = environment.endPart()
+      if (misses !== undefined) missed.push(misses)
+      else if (denial !== undefined) this.#denied.set(member, denial)
+      else member.passed = this.#changes.basisOf(reads)
+    }
+    for (const misses of missed) if (misses !== undefined) actor.rows.addMisses(misses)
+    this.#needsCheck = missed.length > 1
   }
 
-  broadcast(broadcasts: readonly HeldBroadcast[]): void {
-    const { pushBudget } = this.#services
-    const round = this.#nextRound()
-    for (const broadcast of broadcasts) {
-      const bytes = BROADCAST_BYTES + broadcast.data.length
-      if (!pushBudget.fits(bytes, LOSSY_SHARE)) break
-      pushBudget.bytes += bytes
-      round.bytes += bytes
-      round.broadcasts.push(broadcast)
+  /** `parts` are those that a handler has changed. */
+  onChange(parts: readonly string[] | undefined, broadcasts: readonly OutgoingBroadcast[]): void {
+    const { step } = this.#changes
+    for (const broadcast of broadcasts) this.#uncommitted.push({ ...broadcast, step })
+    if (this.#changes.add(parts)) this.#needsCheck = true
+  }
+
+  /** A denial may rest on a change that was not committed, so its client is then told to try again. */
+  endBatch(isCommitted: boolean): void {
+    if (!isCommitted) {
+      this.#uncommitted = []
+      this.onChange(undefined, [])
     }
-    this.#advance()
+    for (const [member, denial] of this.#denied)
+      this.#services.end(member, isCommitted ? denial : NOT_COMMITTED)
+  }
+
+  onCommit(before: ActorRecord, after: ActorRecord): void {
+    const round = this.#nextRound()
+    if (before.lastEvent !== after.lastEvent) round.lastEvent = after.lastEvent
+    round.hasChanges ||=
+      before.state !== after.state ||
+      before.collections !== after.collections ||
+      before.formerLife !== after.formerLife ||
+      before.lastEvent !== after.lastEvent
+    this.#hold(this.#uncommitted.splice(0))
+  }
+
+  /** Sends a client's broadcast. */
+  relay(broadcast: OutgoingBroadcast): void {
+    this.#hold([{ ...broadcast, step: this.#changes.step }])
   }
 
   publish(view: StreamView): void {
@@ -152,6 +193,33 @@ export class Audience {
     this.#next = undefined
   }
 
+  /** A watch shows only states in which it is admitted, and nothing reaches the others before their first check. */
+  #mayBeShutOut(member: Member): boolean {
+    const { request, grant, passed } = member
+    if (request.user === undefined || request.type === 'watch') return false
+    if (grant === undefined && request.type !== 'connect') return false
+    return !this.#changes.holds(grant) && !this.#changes.holds(passed) && !this.#denied.has(member)
+  }
+
+  #hold(broadcasts: readonly HeldBroadcast[]): void {
+    const { pushBudget } = this.#services
+    const round = this.#nextRound()
+    for (const broadcast of broadcasts) {
+      const bytes = BROADCAST_BYTES + broadcast.data.length
+      if (!pushBudget.fits(bytes, LOSSY_SHARE)) break
+      pushBudget.bytes += bytes
+      round.bytes += bytes
+      round.broadcasts.push(broadcast)
+    }
+    this.#advance()
+  }
+
+  /** Returns the member's grant, unless `authorize` must decide again. */
+  #keptGrant(member: Member, round: Round): Grant | undefined {
+    const isNew = round.joined.has(member) || this.#next?.joined.has(member)
+    return !isNew && this.#changes.holds(member.grant) ? member.grant : undefined
+  }
+
   #nextRound(): Round {
     this.#next ??= new Round()
     return this.#next
@@ -163,7 +231,9 @@ export class Audience {
     this.#running = round
     this.#next = undefined
     const candidates = round.hasChanges ? this.#members.values() : round.joined.values()
-    round.checked = new Set(candidates.filter((member) => round.needsCheck(member)))
+    const isDue = (member: Member): boolean =>
+      member.request.type === 'watch' || this.#keptGrant(member, round) === undefined
+    round.checked = new Set(candidates.filter(isDue))
     this.#check(round, [...round.checked])
   }
 
@@ -199,11 +269,9 @@ export class Audience {
     const { environment } = this.#services
     const verdicts = new Map<Member, Verdict>()
     const missed: Misses[] = []
-    const data = { record: actor.record, results: round.results }
+    const data = { record: actor.record, changes: this.#changes, results: round.results }
     for (const member of members.toReversed()) {
-      // The record may have commits of the next round, and a watch would show them.
-      const keepsGrant = round.keepsGrant(member) && (this.#next?.keepsGrant(member) ?? true)
-      const grant = keepsGrant ? member.grant : undefined
+      const grant = this.#keptGrant(member, round)
       const verdict = this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
       const misses = environment.endPart()
       if (misses === undefined || givesUp) verdicts.set(member, misses ? GIVEN_UP : verdict)
@@ -222,7 +290,8 @@ export class Audience {
   }
 
   #setValue(member: Member, value: Value): void {
-    if (!member.outlet.setValue(member, value)) this.#services.end(member, NO_MEMORY)
+    const { outlet, request } = member
+    if (!outlet.setValue(member, value, request.user)) this.#services.end(member, NO_MEMORY)
   }
 
   #finish(round: Round): void {
@@ -244,29 +313,30 @@ export class Audience {
 
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
     let byOutlet: Map<Outlet<Member>, Member[]> | undefined
-    for (const { data, to, except } of broadcasts) {
+    for (const { data, to, except, step } of broadcasts) {
       if (to !== undefined) {
         const member = this.#members.get(to)
-        if (member && isAdmitted(member, 'connect'))
+        if (member && this.#isAdmitted(member, 'connect') && member.since <= step)
           member.outlet.offer('broadcast', [member], data)
         continue
       }
       byOutlet ??= Map.groupBy(this.#admitted('connect'), ({ outlet }) => outlet)
       for (const [outlet, members] of byOutlet) {
-        const receivers = members.filter(({ id }) => id !== except)
+        const receivers = members.filter(({ id, since }) => id !== except && since <= step)
         outlet.offer('broadcast', receivers, data)
       }
     }
   }
 
   #admitted(type: Member['request']['type']): Member[] {
-    return [...this.#members.values()].filter((member) => isAdmitted(member, type))
+    return [...this.#members.values()].filter((member) => this.#isAdmitted(member, type))
+  }
+
+  #isAdmitted(member: Member, type: Member['request']['type']): boolean {
+    return member.grant !== undefined && member.request.type === type && !this.#denied.has(member)
   }
 }
 
 /** An effect of a former life goes on, but its chunks are not for the users of the new one. */
 const receives = ({ request, grant }: Member, { name, task }: Stream): boolean =>
   name === request.name && task > (grant?.formerTask ?? 0)
-
-const isAdmitted = ({ request, grant }: Member, type: Member['request']['type']): boolean =>
-  grant !== undefined && request.type === type

@@ -14,15 +14,17 @@ import {
 import type { Batch } from '../../../core/durable/batch.ts'
 import { denied } from '../../../core/durable/end-users.ts'
 import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Applied, CallOutcome } from '../../../core/durable/run.ts'
 import { type AttemptReport, applyQueue } from '../../../core/durable/run-tasks.ts'
 import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
-import type { Job } from '../host/active-actor.ts'
-import type { HostEnvironment } from '../host/environment.ts'
+import type { ActiveActor, Job } from '../host/active-actor.ts'
+import type { AudienceHooks, HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import { Audience, type AudienceServices, NO_MEMORY } from './audience.ts'
 import type { Budget } from './budget.ts'
+import { changedParts } from './changes.ts'
 import { checkBroadcast } from './check.ts'
 import type { Member } from './member.ts'
 import type { Outlet } from './outlet.ts'
@@ -48,18 +50,21 @@ export interface AudiencesOptions extends AudienceBudgets {
 const bytesOf = ({ actor, input, user }: AttachmentRequest): number =>
   MEMBER_BYTES + actor.key.length + input.length + (user?.claims.length ?? 0)
 
-export class Audiences {
+export class Audiences implements AudienceHooks {
   readonly #options: AudiencesOptions
   readonly #services: AudienceServices
   readonly #streams: Streams
   /** By ID. A connection enters its audience once it is stored. */
   readonly #members = new Map<string, Member>()
   readonly #audiences = new Map<KeyText, Audience>()
+  /** Those whose actors the present batch has changed. */
+  readonly #batch = new Set<Audience>()
   #isClosed = false
 
   constructor(options: AudiencesOptions) {
     const { context, environment, pushBudget } = options
     this.#options = options
+    environment.audiences = this
     this.#streams = new Streams(context, pushBudget, environment.limits.leaseMs)
     this.#services = {
       ...options,
@@ -121,11 +126,26 @@ export class Audiences {
     return view !== 'gap'
   }
 
-  onCommitted({ before, broadcasts }: Batch): void {
+  checkBeforeChange(actor: ActiveActor, record: ActorRecord): void {
+    this.#inBatch(actor)?.checkBeforeChange(actor, record)
+  }
+
+  onChange(...[actor, before, after, broadcasts]: Parameters<AudienceHooks['onChange']>): void {
+    this.#inBatch(actor)?.onChange(
+      changedParts(before, after, actor.state?.changedMembers),
+      broadcasts,
+    )
+  }
+
+  endBatch(isCommitted: boolean): void {
+    for (const audience of this.#batch) audience.endBatch(isCommitted)
+    this.#batch.clear()
+  }
+
+  onCommitted({ before }: Batch): void {
     if (this.#audiences.size === 0) return
-    for (const [actor, record] of before) {
-      this.#audiences.get(actor.row)?.onCommit(record, actor.record, broadcasts.get(actor) ?? [])
-    }
+    for (const [actor, record] of before)
+      this.#audiences.get(actor.row)?.onCommit(record, actor.record)
   }
 
   /** The stored connections stay, and the routers declare them to the next host. Each outlet must be closed too. */
@@ -134,27 +154,38 @@ export class Audiences {
     this.#streams.close()
   }
 
+  /** Returns the audience of an actor that the present batch changes. */
+  #inBatch({ row }: ActiveActor): Audience | undefined {
+    const audience = this.#audiences.get(row)
+    if (audience !== undefined) this.#batch.add(audience)
+    return audience
+  }
+
   #attach(origin: Pick<Member, 'id' | 'number' | 'outlet'>, request: AttachmentRequest): void {
     const { memberBudget } = this.#options
-    const member: Member = { ...origin, request, grant: undefined }
+    const member: Member = { ...origin, request, grant: undefined, passed: undefined, since: 0 }
+    if (!memberBudget.fitsFor(request.user, bytesOf(request))) {
+      member.outlet.end(member.number, NO_MEMORY)
+      return
+    }
     this.#members.set(member.id, member)
     member.outlet.add(member)
-    memberBudget.bytes += bytesOf(request)
-    if (!memberBudget.fits(0)) this.#end(member, NO_MEMORY)
-    else if (request.type === 'connect') this.#connect(member)
-    else this.#enter(member)
+    memberBudget.addFor(request.user, bytesOf(request))
+    if (request.type === 'connect') this.#connect(member)
+    else this.#audienceFor(member).add(member)
   }
 
   /** Its router has a new lease, or its user a new token. */
   #update(member: Member, outlet: Outlet<Member>, request: AttachmentRequest): void {
-    this.#options.memberBudget.bytes += bytesOf(request) - bytesOf(member.request)
+    this.#options.memberBudget.addFor(request.user, bytesOf(request) - bytesOf(member.request))
     member.request = request
     if (member.outlet !== outlet) {
       member.outlet.remove(member)
       member.outlet = outlet
       outlet.add(member)
     }
-    if (this.#audienceOf(member)?.has(member)) this.#enter(member)
+    const audience = this.#audienceOf(member)
+    if (audience?.has(member)) audience.add(member)
   }
 
   #connect(member: Member): void {
@@ -163,41 +194,47 @@ export class Audiences {
     let outcome: Applied['outcome'] | undefined
     const run: Job['run'] = (batch, actor) => {
       if (!isAttached()) return
-      const applied = applyConnect(actor.record, member.id, member.request, environment)
-      batch.setRecord(actor, applied.record)
-      outcome = applied.outcome
+      this.#audienceFor(member).expect(member)
+      outcome = environment.usage.run(member.request.user, () => {
+        const applied = applyConnect(actor.record, member.id, member.request, environment)
+        batch.setRecord(actor, applied.record)
+        return applied.outcome
+      })
     }
     const done: Job['done'] = (error) => {
       if (!isAttached()) return
       if (error?.reason === 'no-space' || error?.reason === 'quota') this.#end(member, NO_SPACE)
       else if (error !== undefined) this.#services.retry(() => this.#connect(member))
-      else if (outcome?.type === 'returned') this.#enter(member)
+      else if (outcome?.type === 'returned') this.#audienceFor(member).add(member)
       else this.#end(member, outcome as CallOutcome)
     }
     submit({ actor: actorRow(member.request.actor), bytes: 0, run, done })
   }
 
-  #enter(member: Member): void {
+  /** Creates it if necessary. */
+  #audienceFor(member: Member): Audience {
     const row = actorRow(member.request.actor)
     const audience =
       this.#audiences.get(row) ??
       new Audience(row, this.#services, () => this.#streams.viewsOf(row))
     this.#audiences.set(row, audience)
-    audience.add(member)
+    return audience
   }
 
   #relay(member: Member, name: string, data: string): void {
     const { id, grant, request, outlet } = member
     if (grant === undefined) return
     const checked = grant.broadcasts.includes(name)
-      ? checkBroadcast(this.#options.code, request.actor, name, data)
+      ? this.#options.environment.usage.run(request.user, () =>
+          checkBroadcast(member, name, data, this.#services),
+        )
       : denied(`this client may not broadcast ${name}; see clientBroadcasts and authorize`)
     if (typeof checked !== 'string') {
       outlet.offer('refused', [member], JSON.stringify(checked))
       return
     }
     const from = { connection: id, user: request.user?.id, principal: request.principal }
-    this.#audienceOf(member)?.broadcast([{ data: broadcastText(name, checked, from), except: id }])
+    this.#audienceOf(member)?.relay({ data: broadcastText(name, checked, from), except: id })
   }
 
   #end(member: Member, outcome: CallOutcome): void {
@@ -210,7 +247,7 @@ export class Audiences {
     const row = actorRow(request.actor)
     const audience = this.#audiences.get(row)
     this.#members.delete(id)
-    this.#options.memberBudget.bytes -= bytesOf(request)
+    this.#options.memberBudget.addFor(request.user, -bytesOf(request))
     outlet.remove(member)
     audience?.remove(member)
     if (audience?.size === 0) {

@@ -1,19 +1,24 @@
 /** Runs users' code for a member: whether it may stay, what its value is, and whether its broadcast is valid. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
-import { parseJson } from '../../../base/json.ts'
 import { runQuery } from '../../../core/durable/apply.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
-import { type AccessRequest, durableCallerOf } from '../../../core/durable/end-users.ts'
+import {
+  type AccessRequest,
+  concealed,
+  type Decision,
+  durableCallerOf,
+} from '../../../core/durable/end-users.ts'
 import { checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
+import { MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { CallOutcome, Rejected } from '../../../core/durable/run.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
 import { exceptionOf } from '../code/exception.ts'
-import { broadcastData } from '../code/handler-context.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
+import { applySchema, boundedJson, decodeFromClient } from '../code/values.ts'
 import type { DurableActor } from '../definition.ts'
 import type { HostEnvironment } from '../host/environment.ts'
+import type { Changes } from './changes.ts'
 import type { Grant, Member } from './member.ts'
 import type { Value } from './outlet.ts'
 
@@ -23,7 +28,7 @@ export type Verdict =
   | { readonly grant?: undefined; readonly outcome: CallOutcome }
 
 /** By query and input: the results that do not depend on the caller. */
-export type SharedResults = Map<string, Value | CallOutcome>
+export type SharedResults = Map<string, Value>
 
 export interface CheckServices {
   readonly environment: HostEnvironment
@@ -36,14 +41,39 @@ const MISSED = rejected('unavailable', 'rows were missed')
 
 export const shortValue = (text: string): Value => ({ text, digest: text })
 
-/** `grant` is the member's, if that still holds. The verdict counts only if no row was missed. */
+/** The actor as a check finds it. */
+export interface Checked {
+  readonly record: ActorRecord
+  readonly changes: Changes
+  readonly results: SharedResults
+}
+
+/**
+ * `grant` is the member's, if that still holds. The verdict counts only if no row was missed. A user without time left
+ * loses its watches and what is new, but keeps the rest, whose checks cost little.
+ */
 export function checkMember(
   member: Member,
   grant: Grant | undefined,
-  { record, results }: { readonly record: ActorRecord; readonly results: SharedResults },
+  actor: Checked,
   services: CheckServices,
 ): Verdict {
-  const granted = grant ?? admit(member, record, services)
+  const { usage } = services.environment
+  const { type, user } = member.request
+  const check = () => judge(member, grant, actor, services)
+  const isKept = type !== 'watch' && member.grant !== undefined
+  const verdict = isKept ? usage.charge(user, check) : usage.run(user, check)
+  return 'code' in verdict ? { outcome: verdict } : verdict
+}
+
+function judge(
+  member: Member,
+  grant: Grant | undefined,
+  actor: Checked,
+  services: CheckServices,
+): Verdict {
+  const { record, results } = actor
+  const granted = grant ?? admit(member, actor, services)
   if ('code' in granted) return { outcome: granted }
   const { type } = member.request
   if (type === 'connect') return { grant: granted, value: shortValue(JSON.stringify(member.id)) }
@@ -52,31 +82,43 @@ export function checkMember(
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
 }
 
-function admit(member: Member, record: ActorRecord, services: CheckServices): Grant | Rejected {
-  const { environment, code } = services
-  const { actor, type, name, input, user } = member.request
-  const definition = code.kinds.get(actor.kind)
+/** Asks `authorize` whether the member may stay, or else whether it may send this broadcast. */
+export function decide(
+  { request }: Member,
+  record: ActorRecord,
+  { environment }: CheckServices,
+  broadcast?: string,
+): Pick<Decision, 'denial' | 'reads'> {
+  const { actor, type, name, input, user } = request
+  if (user === undefined) return { denial: undefined, reads: [] }
+  const operation: Pick<AccessRequest, 'type' | 'name'> =
+    broadcast === undefined
+      ? { type: type === 'watch' ? 'call' : type, name }
+      : { type: 'broadcast', name: broadcast }
+  const decision = environment.authorize({ actor, user, input, ...operation }, record)
+  return decision.type === 'missed' ? { denial: MISSED, reads: [] } : decision
+}
+
+function admit(member: Member, checked: Checked, services: CheckServices): Grant | Rejected {
+  const { record, changes } = checked
+  const { actor, type } = member.request
+  const decision = decide(member, record, services)
+  if (decision.denial !== undefined) return decision.denial
+  const definition = services.code.kinds.get(actor.kind)
   if (definition === undefined) return rejected('not-found', unknownKind(actor.kind))
-  const formerTask = record.formerLife?.lastSequence ?? 0
-  const grant = { state: false, rows: false, broadcasts: [] as string[], formerTask }
-  const ask = (operation: Pick<AccessRequest, 'type' | 'name'>): Rejected | undefined => {
-    if (user === undefined) return undefined
-    const decision = environment.authorize({ actor, user, input, ...operation }, record)
-    if (decision.type === 'missed') return MISSED
-    grant.state ||= decision.state
-    grant.rows ||= decision.rows
-    return decision.denial
-  }
-  const denial = ask({ type: type === 'watch' ? 'call' : type, name })
-  if (denial !== undefined) return denial
   const problem = checkStoredIam(actor.kind, definition, record) ?? checkTarget(definition, member)
   if (problem !== undefined) return rejected(problem.code, problem.text)
-  if (type !== 'connect') return grant
-  if (readConnection(record, environment.rows, member.id) === undefined) return DELETED
-  for (const name of definition.clientBroadcasts ?? []) {
-    if (ask({ type: 'broadcast', name }) === undefined) grant.broadcasts.push(name)
+  const isConnection = type === 'connect'
+  if (isConnection && readConnection(record, services.environment.rows, member.id) === undefined)
+    return DELETED
+  const reads = [...decision.reads]
+  const broadcasts: string[] = []
+  for (const name of isConnection ? (definition.clientBroadcasts ?? []) : []) {
+    const permit = decide(member, record, services, name)
+    reads.push(...permit.reads)
+    if (permit.denial === undefined) broadcasts.push(name)
   }
-  return grant
+  return { ...changes.basisOf(reads), broadcasts, formerTask: record.formerLife?.lastSequence ?? 0 }
 }
 
 /** Returns a problem if the kind lacks the query or the effect. */
@@ -116,19 +158,35 @@ function watch(
     outcome.type === 'returned'
       ? { text: outcome.reply, digest: sha256OfText(outcome.reply) }
       : outcome
-  if (isShared) results.set(key, result)
+  // An exception is concealed from end users only.
+  if (isShared && 'digest' in result) results.set(key, result)
   return result
 }
 
 /** Returns what the schema lets through of a client's broadcast. A schema is users' code too. */
-export function checkBroadcast(code: UserCode, actor: ActorId, name: string, data: string) {
-  const label = { ...actor, handler: `broadcast ${name}`, input: data }
+export function checkBroadcast(
+  { request: { actor, user } }: Member,
+  name: string,
+  data: string,
+  { code, environment }: CheckServices,
+): string | Rejected {
+  const handler = `broadcast ${name}`
+  const label = { ...actor, handler, input: data, user: user?.id }
   const suspension = code.suspensionOf?.(label)
   if (suspension !== undefined) return rejected('unavailable', suspension)
-  const definition = code.kinds.get(actor.kind) as DurableActor
+  const schema = code.kinds.get(actor.kind)?.broadcasts?.[name]
+  if (schema === undefined) return rejected('not-found', `${actor.kind} has no ${handler}`)
+  const check = (): string | Rejected => {
+    const parsed = applySchema(decodeFromClient(data, 'data', handler), schema, 'data', handler)
+    if ('error' in parsed) return rejected('invalid', parsed.error)
+    return boundedJson(parsed.value, 'data', MAX_BROADCAST_BYTES)
+  }
   try {
-    return code.run(label, () => broadcastData(definition, name, parseJson(data)))
+    return code.run(label, check)
   } catch (error) {
-    return rejected('invalid', exceptionOf(error).message)
+    const exception = { error: exceptionOf(error).message, stack: code.stackOf(error) }
+    if (user === undefined) return rejected('invalid', exception.error)
+    const errorId = environment.errors.conceal({ ...label, source: 'call' }, exception)
+    return rejected('invalid', concealed(errorId))
   }
 }

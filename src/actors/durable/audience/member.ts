@@ -1,11 +1,11 @@
 /** An attachment, as its host keeps it. */
 
 import type { AttachmentRequest } from '../../../core/durable/attachments.ts'
-import type { Dependencies } from '../../../core/durable/end-users.ts'
+import type { Basis } from './changes.ts'
 import type { Outlet } from './outlet.ts'
 
 /** What a member may do, until something that `authorize` has read changes. */
-export interface Grant extends Dependencies {
+export interface Grant extends Basis {
   /** The broadcasts that a connection may send. */
   readonly broadcasts: readonly string[]
   /** The last ID that a task of the actor's former life can have. */
@@ -22,4 +22,8 @@ export interface Member {
   outlet: Outlet<Member>
   /** Undefined until its first check. It gets nothing before that. */
   grant: Grant | undefined
+  /** The last decision between two handlers, which has let it stay. */
+  passed: Basis | undefined
+  /** It gets no broadcast from before this step of its actor. */
+  since: number
 }

@@ -6,6 +6,7 @@
 import { Fifo } from '../../../base/fifo.ts'
 import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/attachments.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
+import type { VerifiedUser } from '../../../core/durable/types.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import type { Stream, StreamView } from './stream.ts'
 
@@ -39,7 +40,8 @@ export class Outlet<Member extends { readonly number: number }> {
   readonly #budget: Budget
   readonly #onPush: () => void
   readonly #members = new Map<Member, Progress>()
-  readonly #values = new Map<string, Set<Member>>()
+  /** By text: the members that have yet to get it, and the user of the first, who pays for it. */
+  readonly #values = new Map<string, { members: Set<Member>; payer: VerifiedUser | undefined }>()
   readonly #chunks = new Map<Member, Map<Stream, StreamView>>()
   readonly #queue = new Fifo<Push>()
   #queueBytes = 0
@@ -70,16 +72,16 @@ export class Outlet<Member extends { readonly number: number }> {
   }
 
   /** Does nothing if the member has this value already. Returns false if there is no memory for it. */
-  setValue(member: Member, { text, digest }: Value): boolean {
+  setValue(member: Member, { text, digest }: Value, payer?: VerifiedUser): boolean {
     const progress = this.#members.get(member)
     if (progress === undefined || progress.digest === digest) return true
     this.#dropValue(member)
     if (!this.#values.has(text)) {
-      if (!this.#budget.fits(text.length)) return false
-      this.#budget.bytes += text.length
-      this.#values.set(text, new Set())
+      if (!this.#budget.fitsFor(payer, text.length)) return false
+      this.#budget.addFor(payer, text.length)
+      this.#values.set(text, { members: new Set(), payer })
     }
-    this.#values.get(text)?.add(member)
+    this.#values.get(text)?.members.add(member)
     progress.digest = digest
     progress.unsent = text
     this.#onPush()
@@ -126,7 +128,7 @@ export class Outlet<Member extends { readonly number: number }> {
   /** Values come first, because one tells a client that it has joined. */
   *#drain(): Generator<Push> {
     for (const [data, group] of this.#values) {
-      const members = group.values().take(MAX_RECEIVERS).toArray()
+      const members = group.members.values().take(MAX_RECEIVERS).toArray()
       for (const member of members) this.#dropValue(member)
       yield { type: 'value', to: members.map(({ number }) => number), data }
     }
@@ -154,10 +156,10 @@ export class Outlet<Member extends { readonly number: number }> {
     if (progress === undefined || text === undefined) return
     progress.unsent = undefined
     const group = this.#values.get(text)
-    group?.delete(member)
-    if (group?.size !== 0) return
+    group?.members.delete(member)
+    if (group?.members.size !== 0) return
     this.#values.delete(text)
-    this.#budget.bytes -= text.length
+    this.#budget.addFor(group.payer, -text.length)
   }
 
   #enqueue(push: Push): void {

@@ -1,11 +1,14 @@
 /** Asks a kind's `authorize` function about an end user's request. Whatever goes wrong, the request is refused. */
 
-import { parseJson } from '../../../base/json.ts'
 import {
   type AccessRequest,
+  closedToUsers,
   type Decision,
   denied,
   endUserOf,
+  stateMember,
+  WHOLE_STATE,
+  wholeCollection,
 } from '../../../core/durable/end-users.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
@@ -16,12 +19,12 @@ import type { ActiveActor } from '../host/active-actor.ts'
 import { exceptionOf } from './exception.ts'
 import { checkVersion, loadState, rejected, type UserCode } from './invoke.ts'
 import { RowAccess } from './row-access.ts'
-import { observed, rejectPromise } from './values.ts'
+import { decodeFromClient, type Parsed, rejectPromise } from './values.ts'
 
 const AUTHORIZE = 'authorize'
 
 export interface Authorization extends Decision {
-  /** For the node's log. An end user does not see it. */
+  /** Why the code could not decide. It is for the node's log, and takes the place of the denial's text. */
   readonly exception?: { readonly error: string; readonly stack: string }
 }
 
@@ -34,73 +37,92 @@ export function authorize(
 ): Authorization {
   const { kind, key } = request.actor
   const definition = code.kinds.get(kind)
-  if (definition?.authorize === undefined)
-    return refusal(
-      denied(
-        `${kind} is closed to end users: there is no such kind, or it has no authorize function`,
-      ),
-    )
-  const label = { kind, key, handler: AUTHORIZE, input: request.user.id + request.input }
+  if (definition?.authorize === undefined) return refusal(denied(closedToUsers(kind)))
+  const user = request.user.id
+  const label = { kind, key, handler: AUTHORIZE, input: user + request.input, user }
   const suspension = code.suspensionOf?.(label)
   if (suspension !== undefined) return refusal(rejected('unavailable', suspension))
   const mismatch = checkVersion(definition, key, record)
-  if (mismatch !== undefined) return refusal(mismatch)
+  if (mismatch !== undefined)
+    return { ...refusal(mismatch), exception: { error: mismatch.text, stack: '' } }
+  const reads = new Set<string>()
   try {
-    return code.run(label, () => decide(definition, request, record, active))
+    const denial = code.run(label, () => decide(definition, request, { record, active }, reads))
+    return { type: 'decided', denial, reads: [...reads] }
   } catch (error) {
+    if (error instanceof MalformedInput) return refusal(rejected('invalid', error.message))
     const exception = { error: exceptionOf(error).message, stack: code.stackOf(error) }
-    return { ...refusal(denied(`authorize of ${kind} has failed; see the node's log`)), exception }
+    return { type: 'decided', denial: denied(''), reads: [...reads], exception }
   } finally {
     active.state?.rollback()
   }
 }
 
-/** It may be otherwise once the actor has changed. */
-export const refusal = (denial: Rejected): Decision => ({
-  type: 'decided',
-  denial,
-  state: true,
-  rows: true,
-})
+class MalformedInput extends TypeError {}
 
+export const refusal = (denial: Rejected): Decision => ({ type: 'decided', denial, reads: [] })
+
+/** Returns the denial, and adds to `reads`. */
 function decide(
   definition: DurableActor,
   request: AccessRequest,
-  record: ActorRecord,
-  active: ActiveActor,
-): Decision {
+  { record, active }: { readonly record: ActorRecord; readonly active: ActiveActor },
+  reads: Set<string>,
+): Rejected | undefined {
   active.state ??= loadState(definition, record)
-  const read = { state: false, rows: false }
   const access = new RowAccess({
     definition,
     actor: active,
     table: record,
-    check(isWrite) {
+    check(isWrite, collection) {
       if (isWrite) throw new TypeError('authorize can only read')
-      read.rows = true
+      reads.add(wholeCollection(collection))
     },
   })
-  const members = {
+  const answer = definition.authorize?.({
     user: endUserOf(request.user),
     key: request.actor.key,
     operation: operationOf(request),
-    state: active.state.begin(true),
+    state: notingReads(active.state.begin(true) as object, reads),
     collections: access.collections,
-  }
-  const answer = definition.authorize?.(
-    observed(members, (name) => {
-      read.state ||= name === 'state'
-    }) as never,
-  )
+  } as never)
   rejectPromise(AUTHORIZE, answer)
   const problem = access.incompatibility ?? access.excess?.message
   if (problem !== undefined) throw new Error(problem)
-  return { type: 'decided', denial: answer === true ? undefined : denialOf(request), ...read }
+  return answer === true ? undefined : denialOf(request)
 }
 
-function operationOf({ type, name, input }: AccessRequest): Operation {
-  if (type === 'call') return { type, name, input: parseJson(input) }
-  return type === 'broadcast' || type === 'stream' ? { type, name } : { type }
+function notingReads(state: object, reads: Set<string>): object {
+  const noted = <T>(name: string | symbol, value: T): T => {
+    if (typeof name === 'string') reads.add(stateMember(name))
+    return value
+  }
+  return new Proxy(state, {
+    get: (_, name) => noted(name, Reflect.get(state, name)),
+    has: (_, name) => noted(name, Reflect.has(state, name)),
+    getOwnPropertyDescriptor: (_, name) =>
+      noted(name, Reflect.getOwnPropertyDescriptor(state, name)),
+    ownKeys() {
+      reads.add(WHOLE_STATE)
+      return Reflect.ownKeys(state)
+    },
+  })
+}
+
+/** The input is parsed only if it is read, so most denials cost nothing per byte. */
+function operationOf({ actor, type, name, input }: AccessRequest): Operation {
+  if (type === 'subscribe' || type === 'connect') return { type }
+  if (type !== 'call') return { type, name }
+  let parsed: Parsed | undefined
+  return {
+    type,
+    name,
+    get input() {
+      parsed ??= decodeFromClient(input, 'input', `${actor.kind}.${name}`)
+      if ('error' in parsed) throw new MalformedInput(parsed.error)
+      return parsed.value
+    },
+  }
 }
 
 function denialOf({ user, type, name, actor }: AccessRequest): Rejected {

@@ -448,11 +448,7 @@ export class HandlerContext
 }
 
 /** Returns the JSON text of what the broadcast's schema lets through. */
-export function broadcastData(
-  { kind, broadcasts = {} }: DurableActor,
-  name: string,
-  value: unknown,
-) {
+function broadcastData({ kind, broadcasts = {} }: DurableActor, name: string, value: unknown) {
   const schema = Object.hasOwn(broadcasts, name) ? broadcasts[name] : undefined
   if (schema === undefined)
     throw new TypeError(`${kind} has no broadcast ${name}; add it to "broadcasts"`)

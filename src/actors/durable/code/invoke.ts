@@ -3,6 +3,7 @@
  * host's data.
  */
 
+import type { z } from 'zod'
 import { takesConnections } from '../../../core/durable/check-definition.ts'
 import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import type { AccessRequest } from '../../../core/durable/end-users.ts'
@@ -21,7 +22,7 @@ import { LiveState } from './live-state.ts'
 import { nextDueMs } from './repeat.ts'
 import type { RunNotes } from './run-notes.ts'
 import { loadValue } from './state.ts'
-import { parseInput, rejectPromise } from './values.ts'
+import { applySchema, decodeFromClient, parseInput, rejectPromise } from './values.ts'
 
 export interface UserCode extends Telemetry {
   readonly kinds: ReadonlyMap<string, DurableActor>
@@ -71,13 +72,12 @@ export function invoke(
   if (problem !== undefined) return rejected(problem.code, problem.text)
   const mismatch = checkHandler(actor, source, handler) ?? checkVersion(actor, key, record)
   if (mismatch !== undefined) return mismatch
-  const suspension = code.suspensionOf?.(invocation)
+  const label = { kind, key, handler, input, user: invocation.caller.user?.id }
+  const suspension = code.suspensionOf?.(label)
   if (suspension !== undefined) return rejected('unavailable', suspension)
   let result: InvocationResult
   try {
-    result = code.run({ kind, key, handler, input }, () =>
-      run(actor, invocation, { record, active }, services, code),
-    )
+    result = code.run(label, () => run(actor, invocation, { record, active }, services, code))
     if (result.type === 'returned') {
       result = { ...result, record: scheduleTimers(result.record, services.nowMs) }
     }
@@ -133,7 +133,7 @@ function run(
   const name = `${kind}.${handler}`
   const method = source === 'timer' ? undefined : actor.handlers[handler]
   const { code, input } = method
-    ? { code: method, input: parseInput(name, method.input, invocation.input) }
+    ? { code: method, input: inputOf(name, method.input, invocation) }
     : hookOf(actor, invocation)
   if ('error' in input) return rejected('invalid', input.error)
   try {
@@ -173,6 +173,11 @@ function run(
   const indexed = isIndexed ? entriesOf(actor, changes.record, state, active) : undefined
   if (indexed !== record.indexed) changes.record = { ...changes.record, indexed }
   return { type: 'returned', reply, reported, ...changes }
+}
+
+function inputOf(name: string, schema: z.ZodType, { source, input }: Invocation) {
+  if (source !== 'call') return parseInput(name, schema, input)
+  return applySchema(decodeFromClient(input, 'input', name), schema, 'input', name)
 }
 
 /** The function for work that no handler takes: a timer, or a client that joins or leaves. */

@@ -200,6 +200,13 @@ export class LiveState {
     return [isWritten ? this.#current?.root.original : this.#value, this.#value]
   }
 
+  /** The members of the state that the present handler has changed. Undefined if that may be any. */
+  get changedMembers(): string[] | undefined {
+    const { run, root } = this.#current ?? {}
+    if (root === undefined || run?.defaults.length !== 0) return undefined
+    return [...root.before.keys(), ...root.changed.keys()]
+  }
+
   /** The handler has returned. Its reply, which may contain proxies, can still be read. */
   endWrites(): void {
     if (this.#current !== undefined) this.#current.run.phase = 'checking'

@@ -39,7 +39,7 @@ export interface RowAccessOptions {
   readonly table: CollectionTable
   readonly isUpgrading?: boolean | undefined
   /** Throws unless the handler is running and, for a write, is not a query. */
-  check(isWrite: boolean): void
+  check(isWrite: boolean, collection: string): void
 }
 
 export class RowAccess {
@@ -63,7 +63,7 @@ export class RowAccess {
         put: (key, value) => void this.#set(name, key, this.#encode(name, definition, key, value)),
         delete: (key) => this.#set(name, key, undefined),
         clear: () => {
-          options.check(true)
+          options.check(true, name)
           this.table = dropCollections(options.actor.row, this.table, name)
         },
       }
@@ -103,7 +103,7 @@ export class RowAccess {
   }
 
   #find(name: string, isWrite: boolean) {
-    this.#options.check(isWrite)
+    this.#options.check(isWrite, name)
     return this.table.collections.find((each) => each.name === name)
   }
 

@@ -1,9 +1,9 @@
 /** Checks of the values that pass between user code and the host. */
 
 import type { z } from 'zod'
-import { parseJson, strictJson } from '../../../base/json.ts'
+import { parseJson, parseStrictJson, strictJson } from '../../../base/json.ts'
 import { checkSize } from '../../../core/durable/limits.ts'
-import { parseWith } from './prototypes.ts'
+import { type Issue, parseBounded } from './first-issues.ts'
 
 const MAX_ISSUES = 3
 
@@ -15,24 +15,38 @@ export function boundedJson(value: unknown, name: string, maxBytes: number): str
   return text
 }
 
-/** Parses the input of the handler `name`. Empty text is `undefined`. */
-export function parseInput(
-  name: string,
-  schema: z.ZodType,
-  text: string,
-): { readonly value: unknown } | { readonly error: string } {
-  let json: unknown
+export type Parsed = { readonly value: unknown } | { readonly error: string }
+
+/** Parses the input of the handler `name`, as `strictJson` has written it. Empty text is `undefined`. */
+export const parseInput = (name: string, schema: z.ZodType, text: string): Parsed =>
+  applySchema(
+    decode(`the input of ${name}`, () => parseJson(text)),
+    schema,
+    'input',
+    name,
+  )
+
+/** Decodes what a client has sent, which nothing has checked but for its size. `role` is what it is for `owner`. */
+export const decodeFromClient = (text: string, role: string, owner: string): Parsed =>
+  decode(`the ${role} of ${owner}`, () => (text === '' ? undefined : parseStrictJson(text, role)))
+
+function decode(subject: string, parse: () => unknown): Parsed {
   try {
-    json = parseJson(text)
+    return { value: parse() }
   } catch (error) {
-    return { error: `the input of ${name} is not JSON: ${(error as Error).message}` }
+    const problem = error instanceof SyntaxError ? 'is not JSON' : 'is invalid'
+    return { error: `${subject} ${problem}: ${(error as Error).message}` }
   }
-  const parsed = parseWith(schema, json)
-  if (parsed.success) return { value: parsed.data }
-  return { error: `the input of ${name} is invalid: ${describeIssues('input', parsed.error)}` }
 }
 
-/** Returns a value's JSON text, and what the schema makes of that. `role` is what the value is for `owner`. */
+export function applySchema(given: Parsed, schema: z.ZodType, role: string, owner: string): Parsed {
+  if ('error' in given) return given
+  const parsed = parseBounded(schema, given.value)
+  if ('value' in parsed) return parsed
+  return { error: `the ${role} of ${owner} is invalid: ${describeIssues(role, parsed)}` }
+}
+
+/** Returns a value's JSON text, and what the schema makes of that. */
 export function checkedJson(
   value: unknown,
   schema: z.ZodType,
@@ -41,13 +55,13 @@ export function checkedJson(
   maxBytes: number,
 ): { readonly text: string; readonly value: unknown } {
   const text = boundedJson(value, role, maxBytes)
-  const parsed = parseWith(schema, parseJson(text))
-  if (parsed.success) return { text, value: parsed.data }
-  throw new TypeError(`the ${role} of ${owner} is invalid: ${describeIssues(role, parsed.error)}`)
+  const parsed = applySchema({ value: parseJson(text) }, schema, role, owner)
+  if ('error' in parsed) throw new TypeError(parsed.error)
+  return { text, value: parsed.value }
 }
 
 /** Lists the first problems with their paths, which begin with `root`. */
-export const describeIssues = (root: string, { issues }: z.ZodError): string =>
+export const describeIssues = (root: string, { issues }: { issues: readonly Issue[] }): string =>
   issues
     .slice(0, MAX_ISSUES)
     .map(({ path, message }) => `${[root, ...path.map(String)].join('.')}: ${message}`)

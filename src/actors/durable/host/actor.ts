@@ -35,6 +35,7 @@ import { ActorCache } from './cache.ts'
 import { Host, type HostServices } from './host.ts'
 import { NOT_READY, RegionClient } from './region-client.ts'
 import { Scheduler } from './scheduler.ts'
+import { UserUsage } from './user-usage.ts'
 import { WorkMeter } from './work-meter.ts'
 
 const RETRY_MS = 50
@@ -130,6 +131,7 @@ class HostActor implements Actor<HostProtocol> {
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
+      usage: new UserUsage(context, limits),
       memberBudget: new Budget(limits.attachmentBytes),
       pushBudget: new Budget(limits.attachmentBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),

@@ -2,14 +2,17 @@
 
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import { shortDigest } from '../../../base/crypto.ts'
+import { canonicalJson } from '../../../base/json.ts'
 import type { Mark } from '../../../base/marks.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
 import type { Broadcast } from '../../../core/durable/attachments.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { ChunkLog } from '../../../core/durable/chunk-log.ts'
 import {
   type AccessRequest,
   type Authorizer,
+  concealed,
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
@@ -27,19 +30,21 @@ import type {
   Observed,
   Threw,
 } from '../../../core/durable/run.ts'
+import { resultBytes } from '../../../core/durable/sessions.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
+import type { ActorCall, ActorId, CallResult, VerifiedUser } from '../../../core/durable/types.ts'
 import { authorize, refusal } from '../code/authorize.ts'
-import { invoke, type UserCode } from '../code/invoke.ts'
+import { invoke, rejected, type UserCode } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
 import { runEntry } from '../code/run-entry.ts'
 import type { Claims } from '../effects/claims.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import { ErrorLog, THREW } from './error-log.ts'
 import type { HostContext } from './host-context.ts'
 import { RunReports } from './run-reports.ts'
 import type { Scheduler } from './scheduler.ts'
+import type { UserUsage } from './user-usage.ts'
 
-const LOG_INTERVAL_MS = 1000
 const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
 /** From about this size, writing the state costs more than the rest of a call. */
 const LARGE_STATE_BYTES = 32 * 1024
@@ -59,10 +64,23 @@ export const TOO_MANY_RUNS: Threw = {
 interface Shared {
   readonly code: UserCode
   readonly limits: DurableLimits
+  readonly usage: UserUsage
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
   readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
+}
+
+/** What the attachments of a host do around each change of an actor, and at the end of a batch. */
+export interface AudienceHooks {
+  checkBeforeChange(actor: ActiveActor, record: ActorRecord): void
+  onChange(
+    actor: ActiveActor,
+    before: ActorRecord,
+    after: ActorRecord,
+    broadcasts: readonly Broadcast[],
+  ): void
+  endBatch(isCommitted: boolean): void
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
@@ -85,6 +103,9 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly codeAgeMs: Environment['codeAgeMs']
   readonly recoveredMs: number | undefined
   readonly reports: RunReports
+  readonly usage: UserUsage
+  readonly errors: ErrorLog
+  audiences: AudienceHooks | undefined
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -92,8 +113,6 @@ export class HostEnvironment implements Environment, Authorizer {
   #observed: (readonly [Invocation, Observed])[] = []
   #current: { readonly queued: Running; readonly batch: Batch } | undefined
   readonly #claims: Claims
-  readonly #logged = new Set<string>()
-  #loggedUntilMs = 0
   readonly #largeKinds = new Set<string>()
   #lastRunUs = 0
 
@@ -107,6 +126,8 @@ export class HostEnvironment implements Environment, Authorizer {
     this.#context = context
     this.#code = code
     this.reports = new RunReports(code)
+    this.usage = shared.usage
+    this.errors = new ErrorLog(context)
     this.#scheduler = scheduler
   }
 
@@ -183,13 +204,25 @@ export class HostEnvironment implements Environment, Authorizer {
     if (result.type === 'missed') {
       this.mark('durable.rows-missed')
       queued.replay = replay
-    } else if (result.type === 'threw' && result.code === undefined) {
-      this.#log('actor handler threw', invocation, { error: result.message, stack: result.stack })
     } else if (
       result.type === 'returned' &&
       result.record.stateVersion > (record.stateVersion || Infinity)
     ) {
       this.mark('durable.migrated')
+    }
+    return this.#logged(invocation, result)
+  }
+
+  /** An end user gets the ID of the log's line instead of what went wrong. */
+  #logged(invocation: Invocation, result: InvocationResult): InvocationResult {
+    const isOfUser = invocation.caller.user !== undefined
+    if (result.type === 'threw' && result.code === undefined) {
+      const exception = { error: result.message, stack: result.stack }
+      if (isOfUser) return { ...result, errorId: this.errors.conceal(invocation, exception) }
+      this.errors.warn(THREW, invocation, exception)
+    } else if (isOfUser && result.type === 'rejected' && result.code === 'incompatible') {
+      const exception = { error: result.text, stack: result.stack }
+      return { ...result, errorId: this.errors.conceal(invocation, exception) }
     }
     return result
   }
@@ -205,14 +238,23 @@ export class HostEnvironment implements Environment, Authorizer {
       queued.replay.runs++
       return { type: 'missed' }
     }
-    if (exception !== undefined) {
-      const { kind } = request.actor
-      this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`)
-      const site = { ...request.actor, handler: 'authorize', source: 'call' } as const
-      this.#log('actor handler threw', site, exception)
-      this.#code.onAuthorizeThrew?.(request, exception)
-    }
-    return decision
+    if (exception === undefined) return decision
+    const { kind } = request.actor
+    this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`)
+    this.#code.onAuthorizeThrew?.(request, exception)
+    const site = { ...request.actor, handler: 'authorize', source: 'call' } as const
+    const text = concealed(this.errors.conceal(site, exception))
+    return { ...decision, denial: rejected(decision.denial?.code ?? 'denied', text) }
+  }
+
+  checksumOf({ handler, input }: Pick<ActorCall, 'handler' | 'input'>): string {
+    return shortDigest(`${handler} ${canonicalJson(input)}`)
+  }
+
+  mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean {
+    return (
+      !this.hasClusterVersion(VERSION_0_4) || this.usage.store(user, resultBytes(result), ttlMs)
+    )
   }
 
   /** Ends a part of a job that is independent of the next, and returns the rows that it has missed. */
@@ -222,9 +264,18 @@ export class HostEnvironment implements Environment, Authorizer {
     return queued.actor.usedRows?.takeMisses()
   }
 
-  broadcast(broadcasts: readonly Broadcast[]): void {
+  checkAudience(record: ActorRecord): boolean {
+    const { queued } = this.#running
+    const { replay, actor } = queued
+    this.audiences?.checkBeforeChange(actor, record)
+    queued.replay = replay
+    return actor.usedRows?.hasMissed !== true
+  }
+
+  announce(before: ActorRecord, after: ActorRecord, broadcasts: readonly Broadcast[]): void {
     const { queued, batch } = this.#running
-    batch.broadcast(queued.actor, broadcasts)
+    batch.holdBroadcasts(broadcasts)
+    this.audiences?.onChange(queued.actor, before, after, broadcasts)
   }
 
   settle(outcome: 'kept' | 'deleted' | 'undone'): void {
@@ -324,6 +375,7 @@ export class HostEnvironment implements Environment, Authorizer {
     this.#observed = []
     this.reports.endBatch(isCommitted)
     this.#claims.endBatch(isCommitted)
+    this.audiences?.endBatch(isCommitted)
     if (isCommitted) for (const [invocation, outcome] of observed) this.#report(invocation, outcome)
   }
 
@@ -334,7 +386,7 @@ export class HostEnvironment implements Environment, Authorizer {
     if (outcome.type === 'dead') {
       this.mark('durable.dead-letter')
       meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`)
-      this.#log('actor has a new dead letter', invocation, {})
+      this.errors.warn('actor has a new dead letter', invocation, {})
       return
     }
     const label = OUTCOME_LABELS[outcome.type]
@@ -348,13 +400,13 @@ export class HostEnvironment implements Environment, Authorizer {
     if (outcome.type === 'returned' || outcome.type === 'dropped') return
     this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected') {
-      this.#log('actor handler postponed', invocation, { reason: outcome.text })
+      this.errors.warn('actor handler postponed', invocation, { reason: outcome.text })
     }
   }
 
   #noteError(invocation: Invocation, { message, stack }: { message: string; stack: string }): void {
     this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${invocation.kind}"}`)
-    this.#log('actor reported an error', invocation, { error: message, stack })
+    this.errors.warn('actor reported an error', invocation, { error: message, stack })
   }
 
   #noteLargeState({ kind, key, handler }: Invocation, { state }: ActorRecord): void {
@@ -363,18 +415,6 @@ export class HostEnvironment implements Environment, Authorizer {
     if (this.#largeKinds.has(kind)) return
     this.#largeKinds.add(kind)
     log.warn({ kind, key, handler, bytes: state.length }, 'actor state is large')
-  }
-
-  /** Once per second for each phrase and handler. */
-  #log(phrase: string, invocation: Omit<Invocation, 'input' | 'caller'>, fields: object): void {
-    const { log, nowMs } = this.#context
-    const { kind, key, handler, source } = invocation
-    if (nowMs >= this.#loggedUntilMs) this.#logged.clear()
-    if (this.#logged.size === 0) this.#loggedUntilMs = nowMs + LOG_INTERVAL_MS
-    const id = `${phrase} ${kind} ${handler}`
-    if (this.#logged.has(id)) return
-    this.#logged.add(id)
-    log.warn({ kind, key, handler, source, ...fields }, phrase)
   }
 
   /** Callers choose the kind, so unknown ones share a time series. */

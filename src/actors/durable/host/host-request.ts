@@ -11,6 +11,7 @@ import type { Caller, Context, Timer } from '../../../runtime/index.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import type { Executor } from './executor.ts'
 import { UNDETERMINED } from './region-client.ts'
+import type { UserUsage } from './user-usage.ts'
 
 /** How long the results of a request wait for its other items. */
 const STRAGGLER_MS = 10
@@ -20,6 +21,8 @@ export interface Item<Result> {
   readonly actor: KeyText
   readonly bytes: number
   readonly isQuery?: boolean
+  /** The end user whose share of the queue it takes. */
+  readonly user?: string | undefined
   /** Replaces `run` for an item that needs no data of its actor. */
   readonly immediate?: (() => Result) | undefined
   /** Returns undefined if it has missed rows. */
@@ -40,19 +43,26 @@ export interface RequestOptions<Result> {
 export class HostRequest<Result> {
   readonly #context: Context
   readonly #executor: Executor
+  readonly #usage: UserUsage
   readonly #options: RequestOptions<Result>
   readonly #results: (Result | undefined)[]
-  readonly #pending = new Set<QueuedJob>()
+  readonly #pending = new Map<QueuedJob, Item<Result>>()
   readonly #timer: Timer
   /** It has several actors, and none of its items is done yet. */
   #awaitsFirst: boolean
   #failure: RegionWriteError | undefined
   #failedItems = 0
 
-  constructor(context: Context, executor: Executor, options: RequestOptions<Result>) {
+  constructor(
+    context: Context,
+    executor: Executor,
+    usage: UserUsage,
+    options: RequestOptions<Result>,
+  ) {
     const { items } = options
     this.#context = context
     this.#executor = executor
+    this.#usage = usage
     this.#options = options
     this.#results = items.map(() => undefined)
     this.#awaitsFirst = items.some(({ actor }) => actor !== items[0]?.actor)
@@ -64,7 +74,7 @@ export class HostRequest<Result> {
     this.#timer.start(waitMs)
     for (const [index, item] of this.#options.items.entries()) {
       if (item.immediate !== undefined) this.#results[index] = item.immediate()
-      else if (this.#executor.hasSpaceFor(item.actor)) this.#submit(item, index)
+      else if (this.#hasSpaceFor(item)) this.#submit(item, index)
       else {
         this.#context.mark('durable.queue-full')
         this.#results[index] = this.#options.whenFull
@@ -73,18 +83,33 @@ export class HostRequest<Result> {
     this.#replyIfDone()
   }
 
+  #hasSpaceFor({ actor, user, bytes }: Item<Result>): boolean {
+    if (user === undefined) return this.#executor.hasSpaceFor(actor)
+    const fits = this.#usage.queued.fits(user, bytes)
+    if (!fits) this.#usage.countRefusal('memory')
+    return fits
+  }
+
   #submit(item: Item<Result>, index: number): void {
     let result: Result | undefined
     const queued = this.#executor.submit({
       ...item,
+      bytes: item.user === undefined ? item.bytes : 0,
       run(batch, actor) {
         result = item.run(batch, actor)
       },
       done: (error) => {
-        if (this.#pending.delete(queued)) this.#onDone(index, result, error)
+        if (this.#remove(queued)) this.#onDone(index, result, error)
       },
     })
-    this.#pending.add(queued)
+    this.#pending.set(queued, item)
+    if (item.user !== undefined) this.#usage.queued.add(item.user, item.bytes)
+  }
+
+  #remove(queued: QueuedJob): boolean {
+    const item = this.#pending.get(queued)
+    if (item?.user !== undefined) this.#usage.queued.add(item.user, -item.bytes)
+    return this.#pending.delete(queued)
   }
 
   #onDone(index: number, result: Result | undefined, error: RegionWriteError | undefined): void {
@@ -99,8 +124,8 @@ export class HostRequest<Result> {
   }
 
   #leaveOutRest(): void {
-    for (const queued of this.#pending) {
-      if (!this.#options.withdraws || this.#executor.withdraw(queued)) this.#pending.delete(queued)
+    for (const queued of this.#pending.keys()) {
+      if (!this.#options.withdraws || this.#executor.withdraw(queued)) this.#remove(queued)
     }
     this.#context.mark('durable.stragglers')
     this.#replyIfDone()

@@ -33,6 +33,7 @@ import { MessageSender } from './message-sender.ts'
 import { NOT_READY, type RegionClient } from './region-client.ts'
 import { ResponseSize } from './response-size.ts'
 import type { Scheduler } from './scheduler.ts'
+import type { UserUsage } from './user-usage.ts'
 import { WakeIndex } from './wake-index.ts'
 
 /** The memory of a queued call or message, besides its input. */
@@ -52,6 +53,7 @@ export interface HostServices extends AudienceBudgets {
   readonly scheduler: Scheduler
   readonly cache: ActorCache
   readonly effects: EffectRunner
+  readonly usage: UserUsage
   /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
   codeAgeMs(): number
   hasClusterVersion(version: number): boolean
@@ -130,6 +132,7 @@ export class Host {
   }
 
   call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
+    const { usage } = this.#options
     const response = new ResponseSize()
     const items = calls.map((call): Item<CallOutcome> => {
       const row = actorRow(call.actor)
@@ -139,13 +142,12 @@ export class Host {
         actor: row,
         bytes: ITEM_BYTES + row.length + call.input.length + (call.user?.claims.length ?? 0),
         isQuery: asksOnly,
+        user: call.user?.id,
         run: (batch, actor) => {
           // A call that is left out is sent again.
           if (!response.hasSpaceFor(call)) return undefined
-          const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
+          const outcome = usage.run(call.user, () => this.#runCall(call, asksOnly, batch, actor))
           if (outcome.type === 'returned') response.add(call, outcome.reply)
-          batch.needsSpace ||= record !== actor.record
-          batch.setRecord(actor, record)
           return outcome.type === 'missed' ? undefined : outcome
         },
       }
@@ -216,12 +218,19 @@ export class Host {
     }
   }
 
+  #runCall(call: RoutedCall, isQuery: boolean, batch: Batch, actor: ActiveActor) {
+    const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
+    batch.needsSpace ||= record !== actor.record
+    batch.setRecord(actor, record)
+    return outcome
+  }
+
   #serve<Result>(request: RequestOptions<Result>): void {
-    const { context, region, waitMs } = this.#options
+    const { context, region, usage, waitMs } = this.#options
     const { items, caller } = request
     if (items.length === 0 || !items.every(({ actor }) => region.contains(actor)))
       caller.reject(NOT_READY)
-    else new HostRequest(context, this.#executor, request).start(waitMs)
+    else new HostRequest(context, this.#executor, usage, request).start(waitMs)
   }
 
   #onCommitted(batch: Batch): void {

@@ -8,7 +8,7 @@
 
 import { keyBytes } from '../../../base/bytes.ts'
 import { VERSION_0_3 } from '../../../base/versions.ts'
-import { unknownKind } from '../../../core/durable/iam.ts'
+import { type RoutedCall, unknownKind } from '../../../core/durable/iam.ts'
 import { actorRow, describesRegion } from '../../../core/durable/keys.ts'
 import { checkSplitKey, splitKeyOf } from '../../../core/durable/namespace.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
@@ -57,6 +57,12 @@ type AnyCaller = Replier<never>
 type DeliveryCaller = Replier<ReplyOf<LinkProtocol, 'deliver-messages'>>
 type Deliveries = Omit<MessageOf<LinkProtocol, 'deliver-messages'>, 'kind'>
 
+/** A call, a message, a report or a change of an attachment. */
+type Carried = Pick<RoutedCall, 'input' | 'user'>
+
+const bytesOf = ({ input, user }: Carried): number =>
+  ITEM_BYTES + input.length + (user?.claims.length ?? 0)
+
 export const durableCoprocessor = (
   options: NodeActorOptions,
   deps: NodeActorDeps,
@@ -102,7 +108,9 @@ class RegionLink implements AttachedCoprocessor {
     'await-events': ({ epoch, ...poll }, caller) =>
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'change-attachments': ({ epoch, ...request }, caller) => {
-      const items = request.changes.map((each) => ({ input: 'data' in each ? each.data : '' }))
+      const items = request.changes.map((each) =>
+        'request' in each ? each.request : { input: 'data' in each ? each.data : '' },
+      )
       this.#forward({ ...request, region: this.#id }, epoch, items, caller)
     },
     'await-pushes': ({ epoch, ...poll }, caller) =>
@@ -231,7 +239,7 @@ class RegionLink implements AttachedCoprocessor {
   #forward(
     request: Forwarded,
     epoch: RegionEpoch,
-    items: readonly { readonly input: string }[],
+    items: readonly Carried[],
     caller: AnyCaller,
   ): void {
     const isFull = this.#pendingBytes >= MAX_PENDING_BYTES
@@ -243,7 +251,7 @@ class RegionLink implements AttachedCoprocessor {
     if (this.#refuse(request, caller)) return
     if (request.kind === 'call-actors')
       for (const { actor } of request.calls) this.#region.addRequest(keyBytes(actorRow(actor)))
-    const bytes = items.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
+    const bytes = items.reduce((sum, item) => sum + bytesOf(item), 0)
     const options = { timeoutMs: this.#timeoutMs, now: true }
     this.#pending.add(caller)
     this.#pendingBytes += bytes

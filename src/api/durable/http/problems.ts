@@ -32,7 +32,9 @@ export interface Problem {
   readonly status: number
   readonly code: ProblemCode
   readonly detail: string
-  readonly thrown?: object
+  readonly thrown?: { readonly name: string; readonly message: string; readonly code?: string }
+  /** The `data` of `thrown`, as JSON text. */
+  readonly data?: string
 }
 
 /** For the statuses that do not come from the service. After any other, the call may have run. */
@@ -77,13 +79,18 @@ export function problemOf(status: Status): Problem {
 
 export function thrownProblem({ name, message, code, data }: ActorException): Problem {
   if (code === '') return { ...problem('threw', message), thrown: { name, message } }
-  const thrown = { name, message, code, data: data === '' ? undefined : JSON.parse(data) }
-  return { ...problem('threw', message, 422), thrown }
+  return { ...problem('threw', message, 422), thrown: { name, message, code }, data }
+}
+
+/** As JSON text. */
+export function problemText({ thrown, data, ...details }: Problem): string {
+  const text = JSON.stringify({ ...details, thrown })
+  return data ? `${text.slice(0, -2)},"data":${data}}}` : text
 }
 
 export const problemResponse = (details: Problem, headers: object): HttpResponse => ({
   status: details.status,
   type: 'application/problem+json',
-  body: `${JSON.stringify(details)}\n`,
+  body: `${problemText(details)}\n`,
   headers: { ...HEADERS[details.code], ...headers },
 })

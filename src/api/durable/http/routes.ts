@@ -24,6 +24,7 @@ import {
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { decodeMessage } from '../../../rpc/protobuf.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
+import { callerFields } from '../../access/gate.ts'
 import type { Catalog, KnownKinds } from '../catalog.ts'
 import { statusOf } from '../status.ts'
 import { EventWriter, FELL_BEHIND_ID, failureResponse } from './event-writer.ts'
@@ -65,9 +66,7 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
       path,
       rpc: `${ActorsDefinition.fullName}/${method}`,
       body: 'whole',
-      metadata: (headers) =>
-        origins.check(headers) ??
-        (headers.authorization === undefined ? {} : { authorization: headers.authorization }),
+      metadata: (headers) => origins.check(headers) ?? callerFields(headers),
       request: (body, request) =>
         body instanceof Status
           ? TOO_LARGE

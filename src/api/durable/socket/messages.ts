@@ -23,6 +23,9 @@ const FIELDS = {
   cancel: { id: 'number' },
 } as const
 
+/** The others ignore it, and must not keep it in memory. */
+const WITH_BODY = ['call', 'watch', 'broadcast']
+
 interface Types {
   string: string
   number: number
@@ -49,7 +52,10 @@ export function parseMessage(text: string): ClientMessage | string {
   const { type } = header
   if (typeof type !== 'string' || !Object.hasOwn(FIELDS, type))
     return `"type" must be one of ${Object.keys(FIELDS).join(', ')}`
-  const message: Record<string, unknown> = { type, body: text.slice(end + 1) }
+  const message: Record<string, unknown> = {
+    type,
+    body: WITH_BODY.includes(type) ? text.slice(end + 1) : '',
+  }
   for (const [name, expected] of Object.entries(FIELDS[type as Kind])) {
     if (!fits(header[name], expected))
       return `"${name}" of ${type} must be a valid ${expected.replace('?', '')}`

@@ -2,20 +2,17 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { type RawData, type WebSocket, WebSocketServer } from 'ws'
+import { WebSocketServer } from 'ws'
 import type { Meter } from '../../../base/ports.ts'
-import type { ConnectionSlots, Slot } from '../../../rpc/connection-slots.ts'
 import { headerFieldsOf } from '../../../rpc/http1-streams.ts'
-import type { Holder } from '../../../rpc/memory-budget.ts'
-import { connectionBytes, type Peer } from '../../../rpc/transport.ts'
+import { runPaced } from '../../../rpc/input-pacer.ts'
+import type { Peer } from '../../../rpc/transport.ts'
+import { callerFields } from '../../access/gate.ts'
 import { type OriginOptions, Origins } from '../http/origins.ts'
-import { type Problem, problem } from '../http/problems.ts'
-import { MAX_HEADER_BYTES, MAX_MESSAGE_BYTES } from './messages.ts'
-import { type NodeServices, NodeSocketServices } from './services.ts'
-import { type SocketOutput, SocketSession } from './session.ts'
+import { ClientSocket, type ClientSocketOptions } from './client-socket.ts'
+import { MAX_MESSAGE_BYTES } from './messages.ts'
 
-export interface SocketServerOptions extends NodeServices, OriginOptions {
-  readonly slots: ConnectionSlots
+export interface SocketServerOptions extends ClientSocketOptions, OriginOptions {
   readonly meter: Meter
 }
 
@@ -23,13 +20,7 @@ export interface SocketServerOptions extends NodeServices, OriginOptions {
 const HEARTBEAT_MS = 20_000
 /** The sockets are spread over the ticks of one interval. */
 const TICKS = 20
-/** Above this, a client gets no broadcasts, and its events and results wait. */
-const CONGESTED_BYTES = 256 * 1024
-/** Above this, it is disconnected. */
-const MAX_UNSENT_BYTES = 16 * 1024 * 1024
-/** The header of a short frame from a client. */
-const FRAME_BYTES = 6
-const [GOING_AWAY, POLICY_VIOLATION] = [1001, 1008]
+const GOING_AWAY = 1001
 
 const SERVER_OPTIONS = {
   noServer: true,
@@ -40,11 +31,9 @@ const SERVER_OPTIONS = {
   closeTimeout: 1000,
   // One message of each socket per turn of the event loop.
   allowSynchronousEvents: false,
+  // A pong takes its turn like any other work.
+  autoPong: false,
 }
-
-const BINARY = problem('invalid', 'messages must be text')
-const TOO_LONG = problem('invalid', 'the message is too long')
-const NO_AUTH = problem('unauthenticated', 'the socket has not sent a valid "auth" in time')
 
 export class SocketServer {
   readonly #options: SocketServerOptions
@@ -61,14 +50,33 @@ export class SocketServer {
   }
 
   accept(request: IncomingMessage, socket: Socket, head: Buffer, peer: Peer): void {
-    const rejection = this.#origins.check(headerFieldsOf(request))
+    const attempt = (): void =>
+      void runPaced(peer, () => this.#upgrade(request, socket, head, peer), attempt)
+    socket.on('error', () => socket.destroy())
+    attempt()
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    this.#server.close()
+    for (const clients of this.#wheel) for (const client of clients) client.close(GOING_AWAY)
+  }
+
+  #upgrade(request: IncomingMessage, socket: Socket, head: Buffer, peer: Peer): void {
+    const fields = headerFieldsOf(request)
+    const rejection = this.#origins.check(fields)
     if (rejection !== undefined) {
       socket.resume()
       socket.end(forbidden(rejection.message), () => socket.destroy())
       return
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      const client = new ClientSocket(webSocket, socket, peer, this.#options)
+      const client = new ClientSocket(
+        webSocket,
+        socket,
+        { peer, fields: callerFields(fields) },
+        this.#options,
+      )
       // Its first heartbeat is at least half an interval away, and a burst of sockets is spread.
       const delay = TICKS / 2 + Math.floor((Math.random() * TICKS) / 2)
       const clients = this.#wheel[(this.#ticks + delay) % TICKS] as Set<ClientSocket>
@@ -76,11 +84,6 @@ export class SocketServer {
       webSocket.on('close', () => clients.delete(client))
       this.#options.meter.count('plasma_actor_sockets_total')
     })
-  }
-
-  close(): void {
-    clearInterval(this.#timer)
-    for (const clients of this.#wheel) for (const client of clients) client.close(GOING_AWAY)
   }
 
   #tick(): void {
@@ -91,131 +94,3 @@ export class SocketServer {
 const forbidden = (reason: string): string =>
   `HTTP/1.1 403 Forbidden\r\ncontent-type: text/plain\r\ncontent-length: ${reason.length + 1}\r\n` +
   `connection: close\r\n\r\n${reason}\n`
-
-class ClientSocket implements SocketOutput, Holder {
-  chargedBytes = 0
-  readonly #webSocket: WebSocket
-  readonly #socket: Socket
-  readonly #peer: Peer
-  readonly #slots: ConnectionSlots
-  readonly #services: NodeSocketServices
-  readonly #session: SocketSession
-  #slot: Slot | undefined
-  /** The messages of this turn, which share a frame. */
-  #unsent: string[] = []
-  #unsentBytes = 0
-  /** Of a message that is not complete yet. */
-  #partialBytes = 0
-  #isHeard = true
-
-  constructor(webSocket: WebSocket, socket: Socket, peer: Peer, options: SocketServerOptions) {
-    const fail = (details: Problem): void => this.#session.fail(details)
-    this.#webSocket = webSocket
-    this.#socket = socket
-    this.#peer = peer
-    this.#slots = options.slots
-    this.#services = new NodeSocketServices(options, peer, fail)
-    this.#session = new SocketSession(this.#services, this)
-    peer.account?.attach(this)
-    socket.prependListener('data', (chunk: Buffer) => this.#onData(chunk))
-    socket.on('drain', () => this.#session.drained())
-    webSocket.on('message', (data, isBinary) => this.#onMessage(data, isBinary))
-    webSocket.on('ping', (data) => this.#onControlFrame(data))
-    webSocket.on('pong', (data) => this.#onControlFrame(data))
-    // The library has told the client, with the close code for a frame that is malformed or too long.
-    webSocket.on('error', () => this.#release())
-    webSocket.on('close', () => this.#release())
-  }
-
-  get isCongested(): boolean {
-    return this.#unsentBytes + this.#socket.writableLength > CONGESTED_BYTES
-  }
-
-  send(text: string): void {
-    this.#unsentBytes += text.length
-    if (this.#unsent.push(text) === 1) process.nextTick(() => this.#flush())
-  }
-
-  close(code = POLICY_VIOLATION): void {
-    this.#flush()
-    this.#release()
-    this.#webSocket.close(code)
-  }
-
-  heartbeat(): void {
-    if (!this.#isHeard) this.evict()
-    else if (!this.#session.isReady) this.#session.fail(NO_AUTH)
-    else this.#ping()
-  }
-
-  /** A browser answers a ping by itself, even in a hidden page, but does not show it. So an empty message follows. */
-  #ping(): void {
-    this.#isHeard = false
-    this.#socket.cork()
-    this.#webSocket.ping()
-    this.#webSocket.send('[]')
-    this.#socket.uncork()
-  }
-
-  measure(): number {
-    const held = this.#partialBytes + this.#unsentBytes + this.#socket.writableLength
-    return connectionBytes(this.#socket, this.#peer.account) + held
-  }
-
-  progress(): number | undefined {
-    return this.#partialBytes > 0 ? this.#socket.bytesRead : undefined
-  }
-
-  evict(): void {
-    this.#release()
-    this.#webSocket.terminate()
-  }
-
-  #onData({ length }: Buffer): void {
-    this.#isHeard = true
-    this.#partialBytes += length
-    const limit = 2 * (this.#session.isReady ? MAX_MESSAGE_BYTES : MAX_HEADER_BYTES)
-    if (this.#partialBytes <= limit) this.#account()
-    else {
-      this.#session.fail(TOO_LONG)
-      // The library would go on buffering until the client confirms the close.
-      this.#socket.destroySoon()
-    }
-  }
-
-  #onControlFrame({ length }: Buffer): void {
-    this.#partialBytes = Math.max(0, this.#partialBytes - FRAME_BYTES - length)
-    this.#account()
-  }
-
-  #onMessage(data: RawData, isBinary: boolean): void {
-    this.#partialBytes = 0
-    if (isBinary) this.#session.fail(BINARY)
-    else this.#session.receive(data.toString())
-    this.#account()
-  }
-
-  #flush(): void {
-    if (this.#unsent.length === 0) return
-    if (this.#session.isReady) this.#slot ??= this.#slots.acquire(this.#peer.connection)
-    const wasCongested = this.isCongested
-    this.#webSocket.send(`[${this.#unsent.join(',')}]`)
-    this.#unsent = []
-    this.#unsentBytes = 0
-    this.#account()
-    // A socket that has taken it all at once emits no `drain`.
-    if (wasCongested && !this.isCongested) this.#session.drained()
-  }
-
-  #account(): void {
-    if (this.#socket.writableLength > MAX_UNSENT_BYTES) this.evict()
-    else this.#peer.account?.update(this)
-  }
-
-  #release(): void {
-    this.#session.close()
-    this.#services.close()
-    this.#slots.release(this.#slot)
-    this.#slot = undefined
-  }
-}

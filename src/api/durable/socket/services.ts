@@ -24,7 +24,7 @@ import {
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { decodeMessage } from '../../../rpc/protobuf.ts'
 import type { HeaderFields, Peer } from '../../../rpc/transport.ts'
-import { endUserCallerOf, identityOf } from '../../access/gate.ts'
+import { callerFields, endUserCallerOf, identityOf } from '../../access/gate.ts'
 import { CALL_PATH, CallStream } from '../call-batch.ts'
 import { type Problem, problem, problemOf, thrownProblem } from '../http/problems.ts'
 import type { DurableRouter } from '../router.ts'
@@ -74,6 +74,7 @@ class GatedStream implements InterceptedStream {
   readonly retained = NONE_RETAINED
   caller: unknown
   granted: readonly unknown[] = []
+  requestBytes = 0
   isClosed = false
   readonly #onAbort: (problem: Problem) => void
 
@@ -94,38 +95,57 @@ class GatedStream implements InterceptedStream {
   }
 }
 
+export interface SocketClient {
+  readonly peer: Peer
+  /** Of the request that has opened the socket. */
+  readonly fields: HeaderFields
+  /** Must close the socket. */
+  onRevoked(problem: Problem): void
+  /** `isAuthenticating` has become false. */
+  onAuthenticated(): void
+}
+
 export class NodeSocketServices implements SocketServices {
   readonly #node: NodeServices
-  readonly #peer: Peer
-  readonly #onRevoked: (problem: Problem) => void
+  readonly #client: SocketClient
   readonly #streams = new Set<GatedStream>()
   /** Has the token that the gate has last admitted. */
   #socket: GatedStream | undefined
-  /** Has the latest token. */
+  /** Has a token that the gate is looking at. */
   #pending: GatedStream | undefined
 
-  /** `onRevoked` must close the socket. */
-  constructor(node: NodeServices, peer: Peer, onRevoked: (problem: Problem) => void) {
+  constructor(node: NodeServices, client: SocketClient) {
     this.#node = node
-    this.#peer = peer
-    this.#onRevoked = onRevoked
+    this.#client = client
   }
 
-  authenticate(...[token, done]: Parameters<SocketServices['authenticate']>): void {
-    const fields = token === undefined ? {} : { authorization: `Bearer ${token}` }
-    const socket = new GatedStream(AUTHENTICATE, fields, this.#peer, this.#onRevoked)
+  /** While it is true, the session must get no message. So a socket has one pending login at most. */
+  get isAuthenticating(): boolean {
+    return this.#pending !== undefined
+  }
+
+  authenticate(...[token, answer]: Parameters<SocketServices['authenticate']>): void {
+    const { peer, onRevoked, onAuthenticated } = this.#client
+    const authorization = token === undefined ? '' : `Bearer ${token}`
+    const fields = callerFields({ ...this.#client.fields, authorization })
+    const socket = new GatedStream(AUTHENTICATE, fields, peer, onRevoked)
     const before = this.#socket
+    const done: typeof answer = (outcome) => {
+      this.#pending = undefined
+      answer(outcome)
+      onAuthenticated()
+    }
     // Otherwise a user at its limit of connections could not renew.
     if (before !== undefined) before.isClosed = true
-    if (this.#pending !== undefined) this.#pending.isClosed = true
     this.#pending = socket
     this.#ask(socket, {}, (rejection) => {
       if (rejection !== undefined) return done({ ok: false, problem: problemOf(rejection) })
+      // So that `close` ends it.
+      this.#socket = socket
       if (before && clientNameOf(identityOf(before)) !== clientNameOf(identityOf(socket)))
         return done({ ok: false, problem: OTHER_CALLER })
       if (socket.caller === undefined && looksLikeJwt(token ?? ''))
         return done({ ok: false, problem: IGNORED_TOKEN })
-      this.#socket = socket
       const caller = endUserCallerOf(socket)
       if (caller === undefined) return done({ ok: true, value: {} })
       for (const stream of this.#streams) stream.caller = caller
@@ -136,8 +156,8 @@ export class NodeSocketServices implements SocketServices {
   call(message: ClientMessage<'call'>, done: Answer<string>): void {
     const { kind, key, name: handler, body: input, idempotencyKey = '', traceparent } = message
     const request = { kind, key, handler, input, idempotencyKey, traceparent, ...NO_SESSION }
-    const fields = { ...CALL_FIELDS, ...this.#pending?.fields }
-    const stream = new CallStream(fields, this.#peer, 0, (result) => done(outcomeOf(result)))
+    const fields = { ...CALL_FIELDS, ...this.#socket?.fields }
+    const stream = new CallStream(fields, this.#client.peer, 0, (result) => done(outcomeOf(result)))
     const call = this.#node.server.open(stream)
     if (stream.isEnded) return
     call.data(frameOf(encodeFields(CallActorRequest, request)))
@@ -150,8 +170,9 @@ export class NodeSocketServices implements SocketServices {
     const method = message.type === 'watch' || message.type === 'connect' ? CALL : SUBSCRIBE
     // The client begins everything again on a new socket, but takes the end of one operation as final.
     const onAbort = (details: Problem): void =>
-      details.code === 'unauthenticated' ? this.#onRevoked(details) : onRevoked(details)
-    const stream = new GatedStream(method, socket.fields, this.#peer, onAbort)
+      details.code === 'unauthenticated' ? this.#client.onRevoked(details) : onRevoked(details)
+    const stream = new GatedStream(method, socket.fields, this.#client.peer, onAbort)
+    stream.requestBytes = message.body.length
     this.#ask(stream, requestOf(message), (rejection) => {
       if (rejection !== undefined || router === undefined)
         return done({ ok: false, problem: problemOf(rejection ?? DISABLED) })
@@ -166,11 +187,11 @@ export class NodeSocketServices implements SocketServices {
   }
 
   spend(bytes: number): boolean {
-    return endUserCallerOf(this.#socket as GatedStream)?.spend(bytes) ?? true
+    return endUserCallerOf(this.#socket as GatedStream)?.account.spend(bytes) === undefined
   }
 
   close(): void {
-    if (this.#pending !== undefined) this.#pending.isClosed = true
+    for (const socket of [this.#socket, this.#pending]) if (socket) socket.isClosed = true
   }
 
   /** Does not call back once the stream is closed. */

@@ -14,15 +14,17 @@ import type {
   VerifiedUser,
 } from '../../../core/durable/types.ts'
 import type { Attachment } from '../attachments.ts'
-import { type Problem, problem, thrownProblem } from '../http/problems.ts'
+import { type Problem, problem, problemText, thrownProblem } from '../http/problems.ts'
 import type { Done } from '../outcome.ts'
-import { checkJson, type DurableRouter } from '../router.ts'
+import type { DurableRouter } from '../router.ts'
 import type { Subscription } from '../subscriptions.ts'
 import { type ClientMessage, parseMessage } from './messages.ts'
 
 const MAX_OPERATIONS = 1024
 /** What the work of `authorize` for one operation counts as. */
 const RENEWAL_BYTES = 4096
+/** The results of watches that wait for a slow client. */
+const MAX_POSTPONED_BYTES = 8 * 1024 * 1024
 
 export type Answer<T> = (outcome: Result<T, Problem>) => void
 export type StreamMessage = ClientMessage<'subscribe' | 'watch' | 'stream' | 'connect'>
@@ -54,6 +56,8 @@ export interface SocketOutput {
   send(text: string): void
   /** The client is behind. `drained` follows once it has caught up. */
   readonly isCongested: boolean
+  /** `postponedBytes` has grown. */
+  onPostponed?(): void
   /** Sends what it has, and closes the socket. */
   close(): void
 }
@@ -65,6 +69,10 @@ interface Operation extends Pick<ClientMessage<'call'> | StreamMessage, 'id' | '
 }
 
 const OVERLOADED = problem('overloaded', `a socket may have ${MAX_OPERATIONS} operations at a time`)
+const UNREAD = problem(
+  'overloaded',
+  'too many results wait for this client; read faster, or watch less',
+)
 const RENEWED_TOO_FAST = problem('overloaded', 'this user sends too much to renew its token')
 const TOO_FAST = problem(
   'overloaded',
@@ -84,7 +92,8 @@ export class SocketSession {
   readonly #output: SocketOutput
   readonly #operations = new Map<number, Operation>()
   /** What each operation does once the client has caught up. Only its latest step counts. */
-  readonly #postponed = new Map<Operation, () => void>()
+  readonly #postponed = new Map<Operation, { readonly bytes: number; step(): void }>()
+  #postponedBytes = 0
   #status: 'new' | 'ready' | 'closed' = 'new'
   #user: VerifiedUser | undefined
 
@@ -95,6 +104,10 @@ export class SocketSession {
 
   get isReady(): boolean {
     return this.#status === 'ready'
+  }
+
+  get postponedBytes(): number {
+    return this.#postponedBytes
   }
 
   receive(text: string): void {
@@ -109,9 +122,9 @@ export class SocketSession {
   }
 
   drained(): void {
-    for (const [operation, step] of this.#postponed) {
+    for (const [operation, { step }] of this.#postponed) {
       if (this.#output.isCongested) return
-      this.#postponed.delete(operation)
+      this.#dropPostponed(operation)
       step()
     }
   }
@@ -211,7 +224,7 @@ export class SocketSession {
     subscription.read((page) => {
       if (!page.ok) return this.#end(operation, problemOf(page.problem))
       this.#send(operation, 'events', renderPage(page.value))
-      this.#whenDrained(operation, () => this.#read(operation, subscription))
+      this.#whenDrained(operation, 0, () => this.#read(operation, subscription))
     })
   }
 
@@ -219,7 +232,7 @@ export class SocketSession {
     const send = (): void => this.#send(operation, type, member('data', data))
     if (type === 'ended') this.#end(operation, outcomeProblem(data))
     else if (type === 'refused') this.#refuse(operation, outcomeProblem(data))
-    else if (type === 'value') this.#whenDrained(operation, send)
+    else if (type === 'value') this.#whenDrained(operation, data.length, send)
     else if (type === 'chunks' || !this.#output.isCongested) send()
   }
 
@@ -232,22 +245,31 @@ export class SocketSession {
     }
     const error =
       checkSize("the broadcast's name", name, MAX_NAME_LENGTH) ??
-      checkSize('the broadcast', body, MAX_BROADCAST_BYTES) ??
-      checkJson('the broadcast', body)
+      checkSize('the broadcast', body, MAX_BROADCAST_BYTES)
     if (error !== undefined) this.#refuse(operation, problem('invalid', error))
     else (operation.source as Attachment | undefined)?.broadcast(name, body)
   }
 
   #refuse(operation: Operation, details: Problem): void {
     if (!this.#output.isCongested)
-      this.#send(operation, 'refused', member('problem', JSON.stringify(details)))
+      this.#send(operation, 'refused', member('problem', problemText(details)))
   }
 
-  #whenDrained(operation: Operation, step: () => void): void {
+  #whenDrained(operation: Operation, bytes: number, step: () => void): void {
     if (!this.#isOpen(operation)) return
+    this.#dropPostponed(operation)
+    if (!this.#output.isCongested) step()
+    else if (this.#postponedBytes + bytes > MAX_POSTPONED_BYTES) this.#end(operation, UNREAD)
+    else {
+      this.#postponed.set(operation, { bytes, step })
+      this.#postponedBytes += bytes
+      this.#output.onPostponed?.()
+    }
+  }
+
+  #dropPostponed(operation: Operation): void {
+    this.#postponedBytes -= this.#postponed.get(operation)?.bytes ?? 0
     this.#postponed.delete(operation)
-    if (this.#output.isCongested) this.#postponed.set(operation, step)
-    else step()
   }
 
   #send(operation: Operation, type: string, members: string): void {
@@ -256,14 +278,14 @@ export class SocketSession {
   }
 
   #end(operation: Operation, details: Problem): void {
-    this.#send(operation, 'error', member('problem', JSON.stringify(details)))
+    this.#send(operation, 'error', member('problem', problemText(details)))
     this.#release(operation)
   }
 
   #release(operation: Operation | undefined): void {
     if (operation === undefined || !this.#isOpen(operation)) return
     this.#operations.delete(operation.id)
-    this.#postponed.delete(operation)
+    this.#dropPostponed(operation)
     operation.source?.close()
     operation.release?.()
   }

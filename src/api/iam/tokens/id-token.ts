@@ -1,10 +1,16 @@
 /** Verifies ID tokens of external issuers (OpenID Connect Core, 3.1.3.7) against their JWK Sets. */
 
-import { createPublicKey, type JsonWebKey, type KeyObject, X509Certificate } from 'node:crypto'
+import {
+  createPublicKey,
+  hash,
+  type JsonWebKey,
+  type KeyObject,
+  X509Certificate,
+} from 'node:crypto'
 import { decodeJwt, type JWTPayload } from 'jose'
 import {
   headerOf,
-  type JwtResult,
+  type JwtFailure,
   type TokenFault,
   type VerifyingKey,
   verifyJwt,
@@ -22,25 +28,32 @@ export interface IdTokenChecks {
   readonly nowMs: number
 }
 
-/** The issuer that a token claims, not verified. It selects the key set. Undefined: the token is malformed. */
+/** The issuer that a token claims, not verified. It selects among several key sets. Undefined: the token is malformed. */
 export function unverifiedIssuerOf(token: string): string | undefined {
   if (headerOf(token, MAX_ID_TOKEN_LENGTH) === undefined) return undefined
   try {
-    const { iss } = decodeJwt(token)
-    // Google documents both forms, and its discovery document has the second.
-    if (iss === 'accounts.google.com') return 'https://accounts.google.com'
-    return typeof iss === 'string' ? iss : undefined
+    return issuerOf(decodeJwt(token))
   } catch {
     return undefined
   }
 }
 
-/** Verifies a token against the keys of the issuer that `unverifiedIssuerOf` returned. Never rejects. */
+export function issuerOf({ iss }: JWTPayload): string | undefined {
+  // Google documents both forms, and its discovery document has the second.
+  if (iss === 'accounts.google.com') return 'https://accounts.google.com'
+  return typeof iss === 'string' ? iss : undefined
+}
+
+export type IdTokenResult =
+  | { readonly ok: true; readonly claims: JWTPayload; readonly key: IssuerKey }
+  | JwtFailure
+
+/** Verifies a token against an issuer's keys. The caller checks `issuerOf`. Never rejects. */
 export async function verifyIdToken(
   token: string,
   keys: KeySet,
   expected: IdTokenChecks,
-): Promise<JwtResult<JWTPayload>> {
+): Promise<IdTokenResult> {
   const header = headerOf(token, MAX_ID_TOKEN_LENGTH)
   if (header === undefined) return { ok: false, fault: 'malformed' }
   const named = keys.filter(({ kid }) => !header.kid || kid === undefined || kid === header.kid)
@@ -56,7 +69,8 @@ export async function verifyIdToken(
     // A logout token has the same issuer, audience and subject, but proves no login.
     if (result.ok && result.claims.events !== undefined)
       return { ok: false, fault: 'invalid-claims' }
-    if (result.ok || result.fault !== 'forged') return result
+    if (result.ok) return { ...result, key }
+    if (result.fault !== 'forged') return result
   }
   return { ok: false, fault }
 }
@@ -64,6 +78,8 @@ export async function verifyIdToken(
 export interface IssuerKey extends VerifyingKey {
   /** Any string. It is optional, and need not be unique. */
   readonly kid: string | undefined
+  /** The same in every set that has this key. */
+  readonly fingerprint: string
 }
 
 export type KeySet = readonly IssuerKey[]
@@ -80,7 +96,7 @@ const ALGORITHMS: Readonly<Record<string, readonly string[]>> = {
   ed25519: ['EdDSA', 'Ed25519'],
 }
 
-/** Parses a JWK Set (RFC 7517). Symmetric, encryption and unknown keys are skipped. */
+/** Parses a JWK Set (RFC 7517). Symmetric, encryption, weak and unknown keys are skipped. */
 export function parseKeySet(document: unknown): KeySet {
   const { keys } = (document ?? {}) as { readonly keys?: unknown }
   const found: IssuerKey[] = []
@@ -97,12 +113,25 @@ function parseKey(jwk: JsonWebKey): IssuerKey | undefined {
   if (Array.isArray(operations) && operations.length > 0 && !operations.includes('verify'))
     return undefined
   const key = importKey(jwk)
-  if (key === undefined) return undefined
+  if (key === undefined || isWeak(key)) return undefined
   const usable =
     ALGORITHMS[key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? ''] ?? []
   const algorithms = alg ? usable.filter((each) => each === alg) : usable
   if (algorithms.length === 0) return undefined
-  return { kid: typeof kid === 'string' && kid !== '' ? kid : undefined, key, algorithms }
+  const fingerprint = hash('sha256', key.export({ type: 'spki', format: 'der' }))
+  return {
+    kid: typeof kid === 'string' && kid !== '' ? kid : undefined,
+    key,
+    algorithms,
+    fingerprint,
+  }
+}
+
+/** By FIPS 186-5, section 5.4. With the exponent 1, anyone can sign. */
+function isWeak({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): boolean {
+  const { modulusLength = 0, publicExponent = 0n } = asymmetricKeyDetails ?? {}
+  if (asymmetricKeyType !== 'rsa') return false
+  return modulusLength < 2048 || publicExponent < 65_537n || publicExponent % 2n === 0n
 }
 
 /** Some issuers publish only a certificate. It is a container here: the key is trusted because the issuer serves it. */

@@ -1,7 +1,7 @@
 /** Verifies the tokens of one external issuer, and caches its key set. */
 
 import type { Result } from '../../../base/result.ts'
-import { planKeySetFetch } from '../../../core/iam/token/federation.ts'
+import { FRESH_MS, planKeySetFetch } from '../../../core/iam/token/federation.ts'
 import type { TokenFault } from '../../../formats/iam/jwt.ts'
 import type { TokenDeps } from './deps.ts'
 import { FetchError } from './guarded-fetch.ts'
@@ -15,10 +15,20 @@ export interface KeySource {
   readonly jwks?: string | undefined
 }
 
-type Verified = Result<
-  Readonly<Record<string, unknown>>,
-  { readonly text: string; readonly lacksKeys: boolean }
->
+export interface Unverified {
+  readonly text: string
+  /** The token may be valid, because the keys could not be fetched. */
+  readonly lacksKeys: boolean
+}
+
+type Verified = Result<Readonly<Record<string, unknown>>, Unverified>
+
+const NO_KEYS =
+  'its key set has no supported signature key; one for RSA needs 2048 bits, and an exponent of at least 65537'
+
+/** A new key can also appear under the old ID, or under none. */
+export const mayNeedNewKey = (fault: TokenFault): boolean =>
+  fault === 'unknown-key' || fault === 'forged'
 
 export const FAULTS: Readonly<Record<TokenFault, string>> = {
   malformed: `is not a signed JWT with an issuer, or is longer than ${MAX_ID_TOKEN_LENGTH} characters`,
@@ -46,60 +56,76 @@ export class IssuerKeys {
     this.#deps = deps
   }
 
-  /** Returns the claims. The caller must have checked that the token names this issuer. */
+  /** The keys that may be used now. */
+  get current(): KeySet {
+    return this.#plan(true).usable ? this.#keys : []
+  }
+
+  /** Infinite before the first fetch. */
+  get sinceFetchMs(): number {
+    return this.#deps.clock.monotonicMs() - (this.#lastAttemptMs ?? Number.NEGATIVE_INFINITY)
+  }
+
+  get lastError(): string | undefined {
+    return this.#lastError
+  }
+
+  /** Returns the claims, and fetches keys as needed. The caller must have checked that the token names this issuer. */
   async verify(token: string, audience: string): Promise<Verified> {
     const expected = { audience, nowMs: this.#deps.clock.wallMs() }
-    const cached = await this.#current(true)
+    const isOld =
+      this.#fetchedMs === undefined || this.#deps.clock.monotonicMs() - this.#fetchedMs >= FRESH_MS
+    if (isOld) await this.#fetchIfAllowed()
+    const cached = this.current
     let result = await verifyIdToken(token, cached, expected)
-    // A new key can also appear under the old ID, or under none.
-    if (!result.ok && (result.fault === 'unknown-key' || result.fault === 'forged')) {
-      const latest = await this.#current(false)
-      if (latest !== cached) result = await verifyIdToken(token, latest, expected)
+    if (!result.ok && mayNeedNewKey(result.fault)) {
+      await this.#fetchIfAllowed()
+      if (this.current !== cached) result = await verifyIdToken(token, this.current, expected)
     }
-    if (result.ok) return { ok: true, value: result.claims }
-    const lacksKeys = result.fault === 'unknown-key' && this.#lastError !== undefined
+    return result.ok
+      ? { ok: true, value: result.claims }
+      : { ok: false, problem: this.explain(result.fault) }
+  }
+
+  explain(fault: TokenFault): Unverified {
+    const lacksKeys = fault === 'unknown-key' && this.#lastError !== undefined
     const cause = lacksKeys ? `; fetching its keys failed: ${this.#lastError}` : ''
-    const text = `the token of ${this.#source.issuer} ${FAULTS[result.fault]}${cause}`
-    return { ok: false, problem: { text, lacksKeys } }
+    return { text: `the token of ${this.#source.issuer} ${FAULTS[fault]}${cause}`, lacksKeys }
   }
 
-  /** The keys that may be used now. `areSufficient` is false after they failed to verify a token. */
-  async #current(areSufficient: boolean): Promise<KeySet> {
-    const { clock } = this.#deps
-    const plan = () =>
-      planKeySetFetch(
-        { triedMs: this.#lastAttemptMs, fetchedMs: this.#fetchedMs },
-        areSufficient,
-        clock.monotonicMs(),
-      )
-    if (plan().fetch) {
-      this.#lastAttemptMs = clock.monotonicMs()
-      this.#fetching = this.#refresh().finally(() => {
-        this.#fetching = undefined
-      })
-    }
-    // Concurrent callers share one fetch.
-    await this.#fetching
-    return plan().usable ? this.#keys : []
+  /** Concurrent callers share one fetch. One that fails keeps the cached keys. */
+  fetch(): Promise<void> {
+    this.#fetching ??= this.#refresh().finally(() => {
+      this.#fetching = undefined
+    })
+    return this.#fetching
   }
 
-  /** A failed fetch keeps the cached keys. */
+  async #fetchIfAllowed(): Promise<void> {
+    await (this.#plan(false).fetch ? this.fetch() : this.#fetching)
+  }
+
+  #plan(areSufficient: boolean) {
+    const age = { triedMs: this.#lastAttemptMs, fetchedMs: this.#fetchedMs }
+    return planKeySetFetch(age, areSufficient, this.#deps.clock.monotonicMs())
+  }
+
+  /** A set without a usable key is no failure, but the withdrawal of all keys. */
   async #refresh(): Promise<void> {
+    const { clock, fetch } = this.#deps
+    this.#lastAttemptMs = clock.monotonicMs()
     try {
-      this.#keys = await this.#fetch()
-      this.#fetchedMs = this.#deps.clock.monotonicMs()
-      this.#lastError = undefined
+      const { jwks = await this.#discover(), origins } = this.#source
+      const document = await fetch(jwks, origins)
+      if (!Array.isArray(Object(document).keys))
+        throw new FetchError('its key set has no list of keys')
+      this.#keys = parseKeySet(document)
+      this.#fetchedMs = clock.monotonicMs()
+      this.#lastError = this.#keys.length === 0 ? NO_KEYS : undefined
     } catch (error) {
       if (!(error instanceof FetchError)) throw error
       this.#lastError = error.message
     }
-  }
-
-  async #fetch(): Promise<KeySet> {
-    const { jwks = await this.#discover(), origins } = this.#source
-    const keys = parseKeySet(await this.#deps.fetch(jwks, origins))
-    if (keys.length === 0) throw new FetchError('its key set has no supported signature key')
-    return keys
   }
 
   async #discover(): Promise<string> {

@@ -1,0 +1,86 @@
+/** What end users cost one thread. It is counted here, so it makes no difference which nodes they send to. */
+
+import { Debts } from '../../../base/debts.ts'
+import { Holdings } from '../../../base/holdings.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { Rejected } from '../../../core/durable/run.ts'
+import type { VerifiedUser } from '../../../core/durable/types.ts'
+import { rejected } from '../code/invoke.ts'
+import type { HostContext } from './host-context.ts'
+
+/** A user may take the time of this many seconds at once. */
+const BURST_SECONDS = 2
+/** For all users together. The rest is for principals, messages and timers. */
+const TOTAL_MS_PER_SECOND = 800
+/** All users together may store this many shares. */
+const STORED_SHARES = 64
+/** A smaller result is paid for with its request. */
+const FREE_RESULT_BYTES = 1024
+
+const OUT_OF_TIME = rejected(
+  'overloaded',
+  "this user's requests have taken too much time; try again later, and see users.handlerMsPerSecond",
+)
+
+type UsageContext = Pick<HostContext, 'nowMs' | 'stopwatchUs' | 'meter'>
+
+export class UserUsage {
+  /** The calls that wait for their turn. They take no part of their actor's queue, which one user could then fill. */
+  readonly queued: Holdings
+  readonly #context: UsageContext
+  readonly #storedBytes: number
+  /** In milliseconds. */
+  readonly #time: Debts
+  /** By how long the results are kept. */
+  readonly #stored = new Map<number, Debts>()
+  #chargedUs = 0
+
+  constructor(context: UsageContext, limits: DurableLimits) {
+    this.#context = context
+    this.#storedBytes = limits.userStoredBytes
+    this.queued = new Holdings(limits.queueBytes / 4, limits.queueBytes / 2)
+    this.#time = new Debts({
+      share: BURST_SECONDS * limits.userMsPerSecond,
+      total: BURST_SECONDS * Math.max(TOTAL_MS_PER_SECOND, limits.userMsPerSecond),
+      periodMs: BURST_SECONDS * 1000,
+    })
+  }
+
+  /** Runs `work` at the user's expense, unless the user has no time left. */
+  run<T>(user: VerifiedUser | undefined, work: () => T): T | Rejected {
+    if (user === undefined) return work()
+    if (!this.#time.isExhausted(user.id, this.#context.nowMs)) return this.charge(user, work)
+    this.countRefusal('time')
+    return OUT_OF_TIME
+  }
+
+  /** Like `run`, for work that cannot be refused. What other users are charged within it does not count. */
+  charge<T>(user: VerifiedUser | undefined, work: () => T): T {
+    if (user === undefined) return work()
+    const context = this.#context
+    const startUs = context.stopwatchUs() - this.#chargedUs
+    const result = work()
+    const us = context.stopwatchUs() - this.#chargedUs - startUs
+    this.#chargedUs += us
+    this.#time.charge(user.id, us / 1000, context.nowMs)
+    return result
+  }
+
+  /** Charges the user for a result that is kept for `ttlMs`, or returns false. */
+  store({ id }: VerifiedUser, bytes: number, ttlMs: number): boolean {
+    if (bytes <= FREE_RESULT_BYTES) return true
+    const { nowMs } = this.#context
+    const share = this.#storedBytes
+    const debts =
+      this.#stored.get(ttlMs) ?? new Debts({ share, total: STORED_SHARES * share, periodMs: ttlMs })
+    this.#stored.set(ttlMs, debts)
+    const fits = debts.fits(id, bytes, nowMs)
+    if (fits) debts.charge(id, bytes, nowMs)
+    else this.countRefusal('stored')
+    return fits
+  }
+
+  countRefusal(reason: 'time' | 'stored' | 'memory'): void {
+    this.#context.meter.count(`plasma_actor_users_refused_total{reason="${reason}"}`)
+  }
+}

@@ -1,0 +1,215 @@
+/** One WebSocket of a node. What it reads and writes takes turns with other connections, and is counted in their memory. */
+
+import type { Socket } from 'node:net'
+import type { WebSocket } from 'ws'
+import { Fifo } from '../../../base/fifo.ts'
+import type { ConnectionSlots, Slot } from '../../../rpc/connection-slots.ts'
+import { runPaced } from '../../../rpc/input-pacer.ts'
+import type { Holder } from '../../../rpc/memory-budget.ts'
+import { connectionBytes, type Peer } from '../../../rpc/transport.ts'
+import { problem } from '../http/problems.ts'
+import { MAX_HEADER_BYTES, MAX_MESSAGE_BYTES } from './messages.ts'
+import { type NodeServices, NodeSocketServices, type SocketClient } from './services.ts'
+import { type SocketOutput, SocketSession } from './session.ts'
+
+export interface ClientSocketOptions extends NodeServices {
+  readonly slots: ConnectionSlots
+}
+
+/** Above this, a client gets no broadcasts, and its events and results wait. */
+const CONGESTED_BYTES = 256 * 1024
+/** Above this, it is disconnected. */
+const MAX_UNSENT_BYTES = 16 * 1024 * 1024
+/** The header of a short frame from a client. */
+const FRAME_BYTES = 6
+/** The memory of a message that waits for its turn, besides its bytes. */
+const INPUT_BYTES = 256
+const POLICY_VIOLATION = 1008
+
+const BINARY = problem('invalid', 'messages must be text')
+const TOO_LONG = problem('invalid', 'the message is too long')
+const NO_AUTH = problem('unauthenticated', 'the socket has not sent a valid "auth" in time')
+
+interface Input {
+  readonly type: 'text' | 'binary' | 'ping' | 'pong'
+  readonly data: Buffer
+}
+
+export class ClientSocket implements SocketOutput, Holder {
+  chargedBytes = 0
+  readonly #webSocket: WebSocket
+  readonly #socket: Socket
+  readonly #peer: Peer
+  readonly #slots: ConnectionSlots
+  readonly #services: NodeSocketServices
+  readonly #session: SocketSession
+  #slot: Slot | undefined
+  /** The messages of this turn, which share a frame. */
+  #unsent: string[] = []
+  #unsentBytes = 0
+  /** Of a message that is not complete yet. */
+  #partialBytes = 0
+  readonly #inputs = new Fifo<Input>()
+  #inputBytes = 0
+  #isReading = false
+  #isHeard = true
+  #isReleased = false
+
+  constructor(
+    webSocket: WebSocket,
+    socket: Socket,
+    { peer, fields }: Pick<SocketClient, 'peer' | 'fields'>,
+    options: ClientSocketOptions,
+  ) {
+    this.#webSocket = webSocket
+    this.#socket = socket
+    this.#peer = peer
+    this.#slots = options.slots
+    this.#services = new NodeSocketServices(options, {
+      peer,
+      fields,
+      onRevoked: (details) => this.#session.fail(details),
+      onAuthenticated: this.#read,
+    })
+    this.#session = new SocketSession(this.#services, this)
+    peer.account?.attach(this)
+    socket.prependListener('data', (chunk: Buffer) => this.#onData(chunk))
+    socket.on('drain', () => this.#session.drained())
+    webSocket.on('message', (data: Buffer, isBinary) =>
+      this.#onInput(isBinary ? 'binary' : 'text', data),
+    )
+    webSocket.on('ping', (data) => this.#onInput('ping', data))
+    webSocket.on('pong', (data) => this.#onInput('pong', data))
+    // The library has told the client, with the close code for a frame that is malformed or too long.
+    webSocket.on('error', () => this.#release())
+    webSocket.on('close', () => this.#release())
+  }
+
+  get isCongested(): boolean {
+    return this.#unsentBytes + this.#socket.writableLength > CONGESTED_BYTES
+  }
+
+  send(text: string): void {
+    this.#unsentBytes += text.length
+    if (this.#unsent.push(text) === 1) process.nextTick(this.#write)
+    this.#account()
+  }
+
+  onPostponed(): void {
+    this.#account()
+  }
+
+  close(code = POLICY_VIOLATION): void {
+    this.#flush()
+    this.#release()
+    this.#webSocket.close(code)
+  }
+
+  heartbeat(): void {
+    if (!this.#isHeard) this.evict()
+    else if (!this.#session.isReady) this.#session.fail(NO_AUTH)
+    else this.#ping()
+  }
+
+  /** A browser answers a ping by itself, even in a hidden page, but does not show it. So an empty message follows. */
+  #ping(): void {
+    this.#isHeard = false
+    this.#socket.cork()
+    this.#webSocket.ping()
+    this.#webSocket.send('[]')
+    this.#socket.uncork()
+  }
+
+  measure(): number {
+    const input = this.#partialBytes + this.#inputBytes
+    const output = this.#session.postponedBytes + this.#unsentBytes + this.#socket.writableLength
+    return connectionBytes(this.#socket, this.#peer.account) + input + output
+  }
+
+  progress(): number | undefined {
+    return this.#partialBytes > 0 ? this.#socket.bytesRead : undefined
+  }
+
+  evict(): void {
+    this.#unsent = []
+    this.#unsentBytes = 0
+    this.#release()
+    this.#webSocket.terminate()
+  }
+
+  #onData({ length }: Buffer): void {
+    this.#isHeard = true
+    this.#partialBytes += length
+    const limit = 2 * (this.#session.isReady ? MAX_MESSAGE_BYTES : MAX_HEADER_BYTES)
+    if (this.#partialBytes <= limit) this.#account()
+    else {
+      this.#session.fail(TOO_LONG)
+      // The library would go on buffering until the client confirms the close.
+      this.#socket.destroySoon()
+    }
+  }
+
+  #onInput(type: Input['type'], data: Buffer): void {
+    const isMessage = type === 'text' || type === 'binary'
+    this.#partialBytes = isMessage ? 0 : Math.max(0, this.#partialBytes - FRAME_BYTES - data.length)
+    if (this.#isReleased) return
+    this.#inputs.push({ type, data })
+    this.#inputBytes += INPUT_BYTES + data.length
+    this.#read()
+  }
+
+  /** While anything waits, the client cannot send more than the library has already read. */
+  readonly #read = (): void => {
+    if (this.#isReading) return
+    this.#isReading = true
+    let hasTurn = true
+    while (hasTurn && this.#inputs.size > 0 && !this.#services.isAuthenticating)
+      hasTurn = runPaced(this.#peer, this.#readOne, this.#read)
+    this.#isReading = false
+    if (this.#inputs.size > 0) this.#webSocket.pause()
+    else if (this.#webSocket.isPaused) this.#webSocket.resume()
+    this.#account()
+  }
+
+  readonly #readOne = (): void => {
+    const { type, data } = this.#inputs.shift() as Input
+    this.#inputBytes -= INPUT_BYTES + data.length
+    if (type === 'text') this.#session.receive(data.toString())
+    else if (type === 'binary') this.#session.fail(BINARY)
+    else if (type === 'ping') this.#webSocket.pong(data)
+  }
+
+  /** One push can be for thousands of sockets, and one user can have many of those. */
+  readonly #write = (): void => {
+    runPaced(this.#peer, () => this.#flush(), this.#write)
+  }
+
+  #flush(): void {
+    if (this.#unsent.length === 0) return
+    if (this.#session.isReady) this.#slot ??= this.#slots.acquire(this.#peer.connection)
+    const wasCongested = this.isCongested
+    this.#webSocket.send(`[${this.#unsent.join(',')}]`)
+    this.#unsent = []
+    this.#unsentBytes = 0
+    this.#account()
+    // A socket that has taken it all at once emits no `drain`.
+    if (wasCongested && !this.isCongested) this.#session.drained()
+  }
+
+  #account(): void {
+    if (this.#socket.writableLength > MAX_UNSENT_BYTES) this.evict()
+    else this.#peer.account?.update(this)
+  }
+
+  #release(): void {
+    this.#isReleased = true
+    while (this.#inputs.size > 0) this.#inputs.shift()
+    this.#inputBytes = 0
+    // The client's confirmation of a close must be read.
+    this.#webSocket.resume()
+    this.#session.close()
+    this.#services.close()
+    this.#slots.release(this.#slot)
+    this.#slot = undefined
+  }
+}
