@@ -111,7 +111,11 @@ describe('an access token', () => {
     assert.equal(await faultOf('e'.repeat(MAX_TOKEN_LENGTH + 1)), 'malformed')
     const duplicated = JSON.stringify(claims).replace('{', '{"sub":"user/root",')
     const [head, , signature] = token.split('.')
-    assert.equal(await faultOf(`${head}.${encodeSegment(duplicated)}.${signature}`), 'malformed')
+    const text = `${head}.${encodeSegment(duplicated)}`
+    const signed = await crypto.subtle.sign('Ed25519', signer.key, Buffer.from(text))
+    assert.equal(await faultOf(`${text}.${Buffer.from(signed).toString('base64url')}`), 'malformed')
+    // Without a valid signature, the payload is not looked at.
+    assert.equal(await faultOf(`${text}.${signature}`), 'forged')
     for (const junk of ['', '.', '..', 'a.b.c', 'eyJ', `${token}.x`]) {
       assert.equal(await faultOf(junk), 'malformed', junk)
     }

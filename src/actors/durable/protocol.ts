@@ -3,7 +3,9 @@
  * epoch, and passes the request on to the host actor of a user thread.
  */
 
+import { shortDigest } from '../../base/crypto.ts'
 import { nodeNameSchema } from '../../base/ids.ts'
+import { canonicalJson } from '../../base/json.ts'
 import {
   added,
   bool,
@@ -72,6 +74,10 @@ import { regionActor } from '../flaredb/region/protocol.ts'
 const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool }))
 const principal = optional(text(MAX_PRINCIPAL_BYTES))
 const user = struct({ id: text(MAX_PRINCIPAL_BYTES), claims: text(MAX_CLAIMS_BYTES) })
+
+/** Tells whether two calls with one idempotency key are the same. Clients may space and order an input differently. */
+export const checksumOf = ({ handler, input }: Pick<RoutedCall, 'handler' | 'input'>): string =>
+  shortDigest(`${handler} ${canonicalJson(input)}`)
 
 const call = struct<RoutedCall>({
   actor: actorIdSchema,

@@ -1,7 +1,7 @@
 /** What an actor stores about a call with an idempotency key. */
 
+import { checksumOf } from '../../actors/durable/protocol.ts'
 import { shortDigest } from '../../base/crypto.ts'
-import { canonicalJson } from '../../base/json.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
 import type { ActorCall } from '../../core/durable/types.ts'
 
@@ -15,6 +15,6 @@ export function onceOf(
   withChecksum = false,
 ): RoutedCall['once'] {
   if (idempotencyKey === undefined) return undefined
-  const checksum = withChecksum ? shortDigest(`${handler} ${canonicalJson(input)}`) : ''
+  const checksum = withChecksum ? checksumOf({ handler, input }) : ''
   return { hash: shortDigest(`${principal}\0${idempotencyKey}`), checksum }
 }

@@ -282,14 +282,17 @@ test('a deletion ends the connections, which do not revive the actor', async () 
   )
 })
 
-test('attachments beyond the memory of a thread are refused, and free it when they end', async () => {
-  const { attach, advance } = await createWorld({ durable: { attachmentBytes: 2000 } })
-  const watch = () => attach('ada', 'watch', { name: 'view' })
-  const [first, second, third] = [await watch(), await watch(), await watch()]
+test('attachments take memory up to a share per user and a total, and free it when they end', async () => {
+  const { attach, advance } = await createWorld({ durable: { attachmentBytes: 10_000 } })
+  const watch = (id: string) => attach(userOf(id, { isAdmin: true }), 'watch', { name: 'view' })
+  const [first, second, third] = [await watch('eve'), await watch('eve'), await watch('eve')]
   assert.deepEqual([first.got, second.got, third.got], [[''], [''], ['ended overloaded']])
   first.attachment.close()
   await advance()
-  assert.deepEqual((await watch()).got, [''])
+  assert.deepEqual((await watch('eve')).got, [''])
+  const others = []
+  for (let i = 0; i < 12; i++) others.push(...(await watch(`user-${i}`)).got)
+  assert.deepEqual([others[0], others.at(-1)], ['', 'ended overloaded'])
 })
 
 /** Lets a test publish for the effect's current attempt, and end it. */

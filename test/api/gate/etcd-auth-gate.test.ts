@@ -14,10 +14,11 @@ import { RULES } from '../../../src/api/gate/rules.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
 import { INITIAL_STATE } from '../../../src/core/chainfire/auth/state.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
-import type { MemoryAccount } from '../../../src/rpc/memory-budget.ts'
+import { MemoryAccount, MemoryBudget } from '../../../src/rpc/memory-budget.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { encode, METHODS } from '../../fuzz/messages.ts'
 import { etcdAuthOf } from '../../support/client-server.ts'
@@ -196,7 +197,9 @@ it("a user's connection is trusted before its first request has arrived", async 
   await admit(auth, RANGE, KEY)
   const table = auth.cache.latest
   const isTrusted = (token: string): boolean => {
-    const account = { isTrusted: false } as MemoryAccount
+    const account = new MemoryAccount(
+      new MemoryBudget({ limitBytes: 1, meter: NOOP_METER, log: NOOP_LOG }),
+    )
     const { fields, peer } = callOf(RANGE, token)
     auth.gate.identify?.({ fields, peer: { ...peer, account } })
     return account.isTrusted

@@ -306,6 +306,7 @@ deployments:
             code: { (optional): text 63 }
             data: { (optional): text 16384 }
       atMs: count
+      isDropped: { (added): bool }
 "durable actor: large reply":
   (sample): { (key): "kind/kÃ©\0k$c-13", (value): "0x0193a274319200a2743203" }
   (schemas):
@@ -320,6 +321,7 @@ deployments:
             code: { (optional): text 63 }
             data: { (optional): text 16384 }
       atMs: count
+      isDropped: { (added): bool }
 "durable actor: number": { (sample): "0x01cd012c" }
 "durable actor: other keys":
   (sample):

@@ -364,6 +364,7 @@
                   key-reused: 5
                   unavailable: 6
                   denied: 7
+                  undetermined: 8
               text: text 500
     (error):
       (sample): "0xc0"
@@ -3835,6 +3836,7 @@
                   key-reused: 5
                   unavailable: 6
                   denied: 7
+                  undetermined: 8
               text: text 500
     (error):
       (sample): "0xc0"

@@ -180,7 +180,11 @@ row(
   keyRecord,
 )
 records.output('durable actor: idempotency', () => ({
-  call: onceOf({ handler: 'pay', input: '{"b": 1, "a": 2}', idempotencyKey: 'é' }, 'user/ada'),
+  call: onceOf(
+    { handler: 'pay', input: '{"b": 1, "a": 2}', idempotencyKey: 'é' },
+    'user/ada',
+    true,
+  ),
   effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, 12),
 }))
 records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)

@@ -51,6 +51,31 @@ test('a handler that ends the process for many actors is suspended, for longer e
   }
 })
 
+test("deaths in an end user's requests suspend that user, and the handler only after several users", (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { guard, dieIn } = setUp()
+  const as = (user: string, input = '0') => ({ ...CALL, key: user, user, input })
+  dieIn(as('eve', '1'))
+  assert.equal(guard.suspensionOf(as('eve')), undefined)
+  for (const input of ['2', '3', '4', '5']) dieIn(as('eve', input))
+  assert.match(
+    guard.suspensionOf({ ...as('eve'), handler: 'other' }) ?? '',
+    /this user is suspended/,
+  )
+  for (const input of ['1', '2']) dieIn(as('joe', input))
+  assert.equal(guard.suspensionOf(as('ada')), undefined)
+  for (const input of ['1', '2']) dieIn(as('sam', input))
+  assert.match(guard.suspensionOf(as('ada')) ?? '', /account.pay is suspended/)
+  assert.equal(guard.suspensionOf({ ...as('ada'), handler: 'other' }), undefined)
+  assert.equal(guard.suspensionOf(CALL), undefined)
+  t.mock.timers.tick(15_000)
+  assert.deepEqual(
+    [guard.suspensionOf(as('ada')), guard.suspensionOf(as('joe'))],
+    [undefined, undefined],
+  )
+  assert.notEqual(guard.suspensionOf(as('eve')), undefined)
+})
+
 test('each run is a new activity, also after an await, and an idle thread has none', async () => {
   const { guard } = setUp()
   guard.followCallbacks()

@@ -2,8 +2,6 @@
 
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
-import { shortDigest } from '../../../base/crypto.ts'
-import { canonicalJson } from '../../../base/json.ts'
 import type { Mark } from '../../../base/marks.ts'
 import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
 import type { Broadcast } from '../../../core/durable/attachments.ts'
@@ -32,12 +30,13 @@ import type {
 } from '../../../core/durable/run.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'
-import type { ActorCall, ActorId, CallResult, VerifiedUser } from '../../../core/durable/types.ts'
+import type { ActorId, CallResult, VerifiedUser } from '../../../core/durable/types.ts'
 import { authorize, refusal } from '../code/authorize.ts'
 import { invoke, rejected, type UserCode } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
 import { runEntry } from '../code/run-entry.ts'
 import type { Claims } from '../effects/claims.ts'
+import { checksumOf } from '../protocol.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import { ErrorLog, THREW } from './error-log.ts'
 import type { HostContext } from './host-context.ts'
@@ -247,9 +246,7 @@ export class HostEnvironment implements Environment, Authorizer {
     return { ...decision, denial: rejected(decision.denial?.code ?? 'denied', text) }
   }
 
-  checksumOf({ handler, input }: Pick<ActorCall, 'handler' | 'input'>): string {
-    return shortDigest(`${handler} ${canonicalJson(input)}`)
-  }
+  readonly checksumOf = checksumOf
 
   mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean {
     return (

@@ -1,12 +1,6 @@
 /** Verifies ID tokens of external issuers (OpenID Connect Core, 3.1.3.7) against their JWK Sets. */
 
-import {
-  createPublicKey,
-  hash,
-  type JsonWebKey,
-  type KeyObject,
-  X509Certificate,
-} from 'node:crypto'
+import { createPublicKey, type JsonWebKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { decodeJwt, type JWTPayload } from 'jose'
 import {
   headerOf,
@@ -118,7 +112,7 @@ function parseKey(jwk: JsonWebKey): IssuerKey | undefined {
     ALGORITHMS[key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? ''] ?? []
   const algorithms = alg ? usable.filter((each) => each === alg) : usable
   if (algorithms.length === 0) return undefined
-  const fingerprint = hash('sha256', key.export({ type: 'spki', format: 'der' }))
+  const fingerprint = key.export({ type: 'spki', format: 'der' }).toString('base64')
   return {
     kid: typeof kid === 'string' && kid !== '' ? kid : undefined,
     key,
