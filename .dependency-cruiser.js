@@ -151,7 +151,9 @@ const ORDERS = {
     'durable',
     'admin',
     'gate',
+    'actor-server.ts',
     'server.ts',
+    'users-server.ts',
   ],
 }
 

@@ -25,6 +25,8 @@ export interface NodeActorOptions {
   readonly workers: number
   /** The number of user threads on this node. See `userShards`. */
   readonly userThreads: number
+  /** See `ShardLayout`. */
+  readonly hasListenerThread?: boolean
   /** 128 random bits in hex, generated when the data directory was created. */
   readonly incarnation: string
   /** The node's public key in hex. */

@@ -3,27 +3,19 @@
  * endpoints. A node opens one on every thread that serves clients.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Log, Meter, Random } from '../base/ports.ts'
-import type { Tracer } from '../base/tracer.ts'
-import { MAX_INPUT_BYTES } from '../core/durable/limits.ts'
-import { ConnectionSlots } from '../rpc/connection-slots.ts'
-import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
+import type { Random } from '../base/ports.ts'
 import { healthService } from '../rpc/grpc/health-service.ts'
 import { reflectionService } from '../rpc/grpc/reflection-service.ts'
 import { GrpcServer, type GrpcServerOptions } from '../rpc/grpc/server.ts'
 import type { Method } from '../rpc/grpc/service.ts'
 import { JsonGateway } from '../rpc/json/gateway.ts'
-import { Listener } from '../rpc/listener.ts'
-import type { MemoryBudget } from '../rpc/memory-budget.ts'
-import type { TlsIdentity } from '../rpc/tls.ts'
-import {
-  type StreamHandler,
-  TRANSPORT_DEFAULTS,
-  type Transport,
-  type TransportOptions,
-} from '../rpc/transport.ts'
 import type { Gate } from './access/gate.ts'
+import {
+  type ActorServer,
+  type ActorServerOptions,
+  grpcOptionsOf,
+  openActorServer,
+} from './actor-server.ts'
 import type { SnapshotDeps } from './backup/snapshot-handler.ts'
 import { authService, iamAuthService } from './chainfire/auth/service.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
@@ -40,9 +32,7 @@ import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
 import { deployService } from './deploy/service.ts'
 import { DeploymentStore } from './deploy/store.ts'
-import { BATCH_PATH, CallBatch } from './durable/call-batch.ts'
-import { type ActorServiceDeps, actorService, ProjectAccess } from './durable/service.ts'
-import { SocketServer } from './durable/socket/server.ts'
+import { actorService, ProjectAccess } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
 import { withCatalog } from './gate/catalog-gate.ts'
@@ -52,23 +42,11 @@ import { iamServices } from './iam/services.ts'
 import type { AuditClient } from './iam/state/audit-client.ts'
 import type { PolicyCache } from './iam/state/policy-cache.ts'
 import type { TokenComponents } from './iam/tokens/components.ts'
-import { type ClientLimits, ENVELOPE_BYTES } from './limits.ts'
 import { membershipService } from './membership/service.ts'
 
-export interface ClientServerOptions {
-  readonly host: string
-  /** 0 selects a free port; see `ClientServer.port`. */
-  readonly port: number
-  /**
-   * Sets SO_REUSEPORT, so that several threads can listen and the kernel distributes connections.
-   */
-  readonly reusePort: boolean
-  /** Undefined for plaintext. */
-  readonly tls: TlsIdentity | undefined
+export interface ClientServerOptions extends ActorServerOptions {
   readonly chainfire: Chainfire
   readonly flare: AsyncFlareRouter
-  readonly actors: ActorServiceDeps
-  readonly tracer?: Tracer | undefined
   /** Why this node takes no deployed code. */
   readonly deployRefusal?: string | undefined
   readonly policy: PolicyCache
@@ -83,58 +61,23 @@ export interface ClientServerOptions {
   readonly gate: Gate
   /** Absent unless the config has `users`. */
   readonly endUsers?: EndUserOptions | undefined
-  /** The HTTP/2 implementation. */
-  readonly Transport: new (
-    options: TransportOptions,
-    open: StreamHandler,
-  ) => Transport
-  readonly limits: ClientLimits
-  /** The origins whose pages may use the actors' HTTP API. */
-  readonly allowedOrigins: readonly string[]
-  /** The thread's budget. If absent, the server has its own. */
-  readonly memory?: MemoryBudget
   /** False while the node rejects writes for lack of disk space. */
   readonly hasSpace?: () => Promise<boolean>
-  readonly meter: Meter
-  readonly log: Log
-  /** Handles HTTP/1.1 requests, such as `/health`, `/version` and `/metrics`. */
-  readonly httpHandler: (request: IncomingMessage, response: ServerResponse) => void
 }
 
-export interface ClientServer {
-  readonly port: number
-  /** The number of open HTTP/2 connections on this thread. */
-  connections(): number
-  /** Replaces the certificates for future connections. */
-  renew(identity: TlsIdentity): void
-  /** Stops listening, ends calls with UNAVAILABLE, and resolves when all connections are closed. */
-  close(): Promise<void>
-}
-
-const GRACE_MS = 1_000
+export type ClientServer = ActorServer
 
 /** Rejects with the error of `listen`, such as EADDRINUSE or EACCES. */
 export async function openClientServer(deps: ClientServerOptions): Promise<ClientServer> {
-  const { limits, meter, log } = deps
+  const { limits, meter } = deps
   const leaders = new LeaderMonitor(deps.chainfire, limits.electionMs)
-  const slowLog = new SlowLog(log, limits.slowMs)
   const requests = new FlareRequestMetrics(meter)
-  const latency = new CallLatency(meter)
-  const slots = new ConnectionSlots({ port: 'client', limit: limits.maxConnections, meter, log })
-  const grpcOptions: GrpcServerOptions = {
-    maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,
-    maxResponseBytes: limits.maxResponseBytes,
-    messageInterceptor: withCatalog(withEndUsers(deps.gate, deps.endUsers), deps.actors.catalog),
+  const grpcOptions = grpcOptionsOf(deps, {
+    port: 'client',
+    gate: withCatalog(withEndUsers(deps.gate, deps.endUsers), deps.actors.catalog),
     callInterceptor: etcdInterceptor(leaders, meter),
-    onCompleted(call, nowMs) {
-      slowLog.record(call, nowMs)
-      requests.record(call)
-      latency.record(call)
-    },
-    slots,
-    meter,
-    log,
-  }
+    onCompleted: (call) => requests.record(call),
+  })
   const flare = flareServices(deps.flare, deps.gate, meter, deps.membership.audit)
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
@@ -160,33 +103,19 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
-  const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
-  const gateways = [etcdJsonGateway(server, grpcOptions), actorGateway(server, deps)]
-  const gatewayOf = (path = '') => gateways.find((each) => each.handles(path))
-  const open: StreamHandler = (stream) => {
-    const path = stream.fields[':path']
-    if (path === BATCH_PATH) return new CallBatch(server, stream)
-    return (gatewayOf(path) ?? server).open(stream)
-  }
-  const transport = new deps.Transport(options, open)
-  const gateway = { handles: (path: string) => gatewayOf(path) !== undefined, open }
-  const sockets = new SocketServer({
-    ...{ server, slots, meter, allowedOrigins: deps.allowedOrigins, isOpen: !authorizer },
-    gate: grpcOptions.messageInterceptor,
-    router: deps.actors.durable,
+  const opened = await openActorServer(deps, {
+    server,
+    grpcOptions,
+    isOpen: !authorizer,
+    gateways: [etcdJsonGateway(server, grpcOptions)],
   })
-  const webSocket = { path: '/v1/socket', accept: sockets.accept.bind(sockets) }
-  const listener = await Listener.open({ ...deps, transport, gateway, webSocket, slots })
   void leaders.run()
   return {
-    port: listener.port,
-    connections: () => transport.connections(),
-    renew: (identity) => listener.renew(identity),
+    ...opened,
     async close() {
-      server.stop()
-      sockets.close()
+      const closed = opened.close()
       leaders.close()
-      await listener.close(GRACE_MS)
+      await closed
     },
   }
 }
@@ -206,19 +135,6 @@ export const etcdJsonGateway = (
     identify: (call) => server.identify(call),
     log,
   })
-
-function actorGateway(server: GrpcServer, deps: ClientServerOptions): JsonGateway {
-  const { actors, allowedOrigins, gate, log } = deps
-  const options = { allowedOrigins, isOpen: !gate.authorizer, catalog: actors.catalog }
-  return new JsonGateway({
-    prefix: /^\/v1\//,
-    load: async () => (await import('./durable/http/routes.ts')).actorHttpApi(options),
-    maxJsonBytes: MAX_INPUT_BYTES,
-    open: (stream) => server.open(stream),
-    identify: (call) => server.identify(call),
-    log,
-  })
-}
 
 const chainfireServices = (
   deps: ClientServerOptions & EtcdServiceDeps,

@@ -24,7 +24,7 @@ export interface PeerIdentity {
   readonly incarnation: string
   /** Number of worker shards on the peer. Senders select one by hashing the actor's key. */
   readonly shards: number
-  /** Number of user threads on the peer. Their shards follow the workers'. */
+  /** Number of shards that follow the workers': the peer's user threads, and its listener thread if it has one. */
   readonly userThreads: number
   /** The advertised client URL, `http://host:port`. */
   readonly clientUrl: string

@@ -11,6 +11,7 @@ import {
   memberIdOf,
   STORAGE_VERSION,
 } from '../api/chainfire/membership.ts'
+import type { Catalog } from '../api/durable/catalog.ts'
 import { Origins } from '../api/durable/http/origins.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
@@ -105,6 +106,34 @@ function startGate(
   return { gate, etcdAuth: undefined }
 }
 
+/** The options for actors and end users, which are the same on both ports that serve them. */
+export function actorOptions(
+  spec: NodeSpec,
+  { external, platform, meter, log }: ReadyShard,
+  catalog: Catalog,
+  thread: Pick<RosterAccess, 'confirmedRoster'>,
+) {
+  const { tree } = spec
+  return {
+    actors: actorServiceDeps(external, {
+      catalog,
+      node: tree.node,
+      timeoutMs: routerTimeoutMs(tree),
+      hasFlare: tree.flare !== undefined,
+      secrets: spec.tokens.secrets,
+      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
+    }),
+    endUsers: spec.users && {
+      ...spec.users,
+      ...{ clock: platform.clock, fetch: fetchJson, meter, ownIssuer: spec.tokens.issuer },
+    },
+    Transport: Http2Transport,
+    allowedOrigins: spec.allowedOrigins,
+    meter,
+    log,
+  }
+}
+
 export interface NodeClientServer extends ClientServer {
   readonly access: AccessControl
 }
@@ -135,14 +164,7 @@ export async function startClientServer(
     tls: spec.tls?.identity,
     chainfire,
     flare,
-    actors: actorServiceDeps(ready.external, {
-      catalog,
-      node: tree.node,
-      timeoutMs: routerTimeoutMs(tree),
-      hasFlare: tree.flare !== undefined,
-      secrets: spec.tokens.secrets,
-      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
-    }),
+    ...actorOptions(spec, ready, catalog, thread),
     tracer,
     deployRefusal: spec.deployed.refusal,
     policy,
@@ -157,17 +179,9 @@ export async function startClientServer(
     backup: { ...backupDeps(spec, ready.external, thread), audit: audit && policy.store, log },
     random: platform.random,
     ...startGate(spec, shard, access, ready, roster),
-    endUsers: spec.users && {
-      ...spec.users,
-      ...{ clock: platform.clock, fetch: fetchJson, meter, ownIssuer: spec.tokens.issuer },
-    },
-    Transport: Http2Transport,
     limits: spec.clientLimits,
-    allowedOrigins: spec.allowedOrigins,
     memory: thread.memory,
     hasSpace: async () => (await health.space.run()) === undefined,
-    meter,
-    log,
     httpHandler: publicPages(
       {
         chainfire,

@@ -43,6 +43,14 @@ export interface NodeTokens {
   readonly secrets: readonly string[]
 }
 
+/** A listener whose host is resolved, and whose port is not 0. */
+export interface ClaimedPort {
+  readonly host: string
+  /** The IP address that `host` resolved to at start. */
+  readonly address: string
+  readonly port: number
+}
+
 export interface NodeSpec {
   readonly cluster: string
   /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
@@ -83,7 +91,7 @@ export interface NodeSpec {
   /** The `host:port` of the HTTP port for clients on this machine. */
   readonly http: string
   /** The `host:port` of each port for clients on other machines. */
-  readonly advertised: { readonly client: string; readonly http: string }
+  readonly advertised: { readonly client: string; readonly http: string; readonly users?: string }
   /** The members' client URLs as known at start. */
   readonly clientUrls: ClientUrls
   readonly access: NodeConfig['access']
@@ -98,6 +106,8 @@ export interface NodeSpec {
   readonly clientLimits: ClientLimits
   readonly allowedOrigins: readonly string[]
   readonly users: NodeConfig['users']
+  /** Undefined without `users.port`. */
+  readonly usersPort: (ClaimedPort & { readonly maxConnections: number }) | undefined
   readonly logLevel: LogLevel
   readonly faults: boolean
 }
@@ -117,13 +127,14 @@ export interface NodeSpecInput {
   readonly clusterId: BigUint64Array
   readonly clientPort: number
   readonly httpPort: number
+  readonly usersPort?: ClaimedPort | undefined
   readonly clientUrls: ClientUrls
   readonly tls: CurrentTls | undefined
   readonly version: string
 }
 
 export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
-  const { config, identity, clientPort, httpPort, clientUrls, tls, version } = input
+  const { config, identity, clientPort, httpPort, usersPort, clientUrls, tls, version } = input
   const confirmed = identity.cluster && confirmedOf(identity.cluster)
   return {
     cluster: config.cluster.name,
@@ -166,6 +177,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     advertised: {
       client: advertisedAddress({ ...config.client, port: clientPort }, config.links.host),
       http: advertisedAddress({ ...config.http, port: httpPort }, config.links.host),
+      ...(usersPort && { users: advertisedAddress(usersPort, config.links.host) }),
     },
     clientUrls,
     access: config.access,
@@ -180,6 +192,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     authMarker: new AuthMarker().memory,
     allowedOrigins: config.client.allowedOrigins,
     users: config.users,
+    usersPort: usersPort && { ...usersPort, maxConnections: input.maxConnections.users },
     clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

@@ -15,6 +15,7 @@ import { serve } from '../rpc/http.ts'
 import { Listener } from '../rpc/listener.ts'
 import { askAsync } from '../runtime/index.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
+import type { WorkerModule } from '../runtime/threads/pool.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { type AccessControl, closeAudit, maintainCredentials } from './access-control.ts'
@@ -29,7 +30,7 @@ import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { packageFile } from './config/own-files.ts'
-import { actorMemoryOf, layoutOf, type NodeConfig } from './config/schema.ts'
+import { actorMemoryOf, layoutOf, type NodeConfig, usersListenerOf } from './config/schema.ts'
 import { SIZING } from './config/sizing.ts'
 import { DeploymentFollower } from './deploy/follower.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
@@ -39,7 +40,7 @@ import { nodeGateway, nodeRoutes, startHttpAccessControl } from './http-routes.t
 import { serveJoiners } from './join/welcome.ts'
 import { connectionLimits, openFileLimit } from './os/file-limit.ts'
 import { claimPort, resolveListenHost } from './os/ports.ts'
-import { buildNodeSpec, type NodeSpec } from './spec.ts'
+import { buildNodeSpec, type ClaimedPort, type NodeSpec } from './spec.ts'
 import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
 export interface StartOptions extends JoinOptions {
@@ -73,6 +74,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const httpAddress = await resolveListenHost('http', config.http.host)
   const clientPort = await claimPort('client', clientAddress, config.client.port)
   const httpPort = await claimPort('http', httpAddress, config.http.port)
+  const usersPort = await claimUsersPort(config)
   const tls = config.tls && { identity: readTlsIdentity(config.tls) }
   const advertised = advertisedAddress({ ...config.client, port: clientPort }, config.links.host)
   const known = membership.roster === undefined ? [] : nodesOf(membership.roster)
@@ -89,6 +91,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     clusterId: membership.clusterId,
     clientPort,
     httpPort,
+    usersPort,
     clientUrls: members.urls,
     tls,
     version: options.version,
@@ -171,6 +174,13 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   }
 }
 
+async function claimUsersPort(config: NodeConfig): Promise<ClaimedPort | undefined> {
+  const listener = usersListenerOf(config)
+  if (listener === undefined) return undefined
+  const address = await resolveListenHost('users', listener.host)
+  return { ...listener, address, port: await claimPort('users', address, listener.port) }
+}
+
 function logSizing(config: NodeConfig, log: Log): void {
   if (SIZING.limits.memoryBytes === Number.POSITIVE_INFINITY) return
   const { shards, userThreads, actors, deploy } = config
@@ -200,7 +210,7 @@ function watchCertificates({
     current: spec.tls,
     log,
     onReload(identity) {
-      void shards.requestSystem(CERTIFICATES, identity)
+      void shards.requestServers(CERTIFICATES, identity)
       http.renew(identity)
     },
   })
@@ -213,14 +223,15 @@ async function startShards(
 ): Promise<NodeShards> {
   restrictDataDirectory(spec.data, thread.log)
   checkLogDamage(spec, thread.log)
-  const heapMb = SIZING.workerHeapMb(spec.tree.workers)
-  const resourceLimits = heapMb === undefined ? {} : { maxOldGenerationSizeMb: heapMb }
+  const { node, workers, userThreads, hasListenerThread } = spec.tree
   try {
     return await NodeShards.start({
-      node: spec.tree.node,
-      workers: spec.tree.workers,
-      userThreads: spec.tree.userThreads,
-      module: { filename: packageFile('src/node/worker.ts'), name: 'runShard', resourceLimits },
+      node,
+      workers,
+      userThreads,
+      hasListenerThread,
+      module: workerModule('runShard', workers),
+      listenerModule: workerModule('runListener', Math.max(1, workers) + 1),
       config: spec,
       deps: thread,
       faults: spec.faults,
@@ -231,6 +242,13 @@ async function startShards(
     if (error instanceof StoreOpenError) throw new NodeError(error.message)
     throw error
   }
+}
+
+/** The thread's heap gets an equal share among this many threads. */
+function workerModule(name: string, threads: number): WorkerModule {
+  const heapMb = SIZING.workerHeapMb(threads)
+  const resourceLimits = heapMb === undefined ? {} : { maxOldGenerationSizeMb: heapMb }
+  return { filename: packageFile('src/node/worker.ts'), name, resourceLimits }
 }
 
 /** Runs before LevelDB opens its log, because LevelDB silently drops damaged records. */
@@ -253,6 +271,7 @@ function announce({ data }: NodeConfig, spec: NodeSpec, { address }: SwarmLinks,
   const ready = {
     client: localAddress(spec.client.host, spec.client.port),
     http: spec.http,
+    users: spec.usersPort && localAddress(spec.usersPort.host, spec.usersPort.port),
     links: localAddress(address.host, address.port),
     advertised: spec.advertised,
     pid: process.pid,

@@ -12,15 +12,15 @@ import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
 import { MemoryBudget, threadMemoryBytes } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
-import { shardOfKey } from '../runtime/placement.ts'
-import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
+import { isListenerThread, type ShardLayout, shardOfKey } from '../runtime/placement.ts'
+import type { CloseServers, ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
 import { accessStats } from './access-control.ts'
 import { DEPLOYED } from './actors/messages.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
-import { startClientServer } from './client-server.ts'
+import { type NodeClientServer, startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { SIZING } from './config/sizing.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
@@ -66,11 +66,7 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   const activity = new NodeActivity(spec.activity, shard)
-  const memory = new MemoryBudget({
-    limitBytes: SIZING.scale(threadMemoryBytes(tree.workers, shard)),
-    meter,
-    log,
-  })
+  const memory = new MemoryBudget({ limitBytes: memoryBytesOf(tree, shard), meter, log })
   const actors = defineActors(tree, {
     disk,
     authMarker: new AuthMarker(spec.authMarker),
@@ -104,23 +100,40 @@ export function setUpThread(
       const server = servesClients
         ? await startClientServer(spec, shard, ready, { ...rosterAccess, activity, memory })
         : undefined
-      ready.serve(DEPLOYED, async (status) => {
-        spec.deployed.status = status as CodeStatus
-        const catalog = server?.access.catalog
-        if (catalog !== undefined) catalog.isLoaded = await catalog.refresh()
-      })
-      ready.serve(CERTIFICATES, (identity) => {
-        if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity
-        server?.renew(identity as TlsIdentity)
-      })
-      const describeServer = () =>
-        server && { connections: server.connections(), guard: accessStats(server.access) }
-      const stopMonitor = serveTelemetry(ready, meter, describeServer)
-      return async () => {
-        stopMonitor()
-        await server?.close()
-      }
+      return manageServer(spec, ready, meter, server)
     },
+  }
+}
+
+/** The port for end users takes half of the node's budget. */
+export function memoryBytesOf(layout: ShardLayout, shard: number): number {
+  const isListener = isListenerThread({ ...layout, shard })
+  const bytes = threadMemoryBytes(isListener ? 0 : layout.workers, shard)
+  return SIZING.scale(layout.hasListenerThread ? bytes / 2 : bytes)
+}
+
+/** Keeps a thread and its server, if any, up to date, and reports on them. */
+export function manageServer(
+  spec: NodeSpec,
+  ready: ReadyShard,
+  meter: MetricsRegistry,
+  server: NodeClientServer | undefined,
+): CloseServers {
+  ready.serve(DEPLOYED, async (status) => {
+    spec.deployed.status = status as CodeStatus
+    const catalog = server?.access.catalog
+    if (catalog !== undefined) catalog.isLoaded = await catalog.refresh()
+  })
+  ready.serve(CERTIFICATES, (identity) => {
+    if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity
+    server?.renew(identity as TlsIdentity)
+  })
+  const describeServer = () =>
+    server && { connections: server.connections(), guard: accessStats(server.access) }
+  const stopMonitor = serveTelemetry(ready, meter, describeServer)
+  return async () => {
+    stopMonitor()
+    await server?.close()
   }
 }
 

@@ -1,8 +1,9 @@
-/** The entry point of a worker thread, which runs one shard. */
+/** The entry points of a worker thread, which runs one shard. */
 
 import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
 import { followRoster } from './cluster/roster-channel.ts'
+import { setUpListenerThread } from './listener-thread.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
 
@@ -10,4 +11,10 @@ export const runShard = (task: WorkerTask): Promise<void> =>
   runWorkerShard(task, ({ config, shard }) => {
     const spec = config as NodeSpec
     return setUpThread(spec, shard, followRoster(spec))
+  })
+
+export const runListener = (task: WorkerTask): Promise<void> =>
+  runWorkerShard(task, ({ config, shard }) => {
+    const spec = config as NodeSpec
+    return setUpListenerThread(spec, shard, followRoster(spec))
   })

@@ -10,7 +10,7 @@ import { connectionId } from './transport.ts'
 
 export interface ConnectionSlotsOptions {
   /** The label in metrics and logs. */
-  readonly port: 'client' | 'http'
+  readonly port: 'client' | 'http' | 'users'
   readonly limit: number
   readonly meter: Meter
   readonly log: Log

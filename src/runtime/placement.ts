@@ -7,20 +7,28 @@ import type { ActorKind, Address } from './protocol.ts'
 /** The address kind of a shard's external caller. */
 export const EXTERNAL = 'external'
 
-/** A node's shards: the main thread is 0, the workers follow, and then the user threads. */
+/** A node's shards: the main thread is 0, the workers follow, then the user threads, and then the listener thread. */
 export interface ShardLayout {
   /** With 0, shard 0 runs all of the system's actors. */
   readonly workers: number
   /** With 0, shard 0 runs users' actors. */
   readonly userThreads: number
+  /** A thread of the node's own process that serves a port, and has neither actors nor a store. */
+  readonly hasListenerThread?: boolean | undefined
 }
 
-export const lastShard = ({ workers, userThreads }: ShardLayout): number => workers + userThreads
-
-export const isUserThread = (thread: {
+interface Thread extends ShardLayout {
   readonly shard: number
-  readonly workers: number
-}): boolean => thread.shard > thread.workers
+}
+
+export const lastShard = ({ workers, userThreads, hasListenerThread }: ShardLayout): number =>
+  workers + userThreads + (hasListenerThread ? 1 : 0)
+
+export const isUserThread = ({ shard, workers, userThreads }: Thread): boolean =>
+  shard > workers && shard <= workers + userThreads
+
+export const isListenerThread = (thread: Thread): boolean =>
+  thread.hasListenerThread === true && thread.shard === lastShard(thread)
 
 /** The shards that run users' actors, in ascending order. */
 export const userShards = ({ workers, userThreads }: ShardLayout): readonly number[] =>
@@ -94,6 +102,7 @@ function shardFor(
   if (placement === 'key') return shardOfKey(key, workers)
   const shard = shardInKey(key)
   if (threads === 'system') return shard <= workers ? shard : undefined
+  if (shard > workers + userThreads) return undefined
   const isUserShard = userThreads === 0 ? shard === 0 : shard > workers
   return threads === 'all' || isUserShard ? shard : undefined
 }

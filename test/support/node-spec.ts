@@ -27,7 +27,7 @@ export function testSpec(overrides: Partial<ConfigInput>, roster?: Roster): Node
     },
     keySeed: '',
     clientAddress: '127.0.0.1',
-    maxConnections: { client: 1000, http: 100 },
+    maxConnections: { client: 1000, http: 100, users: 0 },
     clusterId: new BigUint64Array(1),
     clientPort: 1,
     httpPort: 2,

@@ -10,7 +10,7 @@ import colors from 'picocolors'
 import { must } from '../../base/assert.ts'
 import { findFreePorts, isFreeUdp, parseFirstPort, portsOf } from '../../local/ports.ts'
 import { canonicalHost } from '../../node/config/addresses.ts'
-import type { NodeConfig } from '../../node/config/schema.ts'
+import { type NodeConfig, usersListenerOf } from '../../node/config/schema.ts'
 import { readTlsFiles } from '../../node/config/tls-files.ts'
 import { checkJoinable, createJoinedDirectory } from '../../node/disk/data-directory.ts'
 import { createPrivateFiles } from '../../node/disk/permissions.ts'
@@ -130,8 +130,9 @@ async function localSettings(directory: string, flags: JoinFlags): Promise<Local
   if (sets.some((set) => /^(node|cluster\.\w+)=/.test(set))) {
     throw new NodeError('--set cannot change node or cluster.*; to name the node, use --name')
   }
-  const reserved = findNodeConfigs(directory).flatMap(({ config: { client, http, links } }) =>
-    [client, http, links].map((listener) => listener.port),
+  const reserved = findNodeConfigs(directory).flatMap(
+    ({ config: { client, http, links, users } }) =>
+      [client, http, links, users].flatMap((listener) => listener?.port ?? []),
   )
   const ports =
     port === undefined ? await findFreePorts(reserved) : portsOf(parseFirstPort(port, 1), 0)
@@ -185,8 +186,14 @@ function checkUnused(directory: string, name: string): void {
   )
 }
 
-async function checkListeners({ client, http, links }: NodeConfig): Promise<void> {
-  for (const [purpose, { host, port }] of Object.entries({ client, http })) {
+async function checkListeners(config: NodeConfig): Promise<void> {
+  const { client, http, links } = config
+  const users = usersListenerOf(config)
+  for (const [purpose, { host, port }] of Object.entries({
+    client,
+    http,
+    ...(users && { users }),
+  })) {
     await claimPort(purpose, await resolveListenHost(purpose, host), port)
   }
   if (await isFreeUdp(links.host, links.port)) return

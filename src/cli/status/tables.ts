@@ -49,6 +49,8 @@ const NODE_COLUMNS: readonly Column[] = [
 ]
 
 export function nodesTable(statuses: readonly NodeStatus[]): string {
+  const hasUsersPort = statuses.some(({ report }) => report?.users !== undefined)
+  const columns = hasUsersPort ? [...NODE_COLUMNS, 'users'] : NODE_COLUMNS
   const rows = statuses.map(({ name, report }) => {
     const group = report && chainfireOf(report)
     const member = report?.members.find((each) => each.name === name && each.state !== 'added')
@@ -66,6 +68,7 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
       `${(report.memoryBytes / 2 ** 20).toFixed(0)} MB`,
       report.client,
       report.http,
+      ...(hasUsersPort ? [report.users] : []),
     ]
   })
   const warnings = statuses
@@ -78,9 +81,7 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
   const isImporting = statuses.some(({ report }) => report && chainfireOf(report)?.isImporting)
   if (isImporting) warnings.push(colors.yellow(IMPORTING))
-  return [formatTable(NODE_COLUMNS, rows), ...alarmLines(statuses), ...warnings, ...failures].join(
-    '\n',
-  )
+  return [formatTable(columns, rows), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
 }
 
 const IMPORTING =
@@ -139,7 +140,7 @@ export function shardsTable(statuses: readonly NodeStatus[]): string {
   const rows = statuses.flatMap(({ name, report }) =>
     (report?.shards ?? []).map((shard) => [
       name,
-      shard.isUserThread ? `${shard.shard} (user)` : shard.shard,
+      shardText(shard),
       shard.turns,
       shard.batches,
       actorsText(shard),
@@ -171,6 +172,11 @@ const sortedLinks = (report: StatusReport | undefined): StatusReport['links'] =>
 function linksText(report: StatusReport): string {
   const sorted = sortedLinks(report)
   return sorted.map(({ name, connected }) => (connected ? name : colors.red(`${name}✗`))).join(' ')
+}
+
+function shardText({ shard, isUserThread, isListenerThread }: ShardReport): string | number {
+  if (isListenerThread) return `${shard} (users' port)`
+  return isUserThread ? `${shard} (user)` : shard
 }
 
 function actorsText({ actors, fallen }: ShardReport): string {

@@ -5,7 +5,7 @@ import type { NodeSpec } from '../spec.ts'
 import type { Verdicts } from './guard.ts'
 import type { Code } from './load.ts'
 
-/** The request to the system shards that announces a `CodeStatus`. */
+/** The request to the shards of the node's own process that announces a `CodeStatus`. */
 export const DEPLOYED = 'deployed'
 /** The request to the user shards that delivers `News`. */
 export const NEWS = 'news'

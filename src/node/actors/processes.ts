@@ -129,7 +129,7 @@ export class ActorProcesses implements UserShardDeps {
     if (this.#node === undefined) return
     this.#node.spec.deployed.status = status
     this.inform()
-    await this.#node.shards.requestSystem(DEPLOYED, status)
+    await this.#node.shards.requestServers(DEPLOYED, status)
   }
 
   /** Call it when the roster has changed. */

@@ -16,6 +16,7 @@ import type { Contact } from '../../net/swarm/contacts.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../../net/swarm/swarm-options.ts'
+import { lastShard } from '../../runtime/index.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../runtime/threads/system.ts'
 import { layoutOf } from '../config/schema.ts'
 import { markSuperseded } from '../disk/start-history.ts'
@@ -59,7 +60,8 @@ export class NodeLinks {
         node: nodeName(node),
         identity: { ...directory.identity, seed: directory.keySeed },
         shards: config.shards,
-        userThreads: layoutOf(config).userThreads,
+        // Peers send to no shard beyond these, and the handshake has no field for the listener thread.
+        userThreads: lastShard(layoutOf(config)) - config.shards,
         clientUrl,
         host: links.host,
         port: links.port,

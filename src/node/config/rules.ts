@@ -2,7 +2,7 @@
 
 import { canonicalHost, isLoopback, isWildcard } from './addresses.ts'
 import type { Violation } from './problem.ts'
-import type { NodeConfig } from './schema.ts'
+import { type NodeConfig, usersListenerOf } from './schema.ts'
 import { clientAuthOf } from './tls-files.ts'
 
 type Rule = (config: NodeConfig) => Violation | undefined
@@ -52,11 +52,12 @@ const RULES: readonly Rule[] = [
     const forEtcd = exposed === client ? "; for etcd's users, set client.remoteEtcdUsers" : ''
     return { path: ['access'], message, fix: `set it to iam, or listen on 127.0.0.1${forEtcd}` }
   },
-  ({ client, http, links, debug }) => {
+  (config) => {
+    const { client, http, links, debug } = config
+    const listeners = [client, http, links, usersListenerOf(config) ?? []].flat()
     // The debug endpoints are unauthenticated.
     const debugKey = debug.faults ? 'faults' : debug.groups > 0 ? 'groups' : undefined
-    if (debugKey === undefined || [client, http, links].every(({ host }) => isLoopback(host)))
-      return undefined
+    if (debugKey === undefined || listeners.every(({ host }) => isLoopback(host))) return undefined
     const message = 'requires all listeners to be on loopback'
     return { path: ['debug', debugKey], message, fix: 'listen on 127.0.0.1, or turn it off' }
   },
@@ -65,6 +66,19 @@ const RULES: readonly Rule[] = [
     if (!overlap || client.port === 0 || client.port !== http.port) return undefined
     const message = `port ${http.port} is used twice: a wildcard host includes every other`
     return { path: ['http', 'port'], message, fix: 'use different ports for client and http' }
+  },
+  (config) => {
+    const users = usersListenerOf(config)
+    if (users === undefined || users.port === 0) return undefined
+    const overlaps = (host: string) => host === users.host || [host, users.host].some(isWildcard)
+    const others = [config.client, config.http]
+    if (!others.some(({ host, port }) => port === users.port && overlaps(host))) return undefined
+    const message = `port ${users.port} is used twice in this file`
+    return {
+      path: ['users', 'port'],
+      message,
+      fix: 'use different ports for client, http and users',
+    }
   },
   ({ links }) => {
     if (!links.host.includes(':')) return undefined

@@ -293,6 +293,11 @@ const users = z
       .describe(
         "URL of the issuer's key set. Default: the one in its OpenID Connect discovery document",
       ),
+    host: host.default('127.0.0.1').describe('Listen address of the port for end users'),
+    port: port
+      .optional()
+      .describe('Opens a TCP port that serves only end users. Port 0 picks a free port'),
+    tls: flag().default(true).describe('Use TLS on that port if the client port does'),
     requestsPerSecond: integer(1, 1_000_000)
       .default(100)
       .describe('Rate limit per user on each thread of a node. Each 16 KiB counts as a request'),
@@ -422,7 +427,15 @@ export type NodeConfig = z.output<typeof configSchema>
 export type TlsConfig = z.output<typeof tls>
 
 /** The node's `ShardLayout`. */
-export const layoutOf = ({ shards, userThreads }: NodeConfig) => ({ workers: shards, userThreads })
+export const layoutOf = (config: NodeConfig) => ({
+  workers: config.shards,
+  userThreads: config.userThreads,
+  hasListenerThread: usersListenerOf(config) !== undefined,
+})
+
+/** Undefined if the node has no port for end users. */
+export const usersListenerOf = ({ users }: NodeConfig) =>
+  users?.port === undefined ? undefined : { host: users.host, port: users.port }
 
 /** JSON Schema of the file, for editors. */
 export function configJsonSchema(): object {

@@ -12,6 +12,8 @@ export interface ConnectionLimits {
    * port is full.
    */
   readonly http: number
+  /** The connection limit of the port for end users, or 0 without one. */
+  readonly users: number
 }
 
 /**
@@ -44,7 +46,9 @@ export function openFileLimit(): number {
 export function connectionLimits(limit: number, layout: ShardLayout): ConnectionLimits {
   const threads = Math.max(1, layout.workers)
   const reserved = RESERVED + RESERVED_PER_WORKER * lastShard(layout)
-  const clients = (MIN_CONNECTIONS_PER_THREAD * threads) / (1 - HTTP_SHARE)
+  // The client port and the port for end users get the same number.
+  const portShare = (1 - HTTP_SHARE) / (layout.hasListenerThread ? 2 : 1)
+  const clients = (MIN_CONNECTIONS_PER_THREAD * threads) / portShare
   const needed = Math.ceil((reserved + clients) / (1 - TABLE_SHARE))
   if (limit < needed) {
     throw new NodeError(
@@ -54,7 +58,8 @@ export function connectionLimits(limit: number, layout: ShardLayout): Connection
   }
   const available = limit * (1 - TABLE_SHARE) - reserved
   return {
-    client: Math.floor((available * (1 - HTTP_SHARE)) / threads),
+    client: Math.floor((available * portShare) / threads),
     http: Math.floor(available * HTTP_SHARE),
+    users: layout.hasListenerThread ? Math.floor(available * portShare) : 0,
   }
 }

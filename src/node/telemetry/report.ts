@@ -2,7 +2,7 @@
 
 import type { Roster } from '../../core/membership/roster.ts'
 import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
-import { isUserThread, lastShard } from '../../runtime/placement.ts'
+import { isListenerThread, isUserThread, lastShard } from '../../runtime/placement.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import type { NodeSpec } from '../spec.ts'
 import { REPORT } from './shard-report.ts'
@@ -27,7 +27,7 @@ const EMPTY_REPORT = {
   regions: { peers: 0, leaders: 0 },
 }
 
-/** Returns a function that reports on all shards. For a busy user thread, it has the last report. */
+/** Returns a function that reports on all shards. For a busy user or listener thread, it has the last report. */
 export function shardReporter(
   { tree }: NodeSpec,
   shards: NodeShards,
@@ -37,6 +37,7 @@ export function shardReporter(
     ...EMPTY_REPORT,
     shard,
     isUserThread: isUserThread({ ...tree, shard }),
+    isListenerThread: isListenerThread({ ...tree, shard }),
     fallen,
   })
   return async () => {
@@ -45,8 +46,8 @@ export function shardReporter(
         ? (response.data as ShardReport)
         : without(shard, [response.reason])
     })
-    const length = 1 + (shards.hasUserThreads ? lastShard(tree) : tree.workers)
-    return Array.from({ length }, (_, i) => latest[i] ?? without(i, []))
+    const all = Array.from({ length: 1 + lastShard(tree) }, (_, i) => latest[i] ?? without(i, []))
+    return all.filter((report) => shards.hasUserThreads || !report.isUserThread)
   }
 }
 

@@ -6,7 +6,7 @@ import type { RegionInspection } from '../../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
 import type { MetricsRegistry } from '../../base/metrics-registry.ts'
 import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
-import { isUserThread } from '../../runtime/placement.ts'
+import { isListenerThread, isUserThread } from '../../runtime/placement.ts'
 import type { ReadyShard } from '../../runtime/threads/deps.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
 import type { GroupReport, ShardReport } from './status-report.ts'
@@ -41,6 +41,7 @@ function shardReport(
   return {
     shard: info.shard,
     isUserThread: isUserThread(platform),
+    isListenerThread: isListenerThread(platform),
     turns: info.turns,
     inputs: info.inputs,
     deepestMailbox: Math.max(0, ...info.actors.map(({ depth }) => depth)),

@@ -13,6 +13,8 @@ export interface ShardReport {
   /** 0 is the main thread. */
   readonly shard: number
   readonly isUserThread: boolean
+  /** It serves the port for end users. */
+  readonly isListenerThread: boolean
   readonly turns: number
   /** Messages, timers and completions that its actors have processed. */
   readonly inputs: number
@@ -47,6 +49,7 @@ export interface StatusReport {
   /** The advertised `host:port` of each listener. */
   readonly client: string
   readonly http: string
+  readonly users?: string
   /** Acknowledged writes may be lost if the machine fails. */
   readonly noSync: boolean
   /** From this node's copy of the roster. Empty until it has a cluster. */

@@ -45,6 +45,11 @@ export class GrpcServer {
     }
   }
 
+  /** `path` is `/SERVICE/METHOD`. */
+  has(path: string): boolean {
+    return this.#methods.has(path)
+  }
+
   open(stream: TransportStream): StreamReceiver {
     const { fields } = stream
     const method = this.#methods.get(fields[':path'] as string)

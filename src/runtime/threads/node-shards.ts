@@ -1,6 +1,6 @@
 /**
- * Manages all shards of a node from the main thread: it runs shard 0, supervises the worker shards and the
- * user shards, connects them to each other, and routes link frames by their header.
+ * Manages all shards of a node from the main thread: it runs shard 0, supervises the worker shards, the
+ * user shards and the listener thread, connects them to each other, and routes link frames by their header.
  *
  * The store is opened here before any worker opens it, and closed after all workers have closed it.
  * If a worker crashed with the store open, it is never closed.
@@ -39,6 +39,8 @@ export interface NodeShardsOptions extends ShardLayout {
   readonly node: NodeName
   /** Required if there are workers. */
   readonly module?: WorkerModule
+  /** Required with `hasListenerThread`. */
+  readonly listenerModule?: WorkerModule
   /** Plain data, passed to each worker as `WorkerTask.config`. */
   readonly config: unknown
   /** The dependencies of shard 0. */
@@ -58,7 +60,7 @@ export interface NodeShardsOptions extends ShardLayout {
 
 const RESTART: RestartPolicy = { delayMs: 100, maxDelayMs: 5000, intensity: 5, periodMs: 60_000 }
 const WATCHDOG_MS = 5000
-/** How long `poll` waits for a user thread. */
+/** How long `poll` waits for a user thread or the listener thread. */
 const POLL_MS = 250
 
 export class NodeShards implements LinkEvents {
@@ -67,7 +69,7 @@ export class NodeShards implements LinkEvents {
   readonly #peers = new Map<NodeName, ShardLayout>()
   readonly #supervisors = new Map<number, ShardSupervisor>()
   readonly #users = new Map<number, UserShard>()
-  /** The unanswered requests of `poll` to user threads, by name and shard. */
+  /** The unanswered requests of `poll` to those threads, by name and shard. */
   readonly #polls = new Map<string, Promise<void>>()
   readonly #mesh: Mesh
   readonly #main: ShardRunner
@@ -90,8 +92,14 @@ export class NodeShards implements LinkEvents {
     )
     this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
+    const { module, listenerModule, restart = RESTART } = options
     for (let shard = 1; shard <= options.workers; shard++) {
-      this.#supervisors.set(shard, this.#supervise(shard))
+      this.#supervisors.set(shard, this.#supervise(shard, module, restart))
+    }
+    // Whoever can crash this thread from outside must not be able to stop the node that way.
+    const always = { ...restart, intensity: Number.POSITIVE_INFINITY }
+    for (const shard of this.#listenerShards) {
+      this.#supervisors.set(shard, this.#supervise(shard, listenerModule, always))
     }
   }
 
@@ -104,10 +112,12 @@ export class NodeShards implements LinkEvents {
     return this.#main.shard.external
   }
 
-  /** The number of worker threads that have crashed. */
+  /** The number of threads that have crashed with the store open. */
   get crashes(): number {
     let crashes = 0
-    for (const supervisor of this.#supervisors.values()) crashes += supervisor.crashes
+    for (const [shard, supervisor] of this.#supervisors) {
+      if (shard <= this.#options.workers) crashes += supervisor.crashes
+    }
     return crashes
   }
 
@@ -172,27 +182,33 @@ export class NodeShards implements LinkEvents {
     return thread.request(name, data)
   }
 
-  /** Sends a control request to every shard, and returns the responses in shard order. */
+  /** Sends a control request to every shard, and returns their responses. */
   requestAll(name: string, data?: unknown): Promise<ControlResponse[]> {
     const shards = [0, ...this.#supervisors.keys(), ...this.#users.keys()]
     return Promise.all(shards.map((shard) => this.request(shard, name, data)))
   }
 
-  /** Like `requestAll`, without the user threads. */
+  /** Like `requestAll`, but only to shard 0 and the workers, in shard order. */
   requestSystem(name: string, data?: unknown): Promise<ControlResponse[]> {
     const length = this.#options.workers + 1
     return Promise.all(Array.from({ length }, (_, shard) => this.request(shard, name, data)))
   }
 
+  /** Like `requestAll`, but only to the shards that may serve a port. */
+  requestServers(name: string, data?: unknown): Promise<ControlResponse[]> {
+    const shards = [0, ...this.#supervisors.keys()]
+    return Promise.all(shards.map((shard) => this.request(shard, name, data)))
+  }
+
   /**
-   * Like `requestAll`, but waits only briefly for a user thread, whose response may therefore come
-   * after the promise has resolved. Until it does, that thread is not asked again.
+   * Like `requestAll`, but waits only briefly for a user thread or the listener thread, whose response
+   * may therefore come after the promise has resolved. Until it does, that thread is not asked again.
    */
   async poll(
     name: string,
     onResponse: (response: ControlResponse, shard: number) => void,
   ): Promise<void> {
-    const user = [...this.#users.keys()].map((shard) => {
+    const others = [...this.#users.keys(), ...this.#listenerShards].map((shard) => {
       const id = `${name}/${shard}`
       const poll =
         this.#polls.get(id) ??
@@ -203,7 +219,7 @@ export class NodeShards implements LinkEvents {
       this.#polls.set(id, poll)
       return poll
     })
-    const patience = Promise.race([Promise.all(user), sleep(POLL_MS, undefined, { ref: false })])
+    const patience = Promise.race([Promise.all(others), sleep(POLL_MS, undefined, { ref: false })])
     for (const [shard, response] of (await this.requestSystem(name)).entries())
       onResponse(response, shard)
     await patience
@@ -211,7 +227,7 @@ export class NodeShards implements LinkEvents {
 
   /** Resolves once the calls in flight have been answered or cut off. */
   async closeServers(): Promise<void> {
-    await Promise.all([this.#main.closeServers(), this.requestSystem('close-servers')])
+    await Promise.all([this.#main.closeServers(), this.requestServers('close-servers')])
   }
 
   /** Closes all servers, ends the actor processes, drains the workers and then shard 0, and finally closes the store. */
@@ -230,12 +246,20 @@ export class NodeShards implements LinkEvents {
     await this.#main.openServers(this.#control)
   }
 
+  get #listenerShards(): readonly number[] {
+    return this.#options.hasListenerThread ? [lastShard(this.#options)] : []
+  }
+
   #threadOf(shard: number): ShardSupervisor | UserShard | undefined {
     return this.#supervisors.get(shard) ?? this.#users.get(shard)
   }
 
-  #supervise(shard: number): ShardSupervisor {
-    const { module, deps, restart = RESTART, watchdogMs = WATCHDOG_MS } = this.#options
+  #supervise(
+    shard: number,
+    module: WorkerModule | undefined,
+    restart: RestartPolicy,
+  ): ShardSupervisor {
+    const { deps, watchdogMs = WATCHDOG_MS } = this.#options
     return new ShardSupervisor({
       shard,
       module: must(module, 'worker shards need a module to run'),
@@ -262,13 +286,15 @@ export class NodeShards implements LinkEvents {
   }
 
   #createTask(shard: number, config: unknown): ShardTask {
-    const { node, workers, userThreads, faults, watchdogMs = WATCHDOG_MS } = this.#options
+    const { node, workers, userThreads, hasListenerThread } = this.#options
+    const { faults, watchdogMs = WATCHDOG_MS } = this.#options
     const heartbeatMs = watchdogMs / 5
     return {
       node,
       shard,
       workers,
       userThreads,
+      hasListenerThread,
       faults,
       config,
       peers: [...this.#peers],
@@ -276,7 +302,7 @@ export class NodeShards implements LinkEvents {
     }
   }
 
-  /** It has new channels to all other system shards. */
+  /** It has new channels to all other shards of this process. */
   #createWorkerTask(shard: number): NewTask {
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)
@@ -316,12 +342,13 @@ export class NodeShards implements LinkEvents {
   }
 
   #platformOptions() {
-    const { node, workers, userThreads } = this.#options
+    const { node, workers, userThreads, hasListenerThread } = this.#options
     return {
       node,
       shard: 0,
       workers,
       userThreads,
+      hasListenerThread,
       peers: this.#peers,
       sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(0, frames),
       report: (event: ActorEvent) => this.#options.onEvent?.(0, event),

@@ -43,6 +43,7 @@ class ThreadPlatform implements Platform {
   readonly shard: number
   readonly workers: number
   readonly userThreads: number
+  readonly hasListenerThread: boolean | undefined
   readonly clock = SYSTEM_CLOCK
   readonly random = SYSTEM_RANDOM
   readonly store: Store
@@ -61,6 +62,7 @@ class ThreadPlatform implements Platform {
     this.shard = options.shard
     this.workers = options.workers
     this.userThreads = options.userThreads
+    this.hasListenerThread = options.hasListenerThread
     this.store = options.store
     this.log = options.log
     this.meter = options.meter

@@ -2,8 +2,8 @@
 
 import { Socket } from 'node:net'
 import type { Log, LogLevel } from '../../base/ports.ts'
-import type { Store } from '../../storage/store.ts'
 import type { ShardDeps } from './deps.ts'
+import { openNoStore } from './no-store.ts'
 import { LogBudget } from './process-output.ts'
 import {
   type ControlHandler,
@@ -22,12 +22,6 @@ export interface UserThread {
   createDeps(task: ShardTask): Promise<Omit<ShardDeps, 'openStore'>>
 }
 
-const NO_STORE = new Proxy({} as Store, {
-  get: (_, name) => () => {
-    throw new Error(`a user thread has no store, but ${String(name)} was called`)
-  },
-})
-
 /** `create` gets the node's log. */
 export async function runUserThread(create: (log: Log) => UserThread): Promise<void> {
   const socket = new Socket({ fd: PROCESS_FDS.messages })
@@ -44,10 +38,9 @@ export async function runUserThread(create: (log: Log) => UserThread): Promise<v
       resolve(message.task)
     }),
   )
-  const openStore = async () => ({ store: NO_STORE, async close() {} })
   await runWorkerShard({ ...task, main, mesh: [] }, async () => ({
     ...(await createDeps(task)),
-    openStore,
+    openStore: openNoStore,
   }))
 }
 

@@ -88,20 +88,21 @@ class WorkerShard {
     process.exit(FATAL_EXIT)
   }
 
-  /** Between two system shards, a missing channel means that the other one is down. */
+  /** Between two threads of one process, a missing channel means that the other one is down. */
   #relay(batch: Batch): void {
     const task = this.#task
-    if (isUserThread(task) || batch.shard > task.workers)
+    if (isUserThread(task) || isUserThread({ ...task, shard: batch.shard }))
       this.#main.postMessage(batch, [batch.batch.buffer as ArrayBuffer])
   }
 
   #platformOptions() {
-    const { node, shard, workers, userThreads } = this.#task
+    const { node, shard, workers, userThreads, hasListenerThread } = this.#task
     return {
       node,
       shard,
       workers,
       userThreads,
+      hasListenerThread,
       peers: this.#peers,
       sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(frames),
       report: (event: ActorEvent) => this.#send({ type: 'event', event }),

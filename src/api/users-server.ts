@@ -1,0 +1,39 @@
+/** The port for end users alone. It has only the methods that they may use. */
+
+import { GrpcServer } from '../rpc/grpc/server.ts'
+import { serve } from '../rpc/http.ts'
+import { ActorsDefinition } from '../rpc/proto/plasma/v1/actors.ts'
+import type { TlsIdentity } from '../rpc/tls.ts'
+import {
+  type ActorServer,
+  type ActorServerOptions,
+  grpcOptionsOf,
+  openActorServer,
+} from './actor-server.ts'
+import { actorService, type ProjectAccess } from './durable/service.ts'
+import type { EndUserOptions } from './gate/end-user-gate.ts'
+import { usersPortGate } from './gate/users-port-gate.ts'
+
+export interface UsersServerOptions extends Omit<ActorServerOptions, 'reusePort' | 'httpHandler'> {
+  readonly endUsers: EndUserOptions
+  /** Undefined with `access: open`. */
+  readonly projects: ProjectAccess | undefined
+}
+
+const { openSession, call, subscribe } = ActorsDefinition.methods
+const SERVED: readonly string[] = [openSession.name, call.name, subscribe.name]
+
+/** Browsers have no certificate, and that of a node or a principal must not authenticate anything here. */
+const withoutClientAuth = (tls: TlsIdentity): TlsIdentity => ({ ...tls, clientAuth: 'none' })
+
+/** Rejects with the error of `listen`, such as EADDRINUSE or EACCES. */
+export function openUsersServer(options: UsersServerOptions): Promise<ActorServer> {
+  const { actors, endUsers, projects, tracer, meter, log } = options
+  const tls = options.tls && withoutClientAuth(options.tls)
+  const deps = { ...options, tls, reusePort: false, httpHandler: serve({}, log) }
+  const gate = usersPortGate(endUsers, actors.catalog)
+  const grpcOptions = grpcOptionsOf(deps, { port: 'users', gate })
+  const methods = actorService(actors, projects, meter, tracer)
+  const server = new GrpcServer(grpcOptions, [methods.filter(({ name }) => SERVED.includes(name))])
+  return openActorServer(deps, { server, grpcOptions, isOpen: false, gateways: [] })
+}
