@@ -10,6 +10,7 @@ const AUDIENCE = 'bench'
 const TOKEN_SECONDS = 3600
 
 export interface Issuer {
+  readonly config: { readonly issuer: string; readonly jwks: string; readonly audience: string }
   /** The config overrides with which a node accepts its tokens. */
   readonly sets: readonly string[]
   tokenOf(user: string): string
@@ -22,8 +23,10 @@ export async function startIssuer(): Promise<Issuer> {
   const server = createServer((_, response) => response.end(keys))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const iss = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const config = { issuer: iss, jwks: iss, audience: AUDIENCE }
   return {
-    sets: [`users.issuer=${iss}`, `users.jwks=${iss}`, `users.audience=${AUDIENCE}`],
+    config,
+    sets: Object.entries(config).map(([key, value]) => `users.${key}=${value}`),
     tokenOf(sub) {
       const iat = Math.floor(Date.now() / 1000)
       const text = [{ alg: 'ES256' }, { iss, aud: AUDIENCE, sub, iat, exp: iat + TOKEN_SECONDS }]

@@ -11,9 +11,10 @@ import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 import { SignJWT } from 'jose'
-import { endpoints } from '../endpoints.ts'
 
 const EXAMPLES = join(import.meta.dirname, '..')
+/** The ports for end users of the nodes in this directory. */
+const ENDPOINTS = [2381, 2481, 2581].map((port) => `http://127.0.0.1:${port}`)
 
 export async function startSite(port: number, keyFile: string, tokenSeconds = 600) {
   const key = loadKey(keyFile)
@@ -23,7 +24,7 @@ export async function startSite(port: number, keyFile: string, tokenSeconds = 60
     '/text/': () => file('text/page/index.html', 'text/html'),
     '/text/main.js': () => bundle('text/page/main.ts'),
     '/style.css': () => file('web/page/style.css', 'text/css'),
-    '/endpoints': () => Response.json(endpoints.map((endpoint) => `http://${endpoint}`)),
+    '/endpoints': () => Response.json(ENDPOINTS),
     '/.well-known/openid-configuration': () =>
       Response.json({ issuer: url, jwks_uri: `${url}/jwks.json` }),
     '/jwks.json': () => Response.json({ keys: [createPublicKey(key).export({ format: 'jwk' })] }),

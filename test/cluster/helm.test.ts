@@ -4,6 +4,9 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { parseAllDocuments } from 'yaml'
+import { checkConfig } from '../../src/node/config/load.ts'
+import { runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
 import {
   CONTRIB,
@@ -25,6 +28,25 @@ const skip = unlessContainers(
   'kube-controller-manager',
   'curl',
 )
+
+test('with config.users, a separate Service has the port for end users', {
+  skip: unlessContainers('helm'),
+}, async () => {
+  const users = 'config.users.issuer=https://id.example,config.users.audience=app'
+  const args = `template plasma ${CHART} --set ${users},usersService.type=LoadBalancer`
+  const { stdout, stderr } = await runProgram('helm', args.split(' '))
+  const objects = parseAllDocuments(stdout).map((document) => document.toJS())
+  const find = (kind: string, name: string) =>
+    objects.find((each) => each.kind === kind && each.metadata.name === name) ?? assert.fail(stderr)
+  const environment = { POD_NAME: 'plasma-0', PLASMA_CLUSTER_SECRET: 'a secret of this test' }
+  const text = find('ConfigMap', 'plasma').data['node.yaml']
+  const config = checkConfig({ file: 'node.yaml', text, environment, sets: [] })
+  assert.deepEqual([config.users?.host, config.users?.port], ['0.0.0.0', 2381])
+  const { type, ports } = find('Service', 'plasma-users').spec
+  assert.deepEqual([type, ports], ['LoadBalancer', [{ name: 'users', port: 2381 }]])
+  const [container] = find('StatefulSet', 'plasma').spec.template.spec.containers
+  assert.deepEqual(container.ports.at(-1), { name: 'users', containerPort: 2381 })
+})
 
 describe('the Helm chart', { skip }, () => {
   let kubernetes: Kubernetes

@@ -79,7 +79,7 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
     Object.assign(process.env, { MODEL_URL: model.url, MODEL_KEY: 'qZ7vXk2LmW9p' })
     const users = [`users.issuer=${site}`, 'users.audience=examples']
     const sets = ['shards=0', SHORT_TICKS, ...users, `client.allowedOrigins=[${site}]`]
-    const started = await startIamCluster({ sets })
+    const started = await startIamCluster({ sets, usersPort: true })
     cluster = started.cluster
     closers.push(() => cluster.stop())
     await createFirstAdministrator(started)
@@ -100,7 +100,7 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
   }
 
   const urlsFrom = (first: number): string[] =>
-    [0, 1, 2].map((i) => `http://${cluster.node((first + i) % 3).endpoint}`)
+    [0, 1, 2].map((i) => `http://${cluster.usersEndpoint((first + i) % 3)}`)
 
   async function open(path: string, node: number, prepare?: (page: Page) => Promise<unknown>) {
     const tab: Tab = { page: await browser.newPage(), sockets: [] }
@@ -108,7 +108,7 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
     page.setDefaultTimeout(WAIT_MS)
     page.on('pageerror', (error) => pageErrors.push(error))
     page.on('websocket', (socket) => {
-      const entry = { node: cluster.endpoints.indexOf(new URL(socket.url()).host), tokens: 0 }
+      const entry = { node: urlsFrom(0).indexOf(`http://${new URL(socket.url()).host}`), tokens: 0 }
       sockets.push(entry)
       socket.on('framereceived', ({ payload }) => payload.includes('"ready"') && entry.tokens++)
     })
@@ -356,6 +356,6 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
         .flatMap((path) => [get(path, { authorization: 'Bearer ' + token }), get(path, {})])
       return (await Promise.all(requests)).map(({ status }) => status)
     })()`)
-    assert.deepEqual(statuses, [403, 401, 403, 401, 403, 401])
+    assert.deepEqual(statuses, [405, 405, 403, 401, 404, 404])
   })
 })

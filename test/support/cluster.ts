@@ -4,7 +4,13 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createMonitoringToken } from '../../src/api/gate/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
-import { joinArguments, LocalCluster, type LocalNode, portOf } from '../../src/local/cluster.ts'
+import {
+  joinArguments,
+  LOOPBACK,
+  LocalCluster,
+  type LocalNode,
+  portOf,
+} from '../../src/local/cluster.ts'
 import { type Exit, nodeArguments } from '../../src/local/process.ts'
 import { Child, runProgram } from './child.ts'
 import type { LabHost } from './lab.ts'
@@ -21,6 +27,8 @@ export interface ClusterOptions {
   readonly sets?: readonly string[]
   /** Use mutual TLS with certificates from `plasma init --tls`. */
   readonly tls?: boolean
+  /** Gives each node a port for end users; see `usersEndpoint`. `sets` must name their issuer. */
+  readonly usersPort?: boolean
   /** Runs node i on `hosts[i]`. Its client and HTTP ports are exposed, and the public hosts are the bootstrap addresses. */
   readonly hosts?: readonly LabHost[]
   /** The build that nodes start with. Default: `PLASMA`. */
@@ -58,6 +66,8 @@ export class TestCluster {
   readonly #sets: readonly string[]
   readonly #hosts: (LabHost | undefined)[]
   readonly #local: LocalCluster<Child>
+  /** By node. Empty without the option `usersPort`. */
+  readonly #usersPorts: number[] = []
 
   private constructor(
     local: LocalCluster<Child>,
@@ -95,7 +105,9 @@ export class TestCluster {
       const names = local.nodes.map(({ name }) => name).join()
       await plasma(['init', join(local.directory, 'issued'), '--tls', '--nodes', names])
     }
-    return new TestCluster(local, options)
+    const cluster = new TestCluster(local, options)
+    if (options.usersPort) cluster.#usersPorts.push(...(await freePorts(local.nodes.length)))
+    return cluster
   }
 
   /** Starts the initial members and waits until they are ready. Stops them all if one fails. */
@@ -113,6 +125,13 @@ export class TestCluster {
 
   get endpoints(): readonly string[] {
     return this.nodes.map(({ endpoint }) => endpoint)
+  }
+
+  /** The `host:port` of a node's port for end users. It stays the same through restarts. */
+  usersEndpoint(i: number): string {
+    const port = this.#usersPorts[i]
+    if (port === undefined) throw new Error(`node ${i} has no port for end users`)
+    return `${LOOPBACK}:${port}`
   }
 
   /** The variables with which commands reach this cluster, except for a token. */
@@ -180,7 +199,9 @@ export class TestCluster {
     const node = this.node(i)
     // Always explicit, so that a test does not depend on the machine's core count.
     const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
-    const argv = [this.program, ...nodeArguments(node.file, [...shards, ...this.#sets]), ...args]
+    const users = i in this.#usersPorts ? [`users.port=${this.#usersPorts[i]}`] : []
+    const sets = [...shards, ...users, ...this.#sets]
+    const argv = [this.program, ...nodeArguments(node.file, sets), ...args]
     const options = { exitWithParent: true }
     const child =
       this.#hosts[i]?.spawn(process.execPath, argv, options) ??
@@ -282,7 +303,7 @@ export class TestCluster {
     await this.#local.stop()
   }
 
-  ready(i: number): { client: string; http: string; links: string; pid: number } {
+  ready(i: number): { client: string; http: string; users?: string; links: string; pid: number } {
     return JSON.parse(readFileSync(join(this.node(i).data, 'ready.json'), 'utf8'))
   }
 
@@ -381,8 +402,12 @@ export interface NodeStatus {
   readonly node: string
   readonly pid: number
   readonly noSync: boolean
+  readonly users?: string
   readonly shards: readonly {
     readonly shard: number
+    readonly isUserThread: boolean
+    readonly isListenerThread: boolean
+    readonly actors: number
     readonly batches: number
     readonly fallen: readonly string[]
     readonly groups: readonly GroupView[]

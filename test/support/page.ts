@@ -11,6 +11,7 @@ export interface PageRequest {
   readonly path: string
   readonly method?: string
   readonly body?: string
+  readonly headers?: Readonly<Record<string, string>>
   /** Bearer token. */
   readonly token?: string
   /** Undefined for plain HTTP. */
@@ -27,7 +28,8 @@ export function fetchPage(pageRequest: PageRequest): Promise<PageResponse> {
   const { address, path, method = 'GET', body, token, tls, timeoutMs } = pageRequest
   return new Promise((resolve, reject) => {
     const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
-    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    const bearer = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    const headers = { ...pageRequest.headers, ...bearer }
     const options = { method, headers, agent: false, signal, ...tls }
     const request =
       tls === undefined

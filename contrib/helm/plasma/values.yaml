@@ -22,6 +22,13 @@ config:
     clientAuth: none
   limits:
     stopEffectsMs: 20000
+  # Opens the port for end users. Browsers do not trust the generated certificate, so set tlsSecret, or
+  # set users.tls to false behind a proxy that terminates TLS.
+  # users: { issuer: https://id.example/, audience: my-app }
+# The Service RELEASE-users, which has only that port. It exists with config.users.
+usersService:
+  type: ClusterIP
+  annotations: {}
 
 # Sources of environment variables, such as the secrets of effects: [{ secretRef: { name: payments } }]
 envFrom: []

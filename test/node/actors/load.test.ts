@@ -65,8 +65,9 @@ test('all exported definitions of all files are loaded, each once', async () => 
 
 test('the layout of a node does not depend on its actor files, because a deployment may follow', () => {
   const config = { ...project({ 'a.ts': '' }).config, shards: 0, userThreads: 3 }
-  assert.deepEqual(layoutOf(config), { workers: 0, userThreads: 3 })
-  assert.deepEqual(layoutOf({ ...config, actors: [] }), { workers: 0, userThreads: 3 })
+  const layout = { workers: 0, userThreads: 3, hasListenerThread: false }
+  assert.deepEqual(layoutOf(config), layout)
+  assert.deepEqual(layoutOf({ ...config, actors: [] }), layout)
 })
 
 test('each problem is reported with its file and line', async () => {

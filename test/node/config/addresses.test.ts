@@ -23,6 +23,7 @@ access: iam
 const configWith = (sets: string, environment = {}) =>
   checkConfig({ file: 'n1.yaml', text, environment, sets: sets.split(' ').filter(Boolean) })
 
+const USERS = 'users.issuer=https://id.example users.audience=app'
 const MACHINE = ['192.0.2.7', '2001:db8::7']
 const ADVERTISED: readonly (readonly [sets: string, address: string, machine?: string[]])[] = [
   ['client.host=10.0.0.1', '10.0.0.1:2379'],
@@ -79,9 +80,18 @@ it('rejects addresses that cannot work, and names the key', () => {
     'links.host=::1',
     'iam.issuer=http://0.0.0.0:8081',
     'http.port=2379 client.host=0.0.0.0',
+    `users.host=http://a ${USERS}`,
+    `users.port=2379 ${USERS}`,
+    `users.port=8081 users.host=0.0.0.0 ${USERS}`,
+    `debug.faults=true users.port=2381 users.host=0.0.0.0 ${USERS}`,
   ]) {
     assert.throws(() => configWith(set), new RegExp(`: ${set.split('=')[0]}: `), set)
   }
+})
+
+it('the port for end users may face other machines, also with access: open', () => {
+  const { users } = configWith(`access=open users.port=2381 users.host=0.0.0.0 ${USERS}`)
+  assert.deepEqual([users?.host, users?.port], ['0.0.0.0', 2381])
 })
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-addresses-'))

@@ -6,7 +6,7 @@ import { connectionLimits } from '../../../src/node/os/file-limit.ts'
 
 it('the limit that the error names is the least that works, and leaves a reserve', () => {
   for (const workers of [0, 1, 2, 4, 64]) {
-    const layout = { workers, userThreads: workers % 3 }
+    const layout = { workers, userThreads: workers % 3, hasListenerThread: workers % 4 === 0 }
     let needed = 0
     assert.throws(
       () => connectionLimits(64, layout),
@@ -17,9 +17,10 @@ it('the limit that the error names is the least that works, and leaves a reserve
     )
     assert.throws(() => connectionLimits(needed - 1, layout))
     for (const limit of [needed, 4096, 1_048_576]) {
-      const { client, http } = connectionLimits(limit, layout)
+      const { client, http, users } = connectionLimits(limit, layout)
       assert.ok(client >= 16 && http >= 2, `${client} and ${http} of ${limit}`)
-      assert.ok(client * Math.max(1, workers) + http <= limit * 0.8 - 80)
+      assert.ok(layout.hasListenerThread ? users >= 16 : users === 0)
+      assert.ok(client * Math.max(1, workers) + http + users <= limit * 0.8 - 80)
     }
   }
 })
@@ -28,5 +29,6 @@ it('without an open file limit there is no connection limit', () => {
   assert.deepEqual(connectionLimits(Infinity, { workers: 2, userThreads: 0 }), {
     client: Infinity,
     http: Infinity,
+    users: 0,
   })
 })

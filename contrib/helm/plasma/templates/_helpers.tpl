@@ -20,6 +20,9 @@ data: /var/lib/plasma/data
 access: iam
 client: { host: 0.0.0.0, port: 2379, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
 http: { host: 0.0.0.0, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
+{{- if .Values.config.users }}
+users: { host: 0.0.0.0, port: 2381 }
+{{- end }}
 tls: { cert: /etc/plasma-tls/tls.crt, key: /etc/plasma-tls/tls.key, ca: /etc/plasma-tls/ca.crt }
 links:
   host: 0.0.0.0

@@ -21,3 +21,18 @@ spec:
   selector: {{- include "plasma.labels" . | nindent 4 }}
   ports:
     - { name: links, port: 24791, protocol: UDP }
+{{- if .Values.config.users }}
+---
+# Separate, so that exposing it exposes no other port.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-users
+  labels: {{- include "plasma.labels" . | nindent 4 }}
+  annotations: {{ toJson .Values.usersService.annotations }}
+spec:
+  type: {{ .Values.usersService.type }}
+  selector: {{- include "plasma.labels" . | nindent 4 }}
+  ports:
+    - { name: users, port: 2381 }
+{{- end }}

@@ -65,6 +65,9 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: http, containerPort: 8081 }
             - { name: links, containerPort: 24791, protocol: UDP }
+            {{- if .Values.config.users }}
+            - { name: users, containerPort: 2381 }
+            {{- end }}
           # The port opens after the store has recovered, which may take an hour.
           startupProbe:
             tcpSocket: { port: http }
