@@ -4,8 +4,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { parseAllDocuments } from 'yaml'
-import { checkConfig } from '../../src/node/config/load.ts'
+import { parse, parseAllDocuments } from 'yaml'
 import { runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
 import {
@@ -15,6 +14,7 @@ import {
   unlessContainers,
   WAIT_MS,
 } from '../support/container.ts'
+import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { codeBlocks } from '../support/guide.ts'
 import { Kubernetes, type Pod } from '../support/kubernetes.ts'
 import { Lab, type LabHost } from '../support/lab.ts'
@@ -30,18 +30,18 @@ const skip = unlessContainers(
 )
 
 test('with config.users, a separate Service has the port for end users', {
-  skip: unlessContainers('helm'),
+  skip: unlessInstalled(findOnPath('helm')),
 }, async () => {
-  const users = 'config.users.issuer=https://id.example,config.users.audience=app'
+  const issuer = { issuer: 'https://id.example', audience: 'app' }
+  const users = `config.users.issuer=${issuer.issuer},config.users.audience=${issuer.audience}`
   const args = `template plasma ${CHART} --set ${users},usersService.type=LoadBalancer`
   const { stdout, stderr } = await runProgram('helm', args.split(' '))
   const objects = parseAllDocuments(stdout).map((document) => document.toJS())
   const find = (kind: string, name: string) =>
     objects.find((each) => each.kind === kind && each.metadata.name === name) ?? assert.fail(stderr)
-  const environment = { POD_NAME: 'plasma-0', PLASMA_CLUSTER_SECRET: 'a secret of this test' }
   const text = find('ConfigMap', 'plasma').data['node.yaml']
-  const config = checkConfig({ file: 'node.yaml', text, environment, sets: [] })
-  assert.deepEqual([config.users?.host, config.users?.port], ['0.0.0.0', 2381])
+  const config = parse(text)
+  assert.deepEqual(config.users, { ...issuer, host: '0.0.0.0', port: 2381 })
   const { type, ports } = find('Service', 'plasma-users').spec
   assert.deepEqual([type, ports], ['LoadBalancer', [{ name: 'users', port: 2381 }]])
   const [container] = find('StatefulSet', 'plasma').spec.template.spec.containers
