@@ -105,6 +105,36 @@ function startGate(
   return { gate, etcdAuth: undefined }
 }
 
+/** The options for actors and end users, which are the same on both ports that serve them. */
+export function actorOptions(
+  spec: NodeSpec,
+  { external, platform, meter, log }: ReadyShard,
+  { catalog, tokens }: AccessControl,
+  thread: Pick<RosterAccess, 'confirmedRoster'>,
+) {
+  const { tree } = spec
+  return {
+    actors: actorServiceDeps(external, {
+      catalog,
+      node: tree.node,
+      timeoutMs: routerTimeoutMs(tree),
+      hasFlare: tree.flare !== undefined,
+      secrets: spec.tokens.secrets,
+      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
+      parsesInputs: () => !hasClusterVersion(thread, VERSION_0_4),
+    }),
+    endUsers: spec.users && {
+      ...spec.users,
+      ...{ clock: platform.clock, fetch: fetchJson, meter, log },
+      isOwnKey: async (kid: string) => (await tokens.keyring.verifier(kid)) !== undefined,
+    },
+    Transport: Http2Transport,
+    allowedOrigins: spec.allowedOrigins,
+    meter,
+    log,
+  }
+}
+
 export interface NodeClientServer extends ClientServer {
   readonly access: AccessControl
 }
@@ -124,7 +154,7 @@ export async function startClientServer(
     clock: platform.clock,
     roster,
   })
-  const { policy, tokens, audit, catalog } = access
+  const { policy, tokens, audit } = access
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const tracer = await openTracer(tree.node, log)
@@ -135,15 +165,7 @@ export async function startClientServer(
     tls: spec.tls?.identity,
     chainfire,
     flare,
-    actors: actorServiceDeps(ready.external, {
-      catalog,
-      node: tree.node,
-      timeoutMs: routerTimeoutMs(tree),
-      hasFlare: tree.flare !== undefined,
-      secrets: spec.tokens.secrets,
-      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
-      parsesInputs: () => !hasClusterVersion(thread, VERSION_0_4),
-    }),
+    ...actorOptions(spec, ready, access, thread),
     tracer,
     deployRefusal: spec.deployed.refusal,
     policy,
@@ -158,18 +180,9 @@ export async function startClientServer(
     backup: { ...backupDeps(spec, ready.external, thread), audit: audit && policy.store, log },
     random: platform.random,
     ...startGate(spec, shard, access, ready, roster),
-    endUsers: spec.users && {
-      ...spec.users,
-      ...{ clock: platform.clock, fetch: fetchJson, meter, log },
-      isOwnKey: async (kid) => (await tokens.keyring.verifier(kid)) !== undefined,
-    },
-    Transport: Http2Transport,
     limits: spec.clientLimits,
-    allowedOrigins: spec.allowedOrigins,
     memory: thread.memory,
     hasSpace: async () => (await health.space.run()) === undefined,
-    meter,
-    log,
     httpHandler: publicPages(
       {
         chainfire,

@@ -153,7 +153,7 @@ describe('end users', { timeout: 300_000 }, () => {
       [await tokenOf('ada', { aud: 'another-app' }), /another audience/],
       [await tokenOf('ada', { iss: 'https://evil.example/' }), /not a JWT of the issuer/],
       [await tokenOf('a\0b'), /subject must be printable/],
-      ['eyJ.garbage', /not a JWT of the issuer/],
+      ['eyJ.garbage', /not a signed JWT/],
     ] as const
     for (const [token, message] of tokens) {
       const call = browser(t, token).actor<Room>('room', 'ada').whoami()

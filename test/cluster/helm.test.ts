@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { parse, parseAllDocuments } from 'yaml'
+import { runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
 import {
   CONTRIB,
@@ -12,6 +14,7 @@ import {
   unlessContainers,
   WAIT_MS,
 } from '../support/container.ts'
+import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { codeBlocks } from '../support/guide.ts'
 import { Kubernetes, type Pod } from '../support/kubernetes.ts'
 import { Lab, type LabHost } from '../support/lab.ts'
@@ -25,6 +28,25 @@ const skip = unlessContainers(
   'kube-controller-manager',
   'curl',
 )
+
+test('with config.users, a separate Service has the port for end users', {
+  skip: unlessInstalled(findOnPath('helm')),
+}, async () => {
+  const issuer = { issuer: 'https://id.example', audience: 'app' }
+  const users = `config.users.issuer=${issuer.issuer},config.users.audience=${issuer.audience}`
+  const args = `template plasma ${CHART} --set ${users},usersService.type=LoadBalancer`
+  const { stdout, stderr } = await runProgram('helm', args.split(' '))
+  const objects = parseAllDocuments(stdout).map((document) => document.toJS())
+  const find = (kind: string, name: string) =>
+    objects.find((each) => each.kind === kind && each.metadata.name === name) ?? assert.fail(stderr)
+  const text = find('ConfigMap', 'plasma').data['node.yaml']
+  const config = parse(text)
+  assert.deepEqual(config.users, { ...issuer, host: '0.0.0.0', port: 2381 })
+  const { type, ports } = find('Service', 'plasma-users').spec
+  assert.deepEqual([type, ports], ['LoadBalancer', [{ name: 'users', port: 2381 }]])
+  const [container] = find('StatefulSet', 'plasma').spec.template.spec.containers
+  assert.deepEqual(container.ports.at(-1), { name: 'users', containerPort: 2381 })
+})
 
 describe('the Helm chart', { skip }, () => {
   let kubernetes: Kubernetes

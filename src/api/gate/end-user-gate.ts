@@ -35,9 +35,12 @@ export interface EndUserOptions extends UserTokenOptions, Omit<UserAccountOption
 }
 
 const { fullName, methods } = ActorsDefinition
-const OPEN_METHODS: readonly string[] = [methods.openSession, methods.call, methods.subscribe].map(
-  ({ name }) => name,
-)
+/** All that an end user may call. */
+export const USER_METHODS: readonly string[] = [
+  methods.openSession,
+  methods.call,
+  methods.subscribe,
+].map(({ name }) => name)
 /** Per generation. */
 const CACHED_TOKENS = 2048
 const SWEEP_MS = 1000
@@ -133,7 +136,7 @@ class EndUserGate implements Gate {
   #admitUser(caller: User, call: InterceptedCall, request: unknown): Rejection {
     const { service, name } = call.method
     const { handler = '' } = request as { readonly handler?: string }
-    if (service !== fullName || !OPEN_METHODS.includes(name) || isRepair(handler))
+    if (service !== fullName || !USER_METHODS.includes(name) || isRepair(handler))
       return this.#refuse('closed', CLOSED)
     const tooFast = caller.account.spend(call.requestBytes ?? 0)
     if (tooFast !== undefined) return tooFast
