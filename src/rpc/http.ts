@@ -3,6 +3,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Log } from '../base/ports.ts'
 import type { Status } from './grpc/status.ts'
+import { awaitTurn } from './input-pacer.ts'
 import { RequestBody } from './request-body.ts'
 
 export interface HttpResponse {
@@ -106,12 +107,20 @@ const DRAIN_FACTOR = 4
 
 /** The limit of a body outside the JSON gateway. */
 export const MAX_BODY_BYTES = 64 * 1024
+const PARSED_BYTES_PER_MS = 16 * 1024
 
 /**
  * Reads a request body. Resolves with a status as soon as it exceeds `MAX_BODY_BYTES`. The connection is
  * closed if the body is far too large.
  */
-export function readBody(request: IncomingMessage): Promise<Buffer | Status> {
+export async function readBody(request: IncomingMessage): Promise<Buffer | Status> {
+  const body = await receiveBody(request)
+  // Otherwise the bodies that end together would all be parsed in one turn.
+  if (Buffer.isBuffer(body)) await awaitTurn(body.length / PARSED_BYTES_PER_MS)
+  return body
+}
+
+function receiveBody(request: IncomingMessage): Promise<Buffer | Status> {
   return new Promise((resolve, reject) => {
     const body = new RequestBody(MAX_BODY_BYTES)
     let result: Buffer | Status | undefined

@@ -39,6 +39,15 @@ export function runPaced(peer: Peer, step: () => void, resume: () => void): bool
   return pacer.run(step, resume)
 }
 
+/** For work that follows a promise, and so cannot be measured. It counts as that of a client without credentials. */
+export function awaitTurn(estimateMs: number): Promise<void> {
+  return new Promise(function attempt(resolve) {
+    if (!untrusted.allows(() => attempt(resolve))) return
+    untrusted.spend(estimateMs)
+    resolve()
+  })
+}
+
 type Standing = Pick<MemoryAccount, 'isTrusted' | 'isEndUser'>
 
 /** One connection. It has one place in the budget's queue, however many of its calls wait. */

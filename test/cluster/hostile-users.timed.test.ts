@@ -1,0 +1,116 @@
+/** Three nodes keep serving while end users and anonymous clients attack all of them in every way at once. */
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { startIssuer } from '../../bench/issuer.ts'
+import { connect as connectBrowser } from '../../src/client/browser/index.ts'
+import { connect } from '../../src/client/index.ts'
+import { runProgram } from '../support/child.ts'
+import type { TestCluster } from '../support/cluster.ts'
+import type { note } from '../support/hostile/actors.ts'
+import type { Answers, Plan } from '../support/hostile/attack.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+
+const HOSTILE = join(import.meta.dirname, '../support/hostile')
+const SECONDS = 60
+const ACCOUNTS = 33
+const NODES = [0, 1, 2]
+/** The connections' 192 MiB, as much for running requests, and as much again for garbage. */
+const MAX_GROWTH_MIB = 3 * 192
+
+/** What each attack must have got, or else it has not taken place. */
+const EXPECTED: Readonly<Record<string, readonly string[]>> = {
+  'forged logins': ['unauthenticated'],
+  'denied inputs': ['denied', 'overloaded'],
+  "another's actor": ['denied', 'overloaded'],
+  'costly inputs': ['reply', 'overloaded'],
+  'invalid lists': ['invalid', 'overloaded'],
+  'stored replies': ['reply', 'overloaded'],
+  'large requests': ['200', '429'],
+  gRPC: ['7'],
+  'unread watches': ['begun'],
+  'broadcasts to itself': ['value'],
+  pings: ['sent'],
+}
+
+async function termsOf(cluster: TestCluster): Promise<string[]> {
+  const statuses = await Promise.all(NODES.map((i) => cluster.status(i)))
+  const groups = statuses.flatMap((status) => status?.shards.flatMap(({ groups }) => groups) ?? [])
+  return groups.map(({ group, term }) => `${group} ${term}`)
+}
+
+function mibOf(cluster: TestCluster, i: number, field: 'VmRSS' | 'VmHWM'): number {
+  const status = readFileSync(`/proc/${cluster.ready(i).pid}/status`, 'utf8')
+  return Math.round(Number(new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1]) / 1024)
+}
+
+/** Rejects with the first failure. Resolves to the times of the requests. */
+async function keepAsking(signal: AbortSignal, ask: () => Promise<unknown>): Promise<number[]> {
+  const times: number[] = []
+  for (; !signal.aborted; await sleep(50)) {
+    const startMs = performance.now()
+    await ask()
+    times.push(Math.round(performance.now() - startMs))
+  }
+  return times.sort((a, b) => a - b)
+}
+
+async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
+  const issuer = await startIssuer()
+  t.after(() => issuer.close())
+  const sets = ['shards=0', 'userThreads=1', `actors=["${HOSTILE}/actors.ts"]`, ...issuer.sets]
+  const started = await startIamCluster({ sets, usersPort })
+  const { cluster } = started
+  t.after(() => cluster.stop())
+  const root = await createFirstAdministrator(started)
+  const addresses = usersPort ? NODES.map((i) => cluster.usersEndpoint(i)) : cluster.endpoints
+  const operators = cluster.endpoints.map((each) => connect({ endpoints: [each], token: root }))
+  const pages = addresses.map((each) =>
+    connectBrowser({ endpoints: [`http://${each}`], token: issuer.tokenOf('ada') }),
+  )
+  t.after(() => Promise.all([...operators, ...pages].map((client) => client.close())))
+  const users = Array.from({ length: ACCOUNTS }, (_, i) => `eve-${i}-`)
+  for (const user of users) await operators[0]?.actors.call('note', user, 'fill')
+  const connections = await Promise.all(pages.map((page) => page.join('note', 'ada')))
+  const idsOf = () => connections.map(({ id }) => id)
+  const before = {
+    terms: await termsOf(cluster),
+    ids: idsOf(),
+    mib: NODES.map((i) => mibOf(cluster, i, 'VmRSS')),
+  }
+
+  const accounts = users.map((user) => ({ user, token: issuer.tokenOf(user) }))
+  const plan: Plan = { addresses, seconds: SECONDS, accounts }
+  const ended = new AbortController()
+  const args = [`${HOSTILE}/attack.ts`, JSON.stringify(plan)]
+  const attack = runProgram(process.execPath, args, { timeoutMs: 2000 * SECONDS })
+  const [{ stdout, stderr }, ...times] = await Promise.all([
+    attack.finally(() => ended.abort()),
+    ...operators.map(({ kv }) => keepAsking(ended.signal, () => kv.put('key', 'value'))),
+    ...pages.map((page) =>
+      keepAsking(ended.signal, () => page.actor<typeof note>('note', 'ada').touch()),
+    ),
+  ])
+
+  const answers: Answers = JSON.parse(stdout || assert.fail(stderr))
+  const growth = NODES.map((i) => mibOf(cluster, i, 'VmHWM') - Number(before.mib[i]))
+  const summary = times.map((all) => `${all.length} (${all[all.length >> 1]} to ${all.at(-1)} ms)`)
+  t.diagnostic(`puts and calls: ${summary.join(', ')}; growth: ${growth} MiB; ${stdout}`)
+  for (const [name, expected] of Object.entries(EXPECTED))
+    for (const answer of expected) assert.ok(answers[name]?.[answer], `${name} never got ${answer}`)
+  assert.deepEqual(
+    { terms: await termsOf(cluster), ids: idsOf() },
+    { terms: before.terms, ids: before.ids },
+  )
+  assert.ok(Math.max(...growth) < MAX_GROWTH_MIB, `the nodes have grown by ${growth} MiB`)
+  const calls = times.slice(operators.length).flat().length
+  assert.equal(await operators[0]?.actors.call('note', 'ada', 'count'), calls)
+  for (const i of NODES) assert.doesNotMatch(cluster.child(i).output, /^.*"level":"error".*$/m)
+}
+
+const options = { timeout: 240_000, skip: process.platform !== 'linux' && 'it reads /proc' }
+test('hostile load on the client port harms nobody else', options, (t) => withstand(t, false))
+test("hostile load on the users' port harms nobody else", options, (t) => withstand(t, true))

@@ -1,0 +1,138 @@
+/**
+ * A program that attacks the nodes of `actors.ts` in every way at once, for a while. It takes a `Plan` as JSON, and
+ * prints how often each attack got each answer.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { encodeFields } from '../../../src/rpc/grpc/service.ts'
+import { CallActorRequest } from '../../../src/rpc/proto/plasma/v1/actors.ts'
+import { callGrpc, forgedToken, openHttp2, post, RawSocket } from './clients.ts'
+import { SHAPES } from './shapes.ts'
+
+export interface Plan {
+  readonly addresses: readonly string[]
+  readonly seconds: number
+  /** Each attack takes its own. */
+  readonly accounts: readonly { readonly user: string; readonly token: string }[]
+}
+
+export type Answers = Record<string, Record<string, number>>
+
+interface Attacker {
+  readonly address: string
+  readonly user: string
+  readonly token: string
+  note(answer: string | number): void
+}
+
+const NESTED = SHAPES.nested(1_000_000)
+const INVALID_LIST = `[${'{},'.repeat(340_000)}0]`
+const LARGE = SHAPES['a long string'](256 * 1024)
+const SKETCH = SHAPES['a long string'](60_000)
+const FORGED = [{ alg: 'ES256' }, { alg: 'ES256', kid: 'unknown' }].map((header) =>
+  forgedToken(SHAPES['many numbers'](23_000), header),
+)
+
+const plan: Plan = JSON.parse(process.argv[2] ?? '')
+const times = <T>(length: number, make: (index: number) => T): T[] =>
+  Array.from({ length }, (_, index) => make(index))
+
+async function logIn({ address, token }: Attacker): Promise<RawSocket> {
+  const socket = await RawSocket.open(address)
+  await socket.logIn(token)
+  return socket
+}
+
+/** Sends one call after another, whatever the answer, until the socket is closed. */
+async function keepCalling(attacker: Attacker, path: string, body: string): Promise<void> {
+  const socket = await logIn(attacker)
+  while (socket.isOpen) {
+    attacker.note(await socket.begin('call', path, body, { idempotencyKey: `${Math.random()}` }))
+    await sleep(50)
+  }
+}
+
+/** Each is repeated, against each node. */
+const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
+  async 'forged logins'({ address, note }) {
+    const sockets = await Promise.all(times(300, () => RawSocket.open(address)))
+    const logins = sockets.map((socket, index) => socket.logIn(FORGED[index % 2] as string))
+    for (const answer of await Promise.all(logins)) note(answer)
+    for (const { socket } of sockets) socket.terminate()
+    await sleep(3000)
+  },
+  'denied inputs': (attacker) => keepCalling(attacker, 'vault/a/open', NESTED),
+  "another's actor": (attacker) => keepCalling(attacker, 'note/ada/accept', LARGE),
+  'costly inputs': (attacker) => keepCalling(attacker, `note/${attacker.user}/accept`, NESTED),
+  'invalid lists': (attacker) => keepCalling(attacker, `note/${attacker.user}/order`, INVALID_LIST),
+  'stored replies': (attacker) => keepCalling(attacker, `note/${attacker.user}/edit`, ''),
+  async 'large requests'({ address, user, token, note }) {
+    const authorization = `Bearer ${token}`
+    const send = () => post(address, `/v1/actors/note/${user}/count`, LARGE, { authorization })
+    for (const status of await Promise.all(times(8, send))) note(status)
+    await sleep(200)
+  },
+  async gRPC({ address, token, note }) {
+    const session = openHttp2(address)
+    const call = { kind: 'vault', key: 'a', handler: 'open', input: NESTED, idempotencyKey: 'k' }
+    const message = encodeFields(CallActorRequest, {
+      ...call,
+      session: Buffer.alloc(0),
+      sequence: 0n,
+      ackedBelow: 0n,
+    })
+    const renew = () =>
+      callGrpc(session, '/etcdserverpb.Lease/LeaseKeepAlive', Buffer.alloc(0), token)
+    const calls = [callGrpc(session, '/plasma.v1.Actors/Call', message, token), ...times(20, renew)]
+    for (const code of await Promise.all(calls)) note(code)
+    session.destroy()
+    await sleep(300)
+  },
+  async 'unread watches'(attacker) {
+    const socket = await logIn(attacker)
+    socket.socket.pause()
+    for (let from = 0; from < 120; from++, await sleep(100))
+      void socket.begin('watch', `note/${attacker.user}/read`, `${from}`)
+    attacker.note('begun')
+    await sleep(10_000)
+    socket.socket.terminate()
+  },
+  async 'broadcasts to itself'(attacker) {
+    const sockets = await Promise.all(times(20, () => logIn(attacker)))
+    for (const each of sockets) attacker.note(await each.begin('connect', `note/${attacker.user}`))
+    const [sender, ...others] = sockets as [RawSocket, ...RawSocket[]]
+    for (const { socket } of others) socket.pause()
+    for (let count = 0; count < 300; count++, await sleep(30))
+      void sender.ask(1, `{"type":"broadcast","id":1,"name":"sketch"}\n${SKETCH}`)
+    for (const { socket } of sockets) socket.terminate()
+  },
+  async pings({ address, note }) {
+    const { socket, isOpen } = await RawSocket.open(address)
+    for (let count = 0; count < 2000 && isOpen; count++) socket.ping()
+    note('sent')
+    await sleep(2000)
+    socket.terminate()
+  },
+}
+
+const answers: Answers = {}
+const accounts = [...plan.accounts]
+for (const [name, attack] of Object.entries(ATTACKS)) {
+  const counts: Answers[string] = {}
+  answers[name] = counts
+  const note = (answer: string | number): void => {
+    counts[answer] = (counts[answer] ?? 0) + 1
+  }
+  for (const address of plan.addresses) {
+    const account = accounts.pop()
+    if (account === undefined) throw new Error('the plan has too few accounts')
+    void repeat(() => attack({ address, ...account, note }))
+  }
+}
+
+async function repeat(attack: () => Promise<void>): Promise<never> {
+  for (;;) await Promise.all([attack(), sleep(100)])
+}
+
+await sleep(1000 * plan.seconds)
+process.stdout.write(JSON.stringify(answers), () => process.exit())
