@@ -15,8 +15,14 @@ export const FIRST_VERSION = 21
 /** That of Plasma 0.3. Its additions to formats are written only once the cluster has reached it. */
 export const VERSION_0_3 = 22
 
-/** The cluster versions of this build. `min` is the `max` of the previous minor release. */
-export const VERSIONS: VersionRange = { min: 21, max: 22 }
+/** That of Plasma 0.4, likewise. */
+export const VERSION_0_4 = 23
+
+/**
+ * The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. It stays 21 until
+ * the release of 0.4 removes the upgrade from 0.2.0.
+ */
+export const VERSIONS: VersionRange = { min: 21, max: 23 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max

@@ -1,4 +1,4 @@
-/** The previous release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
+/** An earlier release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
 
 import assert from 'node:assert/strict'
 import { globSync, statSync, writeFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import type { UpgradeStatus } from '../../src/client/membership/members.ts'
 import { account, ledger } from '../releases/actors.ts'
 import { buildRelease, unlessInHistory } from '../releases/build.ts'
 import { Load } from '../releases/load.ts'
-import { PREVIOUS } from '../releases/releases.ts'
+import { OWN_VERSION, PREVIOUS, type Release } from '../releases/releases.ts'
 import { actorFile, OWN_LIBRARIES, visit } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
@@ -23,13 +23,16 @@ const TOO_EARLY = /until the upgrade is finalized; run plasma upgrade finalize/
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
 
-const nextVersion = PREVIOUS.clusterVersion + 1
-const skip = unlessInHistory(PREVIOUS)
+for (const previous of PREVIOUS) {
+  const name = `upgrades from ${previous.release}, rolls back, upgrades and finalizes under load`
+  it(name, { skip: unlessInHistory(previous) }, (t) => upgradeFrom(t, previous))
+}
 
-it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under load`, {
-  skip,
-}, async (t) => {
-  const { program: old, libraries } = await buildRelease(PREVIOUS)
+async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
+  const { program: old, libraries } = await buildRelease(previous)
+  // The features of 0.3 must either be refused until the finalization, or work throughout.
+  const has0_3 = !previous.release.startsWith('0.2.')
+  const oldCode = has0_3 ? 'workflows' : 'actors'
   const iam = await startIamCluster({ program: old, sets: ['shards=0'] })
   const { cluster } = iam
   let phase: string | undefined = 'the start'
@@ -40,7 +43,11 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
     return cluster.stop()
   })
   await createFirstAdministrator(iam)
-  await cluster.run(['deploy', actorFile('actors')], old)
+  await cluster.run(['deploy', actorFile(oldCode)], old)
+
+  // The same bundle again would be no new deployment.
+  const changedCode = join(cluster.directory, 'changed.js')
+  writeFileSync(changedCode, `export * from '${actorFile(oldCode)}'\nglobalThis.isChanged = true`)
 
   const visitors = Array.from({ length: VISITORS }, (_, i) => `visitor ${i}`)
   await visit(cluster, 'old', visitors, libraries)
@@ -63,8 +70,8 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
   }
   const upgrade = async (command: string): Promise<UpgradeStatus> =>
     JSON.parse(await cluster.run(['upgrade', command]))
-  const deploy = (name: Parameters<typeof actorFile>[0], via = 0, program = PLASMA) =>
-    cluster.run(['deploy', actorFile(name), '--endpoints', cluster.node(via).endpoint], program)
+  const deploy = (name: Parameters<typeof actorFile>[0]) =>
+    cluster.run(['deploy', actorFile(name), '--endpoints', cluster.node(0).endpoint])
   async function backUp(name: string, program: string): Promise<Backup> {
     const checks = loads.map((load) => load.checkpoint())
     const file = join(cluster.directory, name)
@@ -83,33 +90,52 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
       )
   }
   await depositOnce()
+  const rounds = { written: 0, checked: 0 }
+  async function writeSince0_3(): Promise<void> {
+    const n = ++rounds.written
+    for (const service of since0_3) await service.write(n)
+  }
+  async function checkSince0_3(): Promise<void> {
+    while (rounds.checked < rounds.written) {
+      const n = ++rounds.checked
+      for (const service of since0_3) await service.check(n)
+    }
+  }
+  if (has0_3) await writeSince0_3()
   await progress()
   const oldBackup = await backUp('old', old)
 
   await install(PLASMA, 0)
   const { members } = await upgrade('status')
   assert.deepEqual(
-    members.map(({ versions }) => versions?.max === nextVersion),
+    members.map(({ versions }) => versions?.max === OWN_VERSION),
     [true, false, false],
   )
   await assert.rejects(upgrade('finalize'), /n2, n3 cannot run cluster version/)
-  await assert.rejects(deploy('workflows'), TOO_EARLY)
+  if (has0_3) await writeSince0_3()
+  else await assert.rejects(deploy('workflows'), TOO_EARLY)
   await install(PLASMA, 1, 'SIGKILL')
   // Either release coordinates a deployment on both, and for the other's command.
-  await deploy('actors', 2)
+  await cluster.run(['deploy', changedCode, '--endpoints', cluster.node(2).endpoint])
   await cluster.run(['deploy', 'rollback', '--endpoints', cluster.node(0).endpoint], old)
   await install(PLASMA, 2)
 
-  // After a rollback, the old release would run no actor at all.
-  await assert.rejects(deploy('notes'), TOO_EARLY)
-  await assert.rejects(client.actor(ledger, 'early').enter('.'.repeat(70_000)), TOO_EARLY)
-  await assert.rejects(page.join('ledger', 'early'), TOO_EARLY)
+  if (has0_3) await writeSince0_3()
+  else {
+    // After a rollback, the old release would run no actor at all.
+    await assert.rejects(deploy('notes'), TOO_EARLY)
+    await assert.rejects(client.actor(ledger, 'early').enter('.'.repeat(70_000)), TOO_EARLY)
+    await assert.rejects(page.join('ledger', 'early'), TOO_EARLY)
+  }
   await depositOnce()
   const newBackup = await backUp('new', PLASMA)
 
   const leader = await cluster.leader()
   for (const i of [0, 1, 2]) await install(old, (leader + i) % 3, i === 0 ? 'SIGKILL' : 'SIGTERM')
   await depositOnce()
+  // The old release reads what this build has written.
+  await checkSince0_3()
+  if (has0_3) await writeSince0_3()
 
   for (const i of [0, 1]) await install(PLASMA, i)
   phase = 'SIGTERM of n3'
@@ -117,14 +143,14 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
   await progress()
   await assert.rejects(upgrade('finalize'), /n3 did not report a version/)
   await install(PLASMA, 2)
-  assert.equal((await upgrade('status')).clusterVersion, PREVIOUS.clusterVersion)
+  assert.equal((await upgrade('status')).clusterVersion, previous.clusterVersion)
   phase = 'the finalization'
-  for (const _ of [1, 2]) assert.equal((await upgrade('finalize')).clusterVersion, nextVersion)
+  for (const _ of [1, 2]) assert.equal((await upgrade('finalize')).clusterVersion, OWN_VERSION)
   await progress()
   // The old command verifies what it receives.
   await assert.rejects(backUp('finalized', old), /install a newer release/)
   await deploy('workflows')
-  for (const service of since0_3) await service.write(1)
+  await writeSince0_3()
   writeFileSync(gate, '')
 
   phase = 'SIGKILL of n2'
@@ -140,7 +166,7 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
 
   phase = undefined
   await depositOnce()
-  for (const service of since0_3) await service.check(1)
+  await checkSince0_3()
   for (const load of loads) {
     await load.connected.checkOrder(0)
     await load.check()
@@ -164,7 +190,7 @@ it(`upgrades from ${PREVIOUS.release}, rolls back, upgrades and finalizes under 
       [],
     )
   })
-})
+}
 
 interface Backup {
   readonly file: string

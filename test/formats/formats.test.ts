@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { VERSION_0_3, VERSIONS } from '../../src/base/versions.ts'
+import { FIRST_VERSION, VERSION_0_3, VERSION_0_4, VERSIONS } from '../../src/base/versions.ts'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
@@ -32,6 +32,13 @@ for (const [name, file] of Object.entries(dump)) {
 
 test('the build supports the cluster version of the last release', () => {
   assert.ok(RELEASES.some(({ isUpgradable }) => isUpgradable))
+})
+
+test('each release has the cluster version that is named after it', () => {
+  const named: Record<string, number> = { 0.2: FIRST_VERSION, 0.3: VERSION_0_3, 0.4: VERSION_0_4 }
+  for (const { release, clusterVersion } of RELEASES)
+    assert.equal(clusterVersion, named[release.split('.', 2).join('.')], release)
+  assert.equal(VERSIONS.max, Math.max(...Object.values(named)))
 })
 
 test('a backup can get a new type of frame', () => {

@@ -29,12 +29,21 @@ export const RELEASES: readonly Release[] = files.map((file) => {
   }
 })
 
-/** The newest release with an earlier cluster version than this build's. */
-export const PREVIOUS: Release = must(
-  RELEASES.filter(({ clusterVersion }) => clusterVersion < VERSIONS.max)
-    .sort((a, b) => a.release.localeCompare(b.release, 'en', { numeric: true }))
-    .at(-1),
-  'an earlier release is recorded',
+/** The cluster version to which this build finalizes an upgrade. */
+export const OWN_VERSION = VERSIONS.max
+
+const newestWith = (version: number): Release =>
+  must(
+    RELEASES.filter(({ clusterVersion }) => clusterVersion === version)
+      .sort((a, b) => a.release.localeCompare(b.release, 'en', { numeric: true }))
+      .at(-1),
+    'each earlier cluster version has a recorded release',
+  )
+
+/** The newest release of each earlier cluster version that this build supports. */
+export const PREVIOUS: readonly Release[] = Array.from(
+  { length: VERSIONS.max - VERSIONS.min },
+  (_, i) => newestWith(VERSIONS.min + i),
 )
 
 /** The writes to each service in a release's data. */
