@@ -35,6 +35,7 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
     rejoin:
       options.rejoin || (options.rejoinIfEmpty === parsed.config.node && isEmpty(parsed.config)),
     locate: (path) => parsed.merged.locate(path),
+    variablesIn: (value) => parsed.merged.variablesIn(value),
     version: versionOfPackage(),
   })
   const shutdown = (force: boolean): void => {

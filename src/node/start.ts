@@ -46,6 +46,8 @@ export interface StartOptions extends JoinOptions {
   readonly version: string
   /** Where the config has a key, for errors. */
   locate(path: readonly string[]): string
+  /** The environment variables from which the config file has built a value. */
+  variablesIn(value: string): readonly string[]
 }
 
 export interface RunningNode {
@@ -64,7 +66,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
   logSizing(file, log)
-  const processes = new ActorProcesses({ ...telemetry, config: file, locate: options.locate })
+  const { locate, variablesIn } = options
+  const processes = new ActorProcesses({ ...telemetry, config: file, locate, variablesIn })
   const configured = await processes.loadConfigured()
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { getPriority } from 'node:os'
@@ -16,9 +16,19 @@ import { MISTAKES } from '../support/faulty-actors.ts'
 
 const WAIT_MS = 60_000
 
+/** The config file builds the cluster secret from the first two. */
+const WITHHELD = {
+  FIRST_HALF: 'a secret that actors',
+  SECOND_HALF: 'must not see',
+  A_COPY: 'of a secret that actors must not see',
+  PLASMA_TOKEN: 'a token',
+  PLASMA_ETCD_PASSWORD: 'a password',
+  PLASMA_LOG_SLOW_MS: '60000',
+  ETCDCTL_USER: 'root:a password',
+}
+
 let cluster: TestCluster
 let client: PlasmaClient
-let secret: string
 /** Answers a request with its path, once the test lets it. */
 const requests: { readonly path: string; answer(): void }[] = []
 const api = createServer(({ url = '' }, response) => {
@@ -55,15 +65,29 @@ async function host() {
   return { pid, environment, node, parent }
 }
 
+/** Only a process that starts after the store has been opened can inherit its files. */
+function assertHasNoFiles({ pid, parent }: { pid: number; parent: number }): void {
+  const files = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
+  assert.deepEqual(
+    files.filter((file) => file.startsWith(cluster.directory)),
+    [],
+  )
+  assert.match(readFileSync('/proc/locks', 'utf8'), RegExp(`POSIX +ADVISORY +WRITE +${parent} `))
+}
+
 before(async () => {
   await once(api.listen(0, '127.0.0.1'), 'listening')
-  secret = 'a secret that actors must not see'
-  process.env.PLASMA_CLUSTER_SECRET = secret
+  Object.assign(process.env, WITHHELD, { PAYMENTS_KEY: 'for an effect' })
   const file = join(import.meta.dirname, '../support/faulty-actors.ts')
   const limits = ['handlerTimeoutMs=1000', `actorMemoryBytes=${2 ** 29}`]
   // A loaded machine must not cause an election. The restart of a leader's thread still would.
   const sets = ['userThreads=1', `actors=[${file}]`, 'raft.electionTicks=30']
-  cluster = await TestCluster.start({ sets: [...sets, ...limits.map((each) => `limits.${each}`)] })
+  cluster = await TestCluster.create({ sets: [...sets, ...limits.map((each) => `limits.${each}`)] })
+  for (const { file } of cluster.nodes) {
+    const text = readFileSync(file, 'utf8')
+    writeFileSync(file, text.replace(/secret: ".*?"/, 'secret: $FIRST_HALF $SECOND_HALF'))
+  }
+  await Promise.all(cluster.nodes.map((_, i) => cluster.startNode(i)))
   client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
 })
 
@@ -73,16 +97,27 @@ after(async () => {
   await cluster?.stop()
 })
 
-test('actors run in a child with a lower priority, without the store or the secret', async () => {
+test('actors run in a child with a lower priority, without the store or credentials', async () => {
   const { pid, environment, node, parent } = await host()
   assert.ok(node >= 0 && getPriority(pid) > getPriority(parent))
-  assert.ok(readFileSync(`/proc/${parent}/environ`, 'utf8').includes(secret))
-  assert.ok(!JSON.stringify(environment).includes(secret))
-  const files = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
+  const inherited = readFileSync(`/proc/${parent}/environ`, 'utf8')
+  assert.ok(Object.keys(WITHHELD).every((name) => inherited.includes(`${name}=`)))
   assert.deepEqual(
-    files.filter((file) => file.startsWith(cluster.directory)),
-    [],
+    Object.keys(environment).filter((name) => name in WITHHELD || name === 'PAYMENTS_KEY'),
+    ['PAYMENTS_KEY'],
   )
+  assertHasNoFiles({ pid, parent })
+})
+
+test('a deployment is refused if an effect declares a secret that it would not get', async () => {
+  const deploy = (secret: string) => {
+    const source = `import { defineDurableActor, defineEffect, resultHandler, z } from 'plasma-cluster/actors'
+      const pay = defineEffect({ name: 'pay', input: z.void(), output: z.void(), secrets: ['${secret}'], run: async () => {} })
+      export default defineDurableActor({ kind: 'other', state: z.object({}), handlers: { paid: resultHandler(pay, () => {}) } })`
+    return client.deployments.deploy({ file: 'other.js', bytes: deflateSync(source) })
+  }
+  await assert.rejects(deploy('PLASMA_TOKEN'), /PLASMA_TOKEN.*begins with PLASMA_.*another name/s)
+  await assert.rejects(deploy('A_COPY'), /A_COPY.*holds the cluster secret.*a value of its own/s)
 })
 
 test('what actor code prints or throws later is logged, at a bounded rate', async () => {
@@ -108,6 +143,7 @@ test('a gradual leak replaces the process, and no call is blamed', async () => {
   }
   await call('a', 'keep')
   assert.ok(!isLogged(/actor code ended its process/))
+  assertHasNoFiles(await host())
 })
 
 test('code that ends its process is named, causes no election, and ends no watch', async () => {
@@ -151,8 +187,9 @@ test('effects finish on their old process after a deployment, and before their n
   const source = `import { defineDurableActor, z } from 'plasma-cluster/actors'
     export default defineDurableActor({ kind: 'other', state: z.object({}), handlers: {} })`
   await client.deployments.deploy({ file: 'other.js', bytes: deflateSync(source) })
-  const { pid, node } = await host()
+  const { pid, node, parent } = await host()
   assert.notEqual(pid, old.pid)
+  assertHasNoFiles({ pid, parent })
   await startEffect('stopped')
   await eventually('the effect runs', () => requestsFor('stopped').length)
   const stopped = cluster.child(node).stop('SIGTERM', WAIT_MS)

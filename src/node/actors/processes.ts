@@ -17,6 +17,7 @@ import type { CheckTask } from '../deploy/check.ts'
 import { withDirectoryErrors } from '../disk/data-directory.ts'
 import { makeDirectory } from '../os/directories.ts'
 import type { NodeSpec } from '../spec.ts'
+import { actorEnvironment } from './environment.ts'
 import { parseActivity } from './guard.ts'
 import { IncidentLog } from './incidents.ts'
 import type { Code, Description } from './load.ts'
@@ -31,6 +32,7 @@ export interface ActorProcessesDeps {
   readonly log: Log
   readonly meter: Meter
   locate(path: readonly string[]): string
+  variablesIn(value: string): readonly string[]
 }
 
 export class ActorProcesses implements UserShardDeps {
@@ -140,11 +142,12 @@ export class ActorProcesses implements UserShardDeps {
   }
 
   createProcess(): ActorProcess {
-    const { config, log } = this.#deps
+    const { config, log, variablesIn } = this.#deps
+    const secrets = [config.cluster.secret].flat()
     return new ActorProcess({
       main: packageFile('src/runtime/threads/process-main.ts'),
       module: { filename: packageFile('src/node/actors/thread.ts'), name: 'runThread' },
-      environment: environmentWithout([config.cluster.secret].flat()),
+      environment: actorEnvironment(secrets, secrets.flatMap(variablesIn)),
       memoryBytes: actorMemoryOf(config),
       activityMs: config.limits.handlerTimeoutMs,
       directory: config.data,
@@ -181,11 +184,4 @@ export class ActorProcesses implements UserShardDeps {
   #news({ roster, deployed }: NodeSpec): News {
     return { roster, status: deployed.status, verdicts: this.#incidents.verdicts }
   }
-}
-
-/** Effects get their secrets from the environment, but must not find the cluster's there. */
-function environmentWithout(secrets: readonly string[]): NodeJS.ProcessEnv {
-  const isKept = ([name, value = '']: [string, string | undefined]): boolean =>
-    name !== 'PLASMA_PARENT_FD' && !secrets.some((secret) => value.includes(secret))
-  return Object.fromEntries(Object.entries(process.env).filter(isKept))
 }

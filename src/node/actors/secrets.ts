@@ -1,5 +1,7 @@
 /** The secrets of an effect, which must not be stored. A message is edited; a value is never changed. */
 
+import { explainMissing } from './environment.ts'
+
 /** A shorter secret is often a part of an ID by chance, so it does not count next to a letter or a digit. */
 const MIN_UNIQUE_LENGTH = 12
 const ALPHANUMERIC = /[A-Za-z0-9]/
@@ -18,7 +20,10 @@ export class Secrets {
     const values: Record<string, string> = {}
     for (const name of this.#names) {
       const value = this.#environment[name]
-      if (!value) throw new Error(`${name} is not set; add it to the environment of every node`)
+      if (!value) {
+        const { problem, remedy } = explainMissing(name)
+        throw new Error(`${name} ${problem}; ${remedy}`)
+      }
       values[name] = value
     }
     return values

@@ -19,12 +19,16 @@ export interface ConfigSources {
   readonly sets: readonly string[]
 }
 
+const VARIABLE = /\$(?:\{(\w+)(?::-([^}]*))?\}|([A-Za-z_]\w*))/g
+
 type Tree = { [key: string]: unknown }
 
 export interface MergedConfig {
   readonly values: unknown
   /** The origin of the value at this path, or of its nearest existing parent. */
   locate(path: readonly PropertyKey[]): string
+  /** The environment variables from which the file has built this value. */
+  variablesIn(value: string): readonly string[]
 }
 
 /** Parses YAML and expands its variables. `fix` is the hint for syntax errors. Throws `ConfigError`. */
@@ -33,17 +37,24 @@ export function readExpanded(
   fix?: string,
 ): MergedConfig {
   const problems: ConfigProblem[] = []
+  const variables = new Map<string, readonly string[]>()
+  const variablesIn = (value: string) => variables.get(value) ?? []
   const { values, locate } = readDocument(file, text, {
     ...(fix !== undefined && { fix }),
-    replace: (value, location) => substituteVariables(value, location, environment, problems),
+    replace(written, location) {
+      const value = substituteVariables(written, location, environment, problems)
+      const names = [...written.matchAll(VARIABLE)].flatMap((match) => match[1] ?? match[3] ?? [])
+      variables.set(value, [...variablesIn(value), ...names])
+      return value
+    },
   })
   if (problems.length > 0) throw new ConfigError(problems)
-  return { values: values ?? {}, locate }
+  return { values: values ?? {}, locate, variablesIn }
 }
 
 export function mergeSources(sources: ConfigSources): MergedConfig {
   const document = readExpanded(sources, 'compare with examples/three-nodes/n1.yaml')
-  const { values } = document
+  const { values, variablesIn } = document
   const overridden = new Map<string, string>()
   if (isTree(values)) {
     for (const { path, text, location } of overrides(sources)) {
@@ -53,7 +64,7 @@ export function mergeSources(sources: ConfigSources): MergedConfig {
   }
   const locate = (path: readonly PropertyKey[]): string =>
     overridden.get(path.join('.')) ?? document.locate(path)
-  return { values, locate }
+  return { values, locate, variablesIn }
 }
 
 /** YAML, except where that would turn a string into something else: it reads `::` as a map and `[::1]` as a list. */
@@ -69,8 +80,7 @@ function substituteVariables(
   environment: Environment,
   problems: ConfigProblem[],
 ): string {
-  const pattern = /\$(?:\{(\w+)(?::-([^}]*))?\}|([A-Za-z_]\w*))/g
-  return text.replace(pattern, (_match, braced, fallback, bare) => {
+  return text.replace(VARIABLE, (_match, braced, fallback, bare) => {
     const name: string = braced ?? bare
     const value = environment[name] ?? fallback
     if (value !== undefined) return value

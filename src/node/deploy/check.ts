@@ -11,6 +11,7 @@ import {
 } from '../../core/durable/findings.ts'
 import { abbreviate } from '../../core/durable/limits.ts'
 import type { RunUserCode } from '../../core/durable/types.ts'
+import { explainMissing } from '../actors/environment.ts'
 import { loadDeployed } from '../actors/load.ts'
 import type { DeployedCode } from './bundles.ts'
 
@@ -37,11 +38,12 @@ export async function beginCheck(task: CheckTask): Promise<CheckOutput> {
   for (const { kind, handlers } of begun.kinds.values()) {
     for (const effect of new Set(Object.values(handlers).flatMap(({ effect }) => effect ?? []))) {
       for (const name of effect.secrets.filter((name) => !process.env[name])) {
+        const { problem, remedy } = explainMissing(name)
         addFinding(findings, {
           kind,
           subject: abbreviate(`secret ${name} of effect ${effect.name}`),
-          problem: 'it is not set on every node',
-          remedy: 'add it to the environment of those nodes, and restart them',
+          problem: `it ${problem}`,
+          remedy,
           count: 1,
           examples: [task.node],
           isOld: false,

@@ -6,6 +6,7 @@
 import { writeFileSync, writeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { ActivityFile } from './activity-file.ts'
+import { closeInheritedFiles } from './inherited-files.ts'
 import { startPool, type WorkerModule } from './pool.ts'
 import { LEAKED, PROCESS_FDS } from './protocol.ts'
 
@@ -38,6 +39,7 @@ function watchMemory(): void {
   }, MEMORY_CHECK_MS)
 }
 
+closeInheritedFiles()
 const { module, memoryBytes } = JSON.parse(process.argv[2] ?? '') as {
   module: WorkerModule
   memoryBytes: number

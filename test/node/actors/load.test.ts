@@ -118,7 +118,13 @@ test('the node learns of problems from the actor process, also if a file ends th
   for (const [args, message] of cases) {
     const { config, merged } = project(...args)
     const locate = (path: readonly string[]) => merged.locate(path)
-    const processes = new ActorProcesses({ config, locate, log: NOOP_LOG, meter: NOOP_METER })
+    const processes = new ActorProcesses({
+      config,
+      locate,
+      variablesIn: () => [],
+      log: NOOP_LOG,
+      meter: NOOP_METER,
+    })
     await assert.rejects(processes.loadConfigured(), { name: 'ConfigError', message })
   }
 })

@@ -120,6 +120,7 @@ describe('a data directory in another format is rejected and left untouched', ()
   const start = (options: Partial<JoinOptions>) => (data: string) =>
     startNode(configOf(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }), {
       locate: () => 'config',
+      variablesIn: () => [],
       rejoin: false,
       updateSettings: false,
       version: '0',
