@@ -19,7 +19,10 @@ export interface Gate extends MessageInterceptor {
   readonly etcdAuthorizer?: KeyAuthorizer | undefined
 }
 
-/** Further decisions for an admitted call, when its permissions depend on stored state. */
+/**
+ * Further decisions for an admitted call, when its permissions depend on stored state. The call of an end user is denied
+ * everything, whether it was admitted or not.
+ */
 export interface KeyAuthorizer {
   /** Decides and audits, as `admit` does. */
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection

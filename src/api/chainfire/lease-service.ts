@@ -10,7 +10,7 @@ import {
   type StreamingHandler,
   service,
 } from '../../rpc/grpc/service.ts'
-import { Code, Status } from '../../rpc/grpc/status.ts'
+import { Status } from '../../rpc/grpc/status.ts'
 import {
   LeaseDefinition,
   type LeaseKeepAliveRequest,
@@ -18,6 +18,7 @@ import {
   LeaseLeasesResponse,
 } from '../../rpc/proto/etcdserverpb/lease.ts'
 import { toNumber } from '../limits.ts'
+import { DENIED } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { encodeRepeated } from './encoded-pairs.ts'
 import { ETCD_ERRORS, statusOf } from './errors.ts'
@@ -147,8 +148,8 @@ function keepAliveHandler(
         enqueue(ID, false)
       },
       // A forbidden lease is reported as missing, unless the caller may renew none.
-      rejected({ ID }, { code }) {
-        if (code !== Code.PERMISSION_DENIED) return false
+      rejected({ ID }, status) {
+        if (status !== DENIED) return false
         if (!hasAdmitted && !gate.authorizer?.allows(call, RENEW_ANY)) return false
         enqueue(ID, true)
         return true

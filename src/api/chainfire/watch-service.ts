@@ -5,7 +5,7 @@
 
 import { EMPTY, exactBytes } from '../../base/bytes.ts'
 import { type Method, type StreamingHandler, service } from '../../rpc/grpc/service.ts'
-import { Code, type Status } from '../../rpc/grpc/status.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
@@ -15,7 +15,7 @@ import {
 } from '../../rpc/proto/etcdserverpb/watch.ts'
 import { TurnBudget } from '../../rpc/turn-budget.ts'
 import { toNumber } from '../limits.ts'
-import { INVALID_TOKEN, NO_USER } from './auth/errors.ts'
+import { DENIED, INVALID_TOKEN, NO_USER } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { ETCD_ERRORS } from './errors.ts'
 import { headerOf } from './membership.ts'
@@ -37,16 +37,16 @@ const ZERO_BYTE = Uint8Array.of(0)
 /** A larger ID would be rounded in the responses. */
 const ID_TOO_LARGE = 'watch_id must be between -(2^53 - 1) and 2^53 - 1'
 
-/** With the codes' names in grpc-go. An etcd client logs in again and repeats the request. */
-const LOGIN_ERRORS = new Map([
+/** With the codes' names in grpc-go. After the last two, an etcd client logs in again and repeats the request. */
+const CANCELING = new Map([
+  [DENIED, 'PermissionDenied'],
   [NO_USER, 'InvalidArgument'],
   [INVALID_TOKEN, 'Unauthenticated'],
 ])
 
 /** Undefined for a status that ends the whole stream instead of one watch. */
 function cancelReasonOf(status: Status): string | undefined {
-  const name =
-    status.code === Code.PERMISSION_DENIED ? 'PermissionDenied' : LOGIN_ERRORS.get(status)
+  const name = CANCELING.get(status)
   return name && `rpc error: code = ${name} desc = ${status.message}`
 }
 

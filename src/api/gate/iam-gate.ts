@@ -34,6 +34,7 @@ import {
   trustPeer,
 } from '../access/gate.ts'
 import { ANONYMOUS, type AnyRule, type RequiredAccess } from '../access/rule.ts'
+import { DENIED as ETCD_DENIED } from '../chainfire/auth/errors.ts'
 import { actorRules, type KindLookup } from '../durable/rules.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
 import { type Decide, isStream, OpenStreams } from './open-streams.ts'
@@ -67,8 +68,7 @@ const NO_RULE = new Status(
   Code.PERMISSION_DENIED,
   'iam: denied: this method has no authorization rule',
 )
-/** etcd clients compare this text. */
-const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
+const NO_PRINCIPAL = new Status(Code.PERMISSION_DENIED, 'iam: denied: the caller is no principal')
 
 /** Never sent: a denial that rests on a copy of the policy which may lack a new grant. */
 const UNCONFIRMED = new Status(Code.PERMISSION_DENIED, 'iam: denied')
@@ -160,15 +160,18 @@ export class IamGate implements Gate, Authorizer {
   }
 
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
+    if (!hasPrincipal(call)) return NO_PRINCIPAL
     return this.#authorize(call, admittedCaller(call), required, false)
   }
 
   allows(call: InterceptedCall, required: RequiredAccess): boolean {
     const { snapshot } = this.#policy
-    return snapshot !== undefined && decide(snapshot, this.#toRequest(call, required)).allowed
+    if (snapshot === undefined || !hasPrincipal(call)) return false
+    return decide(snapshot, this.#toRequest(call, required)).allowed
   }
 
   scopesOf(call: InterceptedCall, { action, resource }: RequiredAccess): readonly Scope[] {
+    if (!hasPrincipal(call)) return []
     if (this.allows(call, { action, resource })) return [{}]
     const scopes = new Map<string, Scope>()
     for (const { scope } of this.#policy.snapshot?.grantsOf(admittedCaller(call).principal)
@@ -300,6 +303,9 @@ export class IamGate implements Gate, Authorizer {
     return status
   }
 }
+
+/** False for an end user, and for a call that an outer gate has refused. */
+const hasPrincipal = (call: InterceptedCall): boolean => callerOf(call)?.principal !== undefined
 
 const admittedCaller = (call: InterceptedCall): Caller =>
   must(callerOf(call), 'an admitted call has a caller')

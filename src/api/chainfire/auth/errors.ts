@@ -21,6 +21,7 @@ export const MAX_PASSWORD_LENGTH = 1024
 
 export const NO_USER = invalid('user name is empty')
 export const INVALID_TOKEN = etcd(Code.UNAUTHENTICATED, 'invalid auth token')
+/** The caller lacks a permission for this request. Unlike other refusals with this code, it need not end a stream. */
 export const DENIED = etcd(Code.PERMISSION_DENIED, 'permission denied')
 /** Clients retry it, and the next attempt is decided by the users and roles. */
 export const ENABLED_MEANWHILE = etcd(
