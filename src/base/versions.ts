@@ -18,7 +18,10 @@ export const VERSION_0_3 = 22
 /** That of Plasma 0.4, likewise. */
 export const VERSION_0_4 = 23
 
-/** The cluster versions of this build. `min` is the `max` of the previous minor release. */
+/**
+ * The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. It stays 21 until
+ * the release of 0.4 removes the upgrade from 0.2.0.
+ */
 export const VERSIONS: VersionRange = { min: 21, max: 23 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
