@@ -17,7 +17,7 @@ const PROTOCOLS = [
   'src/actors/iam/rows.ts',
 ]
 /** The limits that also give the config its defaults. */
-const DEFAULTS = ['src/actors/**/options.ts', 'src/api/limits.ts']
+const DEFAULTS = ['src/actors/**/options.ts', 'src/api/limits.ts', 'src/core/durable/limits.ts']
 const RUNTIME_API = 'src/runtime/index.ts'
 const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
 const GENERATED = 'src/rpc/proto'
@@ -182,7 +182,7 @@ const PACKAGES = {
   croner: ['src/actors/durable/code/repeat.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/formats/iam', 'src/api/iam'],
-  ws: ['src/api/durable/socket/server.ts'],
+  ws: ['src/api/durable/socket/server.ts', 'src/api/durable/socket/client-socket.ts'],
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   htm: PAGES,

@@ -241,7 +241,11 @@ export const DURABLE = [
   mutant(
     'actor-key-forgotten',
     'calls with one idempotency key are applied once',
-    edit('core/durable/apply.ts', 'if (once !== undefined || needsRow)', 'if (needsRow)'),
+    edit(
+      'core/durable/apply.ts',
+      'if (needsRow || (once !== undefined && !isBug))',
+      'if (needsRow)',
+    ),
   ),
   mutant(
     'actor-entry-kept',

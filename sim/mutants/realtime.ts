@@ -6,12 +6,25 @@ export const REALTIME = [
   mutant(
     'realtime-grant-outlasts-commit',
     'a watch does not show the commit that removes its user',
-    edit('actors/durable/audience/audience.ts', ' && (this.#next?.keepsGrant(member) ?? true)', ''),
+    edit(
+      'actors/durable/audience/audience.ts',
+      '!isNew && this.#changes.holds(member.grant)',
+      '!isNew',
+    ),
+  ),
+  mutant(
+    'realtime-batch-checked-once',
+    'a user gets nothing that was said while it was shut out, however briefly',
+    edit('actors/durable/audience/audience.ts', 'if (!this.#needsCheck) return', 'return'),
   ),
   mutant(
     'realtime-events-unguarded',
     'a removed user gets no further event',
-    edit('api/durable/guarded-subscription.ts', 'value.last <= this.#cleared', 'value.last >= 0'),
+    edit(
+      'api/durable/guarded-subscription.ts',
+      'value.last <= (this.#cleared ?? 0)',
+      'value.last >= 0',
+    ),
   ),
   mutant(
     'realtime-connect-repeated',

@@ -9,6 +9,7 @@ import type {
   SimulationOptions,
   WorkloadContext,
 } from '../user/types.ts'
+import { eavesdrop, lounge } from './lounge.ts'
 import { Page } from './page.ts'
 import { ROOMS, room, VAULT } from './room.ts'
 
@@ -18,18 +19,20 @@ const READERS = 4
 interface Shared {
   readonly keys: readonly string[]
   readonly pages: Page[]
-  /** Numbers the waves and the runs of the fake. */
+  /** Those of the lounges' users. */
+  readonly errors: unknown[]
+  /** Numbers the waves, the lounges and the runs of the fake. */
   serial: number
 }
 
 /** `isCalm`: the run has no fault that may disconnect a client. */
 export const realtime = (isCalm: boolean): SimulationOptions<Shared> => ({
   name: 'realtime',
-  actors: [room],
+  actors: [room, lounge],
   async setup({ cluster, random }) {
     // A region splits only at an actor that exists.
     for (const key of ROOMS) await cluster.actor(room, key).change({})
-    return { keys: [random.pick(ROOMS), random.pick(ROOMS)], pages: [], serial: 0 }
+    return { keys: [random.pick(ROOMS), random.pick(ROOMS)], pages: [], errors: [], serial: 0 }
   },
   workload,
   effects: {
@@ -67,6 +70,7 @@ async function workload(context: WorkloadContext<Shared>): Promise<void> {
       'speak',
       'wave',
       'wave',
+      'whisper',
     ])
     if (open.length === 0 || action === 'open') {
       const user = random.pick(USERS)
@@ -80,6 +84,7 @@ async function workload(context: WorkloadContext<Shared>): Promise<void> {
     const operator = cluster.actor(room, page.key)
     if (action === 'close') page.close(random() < 0.5)
     else if (action === 'intrude') await intrude(context)
+    else if (action === 'whisper') await whisper(context)
     else if (action === 'remove') {
       // The removal follows another commit closely, while the host is still busy with that.
       const changes = [{}, { remove: random.pick(USERS), speaks: true }]
@@ -109,7 +114,19 @@ async function intrude({ browser, random }: WorkloadContext<Shared>): Promise<vo
   await assert.rejects(retrying(attempt), { code: 'denied' })
 }
 
+async function whisper({
+  browser,
+  cluster,
+  random,
+  shared,
+}: WorkloadContext<Shared>): Promise<void> {
+  const key = `${shared.serial++}`
+  await eavesdrop(browser(random.pick(USERS)), key, (error) => shared.errors.push(error))
+  await retrying(() => cluster.actor(lounge, key).whisper())
+}
+
 function checkPages({ states, shared }: InvariantContext<Shared>): void {
+  if (shared.errors.length > 0) throw shared.errors[0]
   for (const { key, user, versions, errors, denials } of shared.pages) {
     const removedAt = states(room).get(key)?.removed[user] ?? Infinity
     if (errors.length > 0) throw errors[0]

@@ -63,7 +63,7 @@ const FORGER: Caller = {
   refusals: UNPROVEN,
 }
 /** The gate for end users leaves these to the node's own. */
-const STRANGERS = Object.entries({
+const NON_USERS = Object.entries({
   'no token': undefined,
   'a forged key': `plasma_${'0'.repeat(20)}_${'A'.repeat(51)}`,
   "another issuer's token": await tokenOf('https://other.example/'),
@@ -205,14 +205,14 @@ function nodeOptions() {
   return { nodes: 1, sets: ['shards=0', 'log.slowMs=60000', actors, ...users] }
 }
 
-it('with access: iam, refuses end users and strangers everywhere, and quietly', async (t) => {
+it('with access: iam, refuses end users and anonymous clients everywhere, and quietly', async (t) => {
   const started = await startIamCluster(nodeOptions())
   const { cluster } = started
   await createFirstAdministrator(started)
   await assertQuiet(t, cluster, async () => {
     const mustRefuse = (rpc: string): boolean => !ANONYMOUS.test(rpc)
-    const strangers = STRANGERS.map((each) => ({ ...each, mustRefuse, refusals: UNPROVEN }))
-    await assertRefuses(cluster, [USER, FORGER, ...strangers])
+    const nonUsers = NON_USERS.map((each) => ({ ...each, mustRefuse, refusals: UNPROVEN }))
+    await assertRefuses(cluster, [USER, FORGER, ...nonUsers])
 
     // The HTTP port knows no end users.
     const unknown = [USER, FORGER].map((each) => ({ ...each, mustRefuse, refusals: UNPROVEN }))
@@ -222,11 +222,11 @@ it('with access: iam, refuses end users and strangers everywhere, and quietly', 
       const kind = path.replace(/s(\/\*)?$/, '').replace('-account', 'Account')
       return { verb, url, rpc, body: responseType === 'record' ? { [kind]: {} } : {} }
     })
-    await assertRefuses(cluster, [...unknown, ...strangers], { rpcs: [], routes })
+    await assertRefuses(cluster, [...unknown, ...nonUsers], { rpcs: [], routes })
   })
 })
 
-it("with access: open, refuses end users, and strangers once etcd's users are enabled", async (t) => {
+it("with access: open, refuses end users, and anonymous clients once etcd's users are enabled", async (t) => {
   const cluster = await TestCluster.start(nodeOptions())
   await assertQuiet(t, cluster, async () => {
     // There is no audit log, so that service is not served.
@@ -243,7 +243,7 @@ it("with access: open, refuses end users, and strangers once etcd's users are en
     }
     // As in etcd, a watch is canceled on a stream that stays open, so that the client can log in again.
     const mustRefuse = (rpc: string): boolean => NEEDS_ETCD_USER.test(rpc) && rpc !== WATCH
-    const strangers = STRANGERS.map((each) => ({ ...each, mustRefuse, refusals: UNPROVEN }))
-    await assertRefuses(cluster, [USER, FORGER, ...strangers], { rpcs })
+    const nonUsers = NON_USERS.map((each) => ({ ...each, mustRefuse, refusals: UNPROVEN }))
+    await assertRefuses(cluster, [USER, FORGER, ...nonUsers], { rpcs })
   })
 })

@@ -61,10 +61,6 @@ export const denied = (text: string): Rejected => ({ type: 'rejected', code: 'de
 export const closedToUsers = (kind: string): string =>
   `${kind} is closed to end users: there is no such kind, or it has no authorize function`
 
-/** All that an end user learns of an unexpected exception. The node's log has the rest. */
-export const concealed = (errorId: string): string =>
-  `an unexpected error has occurred (ID ${errorId})`
-
 export const RESULT_NOT_KEPT: Rejected = {
   type: 'rejected',
   code: 'undetermined',

@@ -6,7 +6,6 @@ import type { Mark } from '../../base/marks.ts'
 import type { Broadcast } from './attachments.ts'
 import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
-import { concealed } from './end-users.ts'
 import { writeEvents } from './events.ts'
 import { addEntry, eraseHistory, type HistoryEnvironment, type KeptHistory } from './history.ts'
 import type { RunEntry } from './history-entry.ts'
@@ -257,6 +256,10 @@ function refuse(record: ActorRecord, invocation: Invocation, { limits }: Environ
   const overflow = [replyTo(invocation, outcome)]
   return { record: addOverflow(record, overflow), outcome, overflow }
 }
+
+/** All that an end user learns of an unexpected exception. The node's log has the rest. */
+export const concealed = (errorId: string): string =>
+  `an unexpected error has occurred (ID ${errorId})`
 
 export function outcomeFor(result: InvocationResult, { source }: Invocation): Applied['outcome'] {
   if (result.type === 'returned' || result.type === 'answered') {

@@ -5,14 +5,13 @@ import { runQuery } from '../../../core/durable/apply.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import {
   type AccessRequest,
-  concealed,
   type Decision,
   durableCallerOf,
 } from '../../../core/durable/end-users.ts'
 import { checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
-import type { CallOutcome, Rejected } from '../../../core/durable/run.ts'
+import { type CallOutcome, concealed, type Rejected } from '../../../core/durable/run.ts'
 import { exceptionOf } from '../code/exception.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import { applySchema, boundedJson, decodeFromClient } from '../code/values.ts'

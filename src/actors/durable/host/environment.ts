@@ -10,7 +10,6 @@ import { ChunkLog } from '../../../core/durable/chunk-log.ts'
 import {
   type AccessRequest,
   type Authorizer,
-  concealed,
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
@@ -20,13 +19,14 @@ import { roleOf } from '../../../core/durable/iam.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
-import type {
-  Environment,
-  Invocation,
-  InvocationResult,
-  Missed,
-  Observed,
-  Threw,
+import {
+  concealed,
+  type Environment,
+  type Invocation,
+  type InvocationResult,
+  type Missed,
+  type Observed,
+  type Threw,
 } from '../../../core/durable/run.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'

@@ -27,8 +27,7 @@ const NO_KEYS =
   'its key set has no supported signature key; one for RSA needs 2048 bits, and an exponent of at least 65537'
 
 /** A new key can also appear under the old ID, or under none. */
-export const mayNeedNewKey = (fault: TokenFault): boolean =>
-  fault === 'unknown-key' || fault === 'forged'
+const mayNeedNewKey = (fault: TokenFault): boolean => fault === 'unknown-key' || fault === 'forged'
 
 export const FAULTS: Readonly<Record<TokenFault, string>> = {
   malformed: `is not a signed JWT with an issuer, or is longer than ${MAX_ID_TOKEN_LENGTH} characters`,
