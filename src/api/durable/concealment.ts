@@ -1,6 +1,6 @@
 /** Keeps the cluster's troubles from end users. Such a problem's text names nodes and regions, and is for operators. */
 
-import { RESULT_NOT_KEPT } from '../../core/durable/end-users.ts'
+import { OUT_OF_TIME, RESULT_NOT_KEPT } from '../../core/durable/end-users.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import type {
   ActorErrorCode,
@@ -14,11 +14,15 @@ import type { Done } from './outcome.ts'
 const TEXTS: Partial<Record<ActorErrorCode, string>> = {
   unavailable: 'the service is unavailable; try again later',
   undetermined: 'the call may have been applied',
+  overloaded: 'the service is overloaded; try again later',
   'no-space': 'the service has no space left',
 }
 
+/** These are about the user. */
+const SHOWN = [RESULT_NOT_KEPT.text, OUT_OF_TIME.text]
+
 function problemForUser({ code, text }: ActorProblem): ActorProblem {
-  return { code, text: text === RESULT_NOT_KEPT.text ? text : (TEXTS[code] ?? text) }
+  return { code, text: SHOWN.includes(text) ? text : (TEXTS[code] ?? text) }
 }
 
 export const outcomeForUser = <T>(outcome: ActorOutcome<T>): ActorOutcome<T> =>

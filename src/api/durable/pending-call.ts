@@ -3,12 +3,13 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
 import { actorRow } from '../../core/durable/keys.ts'
+import { isLarge } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import type { ActorProblem, CallResult } from '../../core/durable/types.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
-import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
+import { andThen, errorOutcome, type Failure } from '../flaredb/router/outcome.ts'
 import type { RegionResponse } from '../flaredb/router/region-sender.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import type { CallBatcher } from './call-batcher.ts'
@@ -67,12 +68,20 @@ export class PendingCall {
     if (response.type === 'failed') this.#fail(response.failure)
     else if (response.type === 'retry') {
       this.#mayBeApplied ||= response.maybeApplied
-      this.#backoff.retry(response.afterMs, response.failure, this.#locate, this.#fail)
+      if (this.#mayRetryAfter(response.failure))
+        this.#backoff.retry(response.afterMs, response.failure, this.#locate, this.#fail)
+      else this.#fail(response.failure)
     } else if (response.value === undefined) {
       this.#apart = true
       this.#backoff.retry(0, NOT_STARTED, this.#locate, this.#fail)
     } else if (response.value.type === 'rejected') this.#onRejected(response.value)
     else this.#finish({ ok: true, value: response.value })
+  }
+
+  /** An end user has paid for sending its input once. Sending it again and again would add to an overload. */
+  #mayRetryAfter({ problem }: Failure): boolean {
+    const { user, input } = this.#call
+    return problem.reason !== 'overloaded' || user === undefined || !isLarge(input)
   }
 
   /** During a deployment, this thread or the actor's host may have had the older code. */

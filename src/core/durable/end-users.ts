@@ -67,6 +67,12 @@ export const RESULT_NOT_KEPT: Rejected = {
   text: 'the call has already run, but its result was not kept, because this user has too many large ones; see users.storedBytes',
 }
 
+export const OUT_OF_TIME: Rejected = {
+  type: 'rejected',
+  code: 'overloaded',
+  text: "this user's requests have taken too much time; try again later, and see users.handlerMsPerSecond",
+}
+
 export const endUserOf = ({ id, claims }: VerifiedUser): EndUser => ({
   id,
   claims: JSON.parse(claims),

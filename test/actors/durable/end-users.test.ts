@@ -208,6 +208,19 @@ test('a user who has taken too much time waits until that is paid, and nobody el
   assert.equal(await call('eve', 'b/count'), '0')
 })
 
+test('the large inputs of many users take only a part of the time, though none of them is in debt', async () => {
+  const { call, advance } = await createWorld()
+  const large = '250'.padEnd(20_000)
+  const codes = []
+  for (let i = 0; i < 12; i++) codes.push(codeOf(await call(`eve-${i}`, 'a/work', large)))
+  assert.equal(codes[0], 'ok')
+  assert.equal(codes.at(-1), 'overloaded')
+  assert.equal(await call('ada', 'a/work', '1'), '')
+  assert.equal(await call(undefined, 'a/work', large), '')
+  await advance(1000)
+  assert.equal(await call('ada', 'a/work', large), '')
+})
+
 test("the time of a user's watches and broadcasts counts too, but does not end its connection", async () => {
   const { call, attach, advance } = await createWorld({ durable: { userMsPerSecond: 10 } })
   const [watch, connection] = [attach('eve', 'a', 'watch', 'costly'), attach('eve', 'a', 'connect')]

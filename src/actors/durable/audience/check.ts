@@ -58,10 +58,10 @@ export function checkMember(
   services: CheckServices,
 ): Verdict {
   const { usage } = services.environment
-  const { type, user } = member.request
+  const { type, user, input } = member.request
   const check = () => judge(member, grant, actor, services)
   const isKept = type !== 'watch' && member.grant !== undefined
-  const verdict = isKept ? usage.charge(user, check) : usage.run(user, check)
+  const verdict = isKept ? usage.charge(user, check) : usage.run(user, input, check)
   return 'code' in verdict ? { outcome: verdict } : verdict
 }
 

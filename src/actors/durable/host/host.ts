@@ -146,7 +146,8 @@ export class Host {
         run: (batch, actor) => {
           // A call that is left out is sent again.
           if (!response.hasSpaceFor(call)) return undefined
-          const outcome = usage.run(call.user, () => this.#runCall(call, asksOnly, batch, actor))
+          const run = () => this.#runCall(call, asksOnly, batch, actor)
+          const outcome = usage.run(call.user, call.input, run)
           if (outcome.type === 'returned') response.add(call, outcome.reply)
           return outcome.type === 'missed' ? undefined : outcome
         },

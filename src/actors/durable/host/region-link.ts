@@ -41,6 +41,8 @@ import { BUSY, errorOf, NOT_READY, UNDETERMINED } from './region-client.ts'
 const RETRY_MS = 200
 /** Bounds what waits for a thread that is in a long handler. */
 const MAX_PENDING_BYTES = 16 * 1024 * 1024
+/** A request needs this many times its size to be free, so that large ones leave space for small ones. */
+const RESERVE_FACTOR = 8
 const ITEM_BYTES = 256
 
 type Forwarded = MessageOf<
@@ -242,7 +244,9 @@ class RegionLink implements AttachedCoprocessor {
     items: readonly Carried[],
     caller: AnyCaller,
   ): void {
-    const isFull = this.#pendingBytes >= MAX_PENDING_BYTES
+    const bytes = items.reduce((sum, item) => sum + bytesOf(item), 0)
+    const reserved = Math.min(RESERVE_FACTOR * bytes, MAX_PENDING_BYTES / 2)
+    const isFull = this.#pendingBytes + reserved >= MAX_PENDING_BYTES
     const error = this.#region.check(epoch) ?? (isFull ? BUSY : undefined)
     if (error !== undefined) {
       caller.rejectNow(error)
@@ -251,7 +255,6 @@ class RegionLink implements AttachedCoprocessor {
     if (this.#refuse(request, caller)) return
     if (request.kind === 'call-actors')
       for (const { actor } of request.calls) this.#region.addRequest(keyBytes(actorRow(actor)))
-    const bytes = items.reduce((sum, item) => sum + bytesOf(item), 0)
     const options = { timeoutMs: this.#timeoutMs, now: true }
     this.#pending.add(caller)
     this.#pendingBytes += bytes

@@ -2,6 +2,7 @@
 
 import { Debts } from '../../../base/debts.ts'
 import { Holdings } from '../../../base/holdings.ts'
+import { OUT_OF_TIME } from '../../../core/durable/end-users.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Rejected } from '../../../core/durable/run.ts'
 import type { VerifiedUser } from '../../../core/durable/types.ts'
@@ -10,17 +11,20 @@ import type { HostContext } from './host-context.ts'
 
 /** A user may take the time of this many seconds at once. */
 const BURST_SECONDS = 2
-/** For all users together. The rest is for principals, messages and timers. */
-const TOTAL_MS_PER_SECOND = 800
+/** For all users together. The rest is for commits, principals, messages and timers. */
+const TOTAL_MS_PER_SECOND = 500
+/**
+ * A user without debt gets one run of any cost, so many of them could hold up the thread with costly inputs. All large
+ * inputs together therefore have a budget too. Its rate exceeds the total, so only such a burst exhausts it.
+ */
+const LARGE_INPUTS = { length: 16 * 1024, msPerSecond: 600 }
+const ALL_USERS = ''
 /** All users together may store this many shares. */
 const STORED_SHARES = 64
 /** A smaller result is paid for with its request. */
 const FREE_RESULT_BYTES = 1024
 
-const OUT_OF_TIME = rejected(
-  'overloaded',
-  "this user's requests have taken too much time; try again later, and see users.handlerMsPerSecond",
-)
+const TOO_MANY_LARGE = rejected('overloaded', "users' large inputs have taken too much time")
 
 type UsageContext = Pick<HostContext, 'nowMs' | 'stopwatchUs' | 'meter'>
 
@@ -31,6 +35,7 @@ export class UserUsage {
   readonly #storedBytes: number
   /** In milliseconds. */
   readonly #time: Debts
+  readonly #largeTime: Debts
   /** By how long the results are kept. */
   readonly #stored = new Map<number, Debts>()
   #chargedUs = 0
@@ -44,14 +49,21 @@ export class UserUsage {
       total: BURST_SECONDS * Math.max(TOTAL_MS_PER_SECOND, limits.userMsPerSecond),
       periodMs: BURST_SECONDS * 1000,
     })
+    const share = Math.max(LARGE_INPUTS.msPerSecond, limits.userMsPerSecond)
+    this.#largeTime = new Debts({ share, total: share, periodMs: 1000 })
   }
 
-  /** Runs `work` at the user's expense, unless the user has no time left. */
-  run<T>(user: VerifiedUser | undefined, work: () => T): T | Rejected {
+  /** Runs `work` at the user's expense, unless there is no time left for it. `input` is what it may parse. */
+  run<T>(user: VerifiedUser | undefined, input: string, work: () => T): T | Rejected {
     if (user === undefined) return work()
-    if (!this.#time.isExhausted(user.id, this.#context.nowMs)) return this.charge(user, work)
-    this.countRefusal('time')
-    return OUT_OF_TIME
+    const { nowMs } = this.#context
+    if (this.#time.isExhausted(user.id, nowMs)) return this.#refuse(OUT_OF_TIME)
+    if (input.length <= LARGE_INPUTS.length) return this.charge(user, work)
+    if (this.#largeTime.isExhausted(ALL_USERS, nowMs)) return this.#refuse(TOO_MANY_LARGE)
+    const beforeUs = this.#chargedUs
+    const result = this.charge(user, work)
+    this.#largeTime.charge(ALL_USERS, (this.#chargedUs - beforeUs) / 1000, this.#context.nowMs)
+    return result
   }
 
   /** Like `run`, for work that cannot be refused. What other users are charged within it does not count. */
@@ -82,5 +94,10 @@ export class UserUsage {
 
   countRefusal(reason: 'time' | 'stored' | 'memory'): void {
     this.#context.meter.count(`plasma_actor_users_refused_total{reason="${reason}"}`)
+  }
+
+  #refuse(refusal: Rejected): Rejected {
+    this.countRefusal('time')
+    return refusal
   }
 }
