@@ -16,7 +16,8 @@ import { createFirstAdministrator, startIamCluster } from '../support/iam-cluste
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
 const SECONDS = 60
-const ACCOUNTS = 33
+/** The nodes and the attack share the cores of a noisy machine, so the test asserts no speed. */
+const TIMEOUT_MS = 30_000
 const NODES = [0, 1, 2]
 /** The connections' 192 MiB, as much for running requests, and as much again for garbage. */
 const MAX_GROWTH_MIB = 3 * 192
@@ -64,15 +65,20 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   const sets = ['shards=0', 'userThreads=1', `actors=["${HOSTILE}/actors.ts"]`, ...issuer.sets]
   const started = await startIamCluster({ sets, usersPort })
   const { cluster } = started
-  t.after(() => cluster.stop())
+  const clients: { close(): unknown }[] = []
+  t.after(() => Promise.all(clients.map((client) => client.close())).then(() => cluster.stop()))
   const root = await createFirstAdministrator(started)
   const addresses = usersPort ? NODES.map((i) => cluster.usersEndpoint(i)) : cluster.endpoints
   const operators = cluster.endpoints.map((each) => connect({ endpoints: [each], token: root }))
   const pages = addresses.map((each) =>
-    connectBrowser({ endpoints: [`http://${each}`], token: issuer.tokenOf('ada') }),
+    connectBrowser({
+      endpoints: [`http://${each}`],
+      token: issuer.tokenOf('ada'),
+      timeoutMs: TIMEOUT_MS,
+    }),
   )
-  t.after(() => Promise.all([...operators, ...pages].map((client) => client.close())))
-  const users = Array.from({ length: ACCOUNTS }, (_, i) => `eve-${i}-`)
+  clients.push(...operators, ...pages)
+  const users = Object.keys(EXPECTED).map((_, i) => `eve-${i}-`)
   for (const user of users) await operators[0]?.actors.call('note', user, 'fill')
   const connections = await Promise.all(pages.map((page) => page.join('note', 'ada')))
   const idsOf = () => connections.map(({ id }) => id)

@@ -18,7 +18,7 @@ import { Flag, FrameType, frame, PREFACE, settingsFrame } from '../../src/rpc/h2
 import { encodeHeaders } from '../../src/rpc/h2/hpack.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import { Listener } from '../../src/rpc/listener.ts'
-import { MemoryBudget } from '../../src/rpc/memory-budget.ts'
+import { MemoryAccount, MemoryBudget } from '../../src/rpc/memory-budget.ts'
 import { KVDefinition, PutRequest } from '../../src/rpc/proto/etcdserverpb/kv.ts'
 import { TRANSPORT_DEFAULTS } from '../../src/rpc/transport.ts'
 import { until } from '../support/cluster.ts'
@@ -225,4 +225,25 @@ it('large requests whose handlers wait are limited, and small ones are still ser
   quorum.resolve()
   assert.deepEqual((await Promise.all(puts)).toSorted(), [0, 8])
   assert.equal(await put(putOf(300 * KIB)), 0)
+})
+
+it("an end user's connections share 16 MiB, and are evicted before those of principals", async (t) => {
+  const ports = { meter: new MetricsRegistry(), log: NOOP_LOG }
+  const budget = new MemoryBudget({ ...ports, limitBytes: 64 * KIB * KIB })
+  const evicted: string[] = []
+  async function open(name: string, mib: number, users: readonly (string | undefined)[]) {
+    const account = new MemoryAccount(budget)
+    t.after(() => account.close())
+    const measure = () => mib * KIB * KIB
+    const evict = () => void evicted.push(name)
+    account.attach({ chargedBytes: 0, measure, progress: () => undefined, evict })
+    for (const user of users) account.trust(user)
+    await sleep(2)
+    return evicted.splice(0)
+  }
+  assert.deepEqual(await open('operator', 25, [undefined]), [])
+  assert.deepEqual(await open('large', 10, ['eve']), [])
+  assert.deepEqual(await open('small', 7, ['eve']), ['large'])
+  assert.deepEqual(await open('proxy', 20, ['eve', 'ada']), [])
+  assert.deepEqual(await open('second operator', 20, [undefined]), ['proxy'])
 })

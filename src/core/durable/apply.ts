@@ -92,17 +92,20 @@ export function applyCall(
     trace,
   } as const
   if (isQuery) {
-    const denial = checkCaller(before, call, environment)
-    return { record: before, outcome: denial ?? runQuery(before, invocation, environment) }
+    const refusal = environment.checkTime(call) ?? checkCaller(before, call, environment)
+    return { record: before, outcome: refusal ?? runQuery(before, invocation, environment) }
   }
   const table = tableWith(id.session, before, environment)
   if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
   const known = lookUpResult(table, id)
-  if (isInRow(known)) return { record: before, outcome: lookUpLargeReply(call, environment) }
-  if (known !== 'new') {
+  if (known !== 'new' && !isInRow(known)) {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
   }
+  // Only now, because a slow call is sent again while it runs, and may itself use up its user's time.
+  const outOfTime = environment.checkTime(call)
+  if (outOfTime !== undefined) return { record: before, outcome: outOfTime }
+  if (known !== 'new') return { record: before, outcome: lookUpLargeReply(call, environment) }
   const earlier = once && lookUpKey(call, environment)
   if (earlier !== undefined) return { record: before, outcome: earlier }
   // Only now, because a retry must get its result even if the call itself has removed its user.

@@ -38,6 +38,8 @@ export const wholeCollection = (name: string): string => `collections.${name}`
 export interface Authorizer {
   /** Changes nothing. */
   authorize(request: AccessRequest, record: ActorRecord): Decision | Missed
+  /** Refuses the call of a user who has no time left. */
+  checkTime(call: Pick<ActorCall, 'input'> & ClientIdentity): Rejected | undefined
   /** A hash of a call's handler and input. */
   checksumOf(call: Pick<ActorCall, 'handler' | 'input'>): string
   /** Charges the user for storing a result for this long, or returns false. */

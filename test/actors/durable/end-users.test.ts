@@ -12,6 +12,7 @@ import {
   z,
 } from 'plasma-cluster/actors'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
+import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
 import { type ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
@@ -208,6 +209,13 @@ test('a user who has taken too much time waits until that is paid, and nobody el
   assert.equal(await call('eve', 'b/count'), '0')
 })
 
+test("a call that has used up its user's time still gets its result when it is sent again", async () => {
+  const { world, newCall, call } = await createWorld({ durable: { userMsPerSecond: 10 } })
+  const slow = await newCall('ada', 'a/work', '120')
+  for (const _ of [1, 2]) assert.equal(textOf(await world.send(slow)), '')
+  assert.equal(codeOf(await call('ada', 'a/work', '0')), 'overloaded')
+})
+
 test('the large inputs of many users take only a part of the time, though none of them is in debt', async () => {
   const { call, advance } = await createWorld()
   const large = '250'.padEnd(20_000)
@@ -369,31 +377,42 @@ test('a push goes only to those who were admitted after its handler, however han
 })
 
 test('within one commit, neither a deletion nor a new connection reveals what was said in a locked room', async (t) => {
-  const { router, newCall, call, attach, subscribe, advance } = await createWorld()
+  const { world, router, newCall, attach, subscribe, advance } = await createWorld()
   const writes = t.mock.method(RegionClient.prototype, 'write')
-  async function inOneCommit(names: readonly string[], afterwards = () => {}) {
-    const calls = []
-    for (const name of names) calls.push(await newCall(undefined, name, '1'))
-    writes.mock.resetCalls()
-    const commits = new Set<number>()
-    for (const each of calls) router.call(each, () => commits.add(writes.mock.callCount()))
-    afterwards()
-    await advance()
-    assert.equal(commits.size, 1)
+  /** Its session has its rows loaded already, so that nothing overtakes its calls. */
+  async function callerOf(key: string) {
+    const first = await newCall(undefined, `${key}/say`, '1')
+    await world.send(first)
+    return async (handlers: readonly string[], afterwards = () => {}) => {
+      const commits = new Set<number>()
+      const wakes = t.mock.method(Scheduler.prototype, 'wake', () => {})
+      for (const [index, handler] of handlers.entries()) {
+        const call = { ...first, handler, id: { ...first.id, sequence: 2 + index } }
+        router.call(call, () => commits.add(writes.mock.callCount()))
+      }
+      await advance(20)
+      afterwards()
+      await advance(20)
+      wakes.mock.restore()
+      await world.call(`room/${key}`, 'count')
+      await advance()
+      assert.equal(commits.size, 1)
+    }
   }
-  for (const key of ['a', 'b']) await call('ada', `${key}/say`, '1')
+  const [inOneCommitOfA, inOneCommitOfB] = [await callerOf('a'), await callerOf('b')]
   const events = subscribe('eve', 'a')
   await advance()
-  await inOneCommit(['a/lock', 'a/say', 'a/$delete'])
+  await inOneCommitOfA(['lock', 'say', '$delete'])
   assert.deepEqual(events, ['denied'])
 
-  const first = attach('eve', 'b', 'connect')
+  // Only an actor's first connection needs no load. The subscriber makes the host keep broadcasts.
+  subscribe('ada', 'b')
   await advance()
-  let late = first
-  await inOneCommit(['b/say', 'b/echo'], () => {
-    late = attach('eve', 'b', 'connect')
+  let got: string[] = []
+  await inOneCommitOfB(['say', 'echo'], () => {
+    got = attach('eve', 'b', 'connect').got
   })
-  assert.deepEqual([numbersIn(first.got), numbersIn(late.got), late.got.length], [[1], [], 1])
+  assert.deepEqual([numbersIn(got), got.length], [[], 1])
 })
 
 test('authorize is not asked again after changes of what it has not read', async () => {

@@ -40,6 +40,7 @@ const environment: Environment & Authorizer = {
   checkAudience: () => true,
   announce() {},
   checksumOf: () => assert.fail('no call has a key'),
+  checkTime: () => undefined,
   mayStore: () => assert.fail('no call is from an end user'),
   authorize: () => assert.fail('no call is from an end user'),
   retryDelayMs: () => undefined,

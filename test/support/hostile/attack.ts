@@ -52,10 +52,10 @@ async function keepCalling(attacker: Attacker, path: string, body: string): Prom
   }
 }
 
-/** Each is repeated, against each node. */
+/** Each is repeated against one of the nodes. Those share the test's cores, on which more would starve them all. */
 const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
   async 'forged logins'({ address, note }) {
-    const sockets = await Promise.all(times(300, () => RawSocket.open(address)))
+    const sockets = await Promise.all(times(1000, () => RawSocket.open(address)))
     const logins = sockets.map((socket, index) => socket.logIn(FORGED[index % 2] as string))
     for (const answer of await Promise.all(logins)) note(answer)
     for (const { socket } of sockets) socket.terminate()
@@ -116,18 +116,16 @@ const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
 }
 
 const answers: Answers = {}
-const accounts = [...plan.accounts]
-for (const [name, attack] of Object.entries(ATTACKS)) {
+for (const [index, [name, attack]] of Object.entries(ATTACKS).entries()) {
   const counts: Answers[string] = {}
   answers[name] = counts
   const note = (answer: string | number): void => {
     counts[answer] = (counts[answer] ?? 0) + 1
   }
-  for (const address of plan.addresses) {
-    const account = accounts.pop()
-    if (account === undefined) throw new Error('the plan has too few accounts')
-    void repeat(() => attack({ address, ...account, note }))
-  }
+  const address = plan.addresses[index % plan.addresses.length] as string
+  const account = plan.accounts[index]
+  if (account === undefined) throw new Error('the plan has too few accounts')
+  void repeat(() => attack({ address, ...account, note }))
 }
 
 async function repeat(attack: () => Promise<void>): Promise<never> {

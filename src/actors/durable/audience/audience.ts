@@ -138,7 +138,7 @@ export class Audience {
     for (const member of [...this.#members.values(), ...this.#expected]) {
       if (!this.#mayBeShutOut(member)) continue
       const ask = () => decide(member, record, this.#services)
-      const { denial, reads } = environment.usage.charge(member.request.user, ask)
+      const { denial, reads } = environment.usage.charge(member.request, ask)
       const misses = environment.endPart()
       if (misses !== undefined) missed.push(misses)
       else if (denial !== undefined) this.#denied.set(member, denial)

@@ -195,7 +195,7 @@ export class Audiences implements AudienceHooks {
     const run: Job['run'] = (batch, actor) => {
       if (!isAttached()) return
       this.#audienceFor(member).expect(member)
-      outcome = environment.usage.run(member.request.user, '', () => {
+      outcome = environment.usage.run(member.request, () => {
         const applied = applyConnect(actor.record, member.id, member.request, environment)
         batch.setRecord(actor, applied.record)
         return applied.outcome
@@ -225,7 +225,7 @@ export class Audiences implements AudienceHooks {
     const { id, grant, request, outlet } = member
     if (grant === undefined) return
     const checked = grant.broadcasts.includes(name)
-      ? this.#options.environment.usage.run(request.user, data, () =>
+      ? this.#options.environment.usage.run({ user: request.user, input: data }, () =>
           checkBroadcast(member, name, data, this.#services),
         )
       : denied(`this client may not broadcast ${name}; see clientBroadcasts and authorize`)

@@ -58,10 +58,10 @@ export function checkMember(
   services: CheckServices,
 ): Verdict {
   const { usage } = services.environment
-  const { type, user, input } = member.request
+  const { request } = member
   const check = () => judge(member, grant, actor, services)
-  const isKept = type !== 'watch' && member.grant !== undefined
-  const verdict = isKept ? usage.charge(user, check) : usage.run(user, input, check)
+  const isKept = request.type !== 'watch' && member.grant !== undefined
+  const verdict = isKept ? usage.charge(request, check) : usage.run(request, check)
   return 'code' in verdict ? { outcome: verdict } : verdict
 }
 

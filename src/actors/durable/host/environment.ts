@@ -247,6 +247,7 @@ export class HostEnvironment implements Environment, Authorizer {
   }
 
   readonly checksumOf = checksumOf
+  readonly checkTime: Authorizer['checkTime'] = (call) => this.usage.checkTime(call)
 
   mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean {
     return (

@@ -147,7 +147,7 @@ export class Host {
           // A call that is left out is sent again.
           if (!response.hasSpaceFor(call)) return undefined
           const run = () => this.#runCall(call, asksOnly, batch, actor)
-          const outcome = usage.run(call.user, call.input, run)
+          const outcome = usage.charge(call, run)
           if (outcome.type === 'returned') response.add(call, outcome.reply)
           return outcome.type === 'missed' ? undefined : outcome
         },

@@ -17,7 +17,7 @@ const TOTAL_MS_PER_SECOND = 500
  * A user without debt gets one run of any cost, so many of them could hold up the thread with costly inputs. All large
  * inputs together therefore have a budget too. Its rate exceeds the total, so only such a burst exhausts it.
  */
-const LARGE_INPUTS = { length: 16 * 1024, msPerSecond: 600 }
+const LARGE_INPUTS = { length: 16 * 1024, msPerSecond: 600, burstSeconds: 0.25 }
 const ALL_USERS = ''
 /** All users together may store this many shares. */
 const STORED_SHARES = 64
@@ -25,6 +25,14 @@ const STORED_SHARES = 64
 const FREE_RESULT_BYTES = 1024
 
 const TOO_MANY_LARGE = rejected('overloaded', "users' large inputs have taken too much time")
+
+/** That of a principal has no user, and costs nothing. */
+interface Request {
+  readonly user?: VerifiedUser | undefined
+  readonly input: string
+}
+
+const isLarge = ({ input }: Request): boolean => input.length > LARGE_INPUTS.length
 
 type UsageContext = Pick<HostContext, 'nowMs' | 'stopwatchUs' | 'meter'>
 
@@ -49,25 +57,28 @@ export class UserUsage {
       total: BURST_SECONDS * Math.max(TOTAL_MS_PER_SECOND, limits.userMsPerSecond),
       periodMs: BURST_SECONDS * 1000,
     })
-    const share = Math.max(LARGE_INPUTS.msPerSecond, limits.userMsPerSecond)
-    this.#largeTime = new Debts({ share, total: share, periodMs: 1000 })
+    const { msPerSecond, burstSeconds } = LARGE_INPUTS
+    const share = burstSeconds * Math.max(msPerSecond, limits.userMsPerSecond)
+    this.#largeTime = new Debts({ share, total: share, periodMs: burstSeconds * 1000 })
   }
 
-  /** Runs `work` at the user's expense, unless there is no time left for it. `input` is what it may parse. */
-  run<T>(user: VerifiedUser | undefined, input: string, work: () => T): T | Rejected {
-    if (user === undefined) return work()
+  /** Runs `work` at the user's expense, unless there is no time left for it. */
+  run<T>(request: Request, work: () => T): T | Rejected {
+    return this.checkTime(request) ?? this.charge(request, work)
+  }
+
+  checkTime(request: Request): Rejected | undefined {
+    const { user } = request
     const { nowMs } = this.#context
+    if (user === undefined) return undefined
     if (this.#time.isExhausted(user.id, nowMs)) return this.#refuse(OUT_OF_TIME)
-    if (input.length <= LARGE_INPUTS.length) return this.charge(user, work)
-    if (this.#largeTime.isExhausted(ALL_USERS, nowMs)) return this.#refuse(TOO_MANY_LARGE)
-    const beforeUs = this.#chargedUs
-    const result = this.charge(user, work)
-    this.#largeTime.charge(ALL_USERS, (this.#chargedUs - beforeUs) / 1000, this.#context.nowMs)
-    return result
+    const mustWait = isLarge(request) && this.#largeTime.isExhausted(ALL_USERS, nowMs)
+    return mustWait ? this.#refuse(TOO_MANY_LARGE) : undefined
   }
 
-  /** Like `run`, for work that cannot be refused. What other users are charged within it does not count. */
-  charge<T>(user: VerifiedUser | undefined, work: () => T): T {
+  /** Like `run`, but refuses nothing. What other users are charged within `work` does not count. */
+  charge<T>(request: Request, work: () => T): T {
+    const { user } = request
     if (user === undefined) return work()
     const context = this.#context
     const startUs = context.stopwatchUs() - this.#chargedUs
@@ -75,6 +86,7 @@ export class UserUsage {
     const us = context.stopwatchUs() - this.#chargedUs - startUs
     this.#chargedUs += us
     this.#time.charge(user.id, us / 1000, context.nowMs)
+    if (isLarge(request)) this.#largeTime.charge(ALL_USERS, us / 1000, context.nowMs)
     return result
   }
 
