@@ -52,7 +52,7 @@ export async function startSite(port: number, keyFile: string, tokenSeconds = 60
   return { url, close: () => server.close().closeAllConnections() }
 }
 
-/** The key outlives a restart, because nodes look for new keys at most every 30 s. */
+/** The key outlives a restart, so that the tokens of open pages stay valid. */
 function loadKey(path: string): KeyObject {
   if (!existsSync(path)) {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })

@@ -106,11 +106,12 @@ export interface Stored {
 /** `value` is the schema's output. */
 export function store(schema: z.ZodType, value: unknown): Stored {
   try {
-    schema.parse(value)
-    return { value }
+    // Unlike `parse`, it stops at the first issue.
+    if (schema.validate(value)) return { value }
   } catch {
-    return { value, isTransformed: true }
+    // A transform may throw on its own output.
   }
+  return { value, isTransformed: true }
 }
 
 /** Returns the value with the schema's present defaults, or why the schema rejects it. */

@@ -245,5 +245,5 @@ it("an end user's connections share 16 MiB, and are evicted before those of prin
   assert.deepEqual(await open('large', 10, ['eve']), [])
   assert.deepEqual(await open('small', 7, ['eve']), ['large'])
   assert.deepEqual(await open('proxy', 20, ['eve', 'ada']), [])
-  assert.deepEqual(await open('second operator', 20, [undefined]), ['proxy'])
+  assert.deepEqual((await open('second operator', 30, [undefined])).sort(), ['proxy', 'small'])
 })

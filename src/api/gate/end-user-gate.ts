@@ -16,6 +16,7 @@ import {
 } from '../../formats/iam/jwt.ts'
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Status } from '../../rpc/grpc/status.ts'
+import { awaitTurn } from '../../rpc/input-pacer.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import { type EndUserCaller, type Gate, trustPeer } from '../access/gate.ts'
 import { statusOf } from '../durable/status.ts'
@@ -44,6 +45,8 @@ export const USER_METHODS: readonly string[] = [
 /** Per generation. */
 const CACHED_TOKENS = 2048
 const SWEEP_MS = 1000
+/** The time to read a long header, and to answer. */
+const LOGIN_MS = 0.25
 
 const CLOSED = statusOf('denied', 'an end user can only call actors and subscribe to them')
 const TOO_MANY_LOGINS = statusOf(
@@ -53,6 +56,13 @@ const TOO_MANY_LOGINS = statusOf(
 
 export const withEndUsers = (gate: Gate, options: EndUserOptions | undefined): Gate =>
   options === undefined ? gate : new EndUserGate(gate, options)
+
+/** All logins that wait for one event would otherwise go on in one turn. */
+async function inTurn<T>(event: Promise<T>): Promise<T> {
+  const result = await event
+  await awaitTurn(LOGIN_MS)
+  return result
+}
 
 type User = EndUserCaller & UserToken
 
@@ -117,7 +127,8 @@ class EndUserGate implements Gate {
 
   /** Other services than that of actors have no end users, so their own gate gets what could be its token. */
   async #admitOwn(token: string, kid: string, call: InterceptedCall, request: unknown) {
-    if (call.method.service === fullName && !(await this.#options.isOwnKey(kid))) return 'foreign'
+    if (call.method.service === fullName && !(await inTurn(this.#options.isOwnKey(kid))))
+      return 'foreign'
     const rejection = await this.#gate.admit(call, request)
     if (call.caller !== undefined) this.#known.set(token, 'own')
     return rejection
@@ -129,7 +140,7 @@ class EndUserGate implements Gate {
     const first = await verify()
     const needsKeys = first === 'unknown-key' || (first === 'forged' && this.#tokens.mayFetchNow)
     if (!needsKeys) return first
-    const waited = await this.#awaitingKeys.hold(call, () => this.#tokens.refresh())
+    const waited = await this.#awaitingKeys.hold(call, () => inTurn(this.#tokens.refresh()))
     return waited === 'full' ? waited : verify()
   }
 
@@ -138,7 +149,9 @@ class EndUserGate implements Gate {
     const { handler = '' } = request as { readonly handler?: string }
     if (service !== fullName || !USER_METHODS.includes(name) || isRepair(handler))
       return this.#refuse('closed', CLOSED)
-    const tooFast = caller.account.spend(call.requestBytes ?? 0)
+    // Refusing a socket's login would end all that is open on it, and bring more logins.
+    const isSocket = isStream(call) && name === methods.openSession.name
+    const tooFast = isSocket ? undefined : caller.account.spend(call.requestBytes ?? 0)
     if (tooFast !== undefined) return tooFast
     call.caller = caller
     trustPeer(call.peer, caller.user.id)

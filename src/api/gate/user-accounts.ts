@@ -39,7 +39,7 @@ export class UserAccounts {
     })
     this.#tooFast = statusOf(
       'overloaded',
-      `a user may send ${rate} requests per second, and fewer while many users do; see users.requestsPerSecond`,
+      `a user may send ${rate} requests per second, and each 16 KiB of a request or a reply counts as one more; see users.requestsPerSecond and users.totalRequestsPerSecond`,
     )
   }
 

@@ -13,7 +13,7 @@ import { Code, Status } from '../../rpc/grpc/status.ts'
 import { statusOf } from '../durable/status.ts'
 import type { TokenDeps } from '../iam/tokens/deps.ts'
 import { issuerOf, verifyIdToken } from '../iam/tokens/id-token.ts'
-import { IssuerKeys } from '../iam/tokens/issuer-keys.ts'
+import { FAULTS, IssuerKeys } from '../iam/tokens/issuer-keys.ts'
 
 export interface UserTokenOptions extends Pick<TokenDeps, 'clock' | 'fetch'> {
   readonly issuer: string
@@ -38,6 +38,7 @@ const MIN_FETCH_INTERVAL_MS = 2000
 const unauthenticated = (text: string): Status => new Status(Code.UNAUTHENTICATED, text)
 const EXPIRED = unauthenticated('the token has expired')
 const WITHDRAWN = unauthenticated("the token's key is no longer in the issuer's key set")
+const NO_KEYS = statusOf('unavailable', "the issuer's keys cannot be fetched; see the node's log")
 
 export class UserTokens {
   readonly #options: UserTokenOptions
@@ -85,8 +86,10 @@ export class UserTokens {
   }
 
   explain(fault: TokenFault): Status {
-    const { text, lacksKeys } = this.#keys.explain(fault)
-    return lacksKeys ? statusOf('unavailable', text) : unauthenticated(text)
+    const { issuer, audience } = this.#options
+    if (fault === 'unknown-key' && this.#keys.isUnreachable) return NO_KEYS
+    const hint = fault === 'invalid-claims' ? `; its aud must contain ${audience}` : ''
+    return unauthenticated(`the token of ${issuer} ${FAULTS[fault]}${hint}`)
   }
 
   /** Returns why a verified token no longer holds. */

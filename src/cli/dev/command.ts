@@ -46,7 +46,15 @@ export async function runDev(file: string, options: { port: string; set?: string
   }
   onShutdownSignal(stop)
   onParentExit(stop)
-  node.onLine((line) => printLog(line.replace(/change the port$/, 'pass another --port'), sources))
+  node.onLine((line) =>
+    printLog(
+      line.replace(
+        /change the port$/,
+        'pass another --port, or --set users.port for that of end users',
+      ),
+      sources,
+    ),
+  )
   const ready = await node.waitForLine(/"msg":"ready"/, READY_TIMEOUT_MS).catch(() => undefined)
   if (ready === undefined) return (await node.stop()).code ?? (ended.signal.aborted ? 0 : 1)
   const { client: endpoint, http, users } = JSON.parse(ready)

@@ -7,7 +7,7 @@ import type { BrowserPlatform } from './platform.ts'
 import { type Message, noResponse, type Request, Socket, type Token } from './socket.ts'
 
 export interface BrowserOptions {
-  /** The URLs of the nodes' client ports, such as `http://127.0.0.1:2379`. After a failure, the next one is used. */
+  /** The URLs of the nodes' ports for end users, or of their client ports, such as `http://127.0.0.1:2379`. After a failure, the next one is used. */
   readonly endpoints: readonly string[]
   /** An end user's JWT, an access token or an API key. A function is asked for each operation, and before the token expires. If it throws, that counts as `unavailable`. */
   readonly token?: string | (() => string | Promise<string>) | undefined
@@ -34,6 +34,12 @@ const MAX_BACKOFF_MS = 2000
 const MAX_UNREAD = 256
 const BEHIND: Problem = { code: 'overloaded', detail: 'the application reads too slowly' }
 const CLOSED: Problem = { code: 'invalid', detail: 'the client is closed' }
+
+/** The last attempt's problem does not tell that an earlier one may have been applied. */
+function undetermined(last: Problem): Problem {
+  if (last.code === 'undetermined') return last
+  return { ...last, code: 'undetermined', detail: `the call may have been applied: ${last.detail}` }
+}
 
 export class Channel {
   readonly #options: BrowserOptions
@@ -67,7 +73,7 @@ export class Channel {
       if (isTransient(problem) && this.#platform.nowMs() + delayMs(failures) < deadlineMs) continue
       const isKnown = !mayBeApplied || problem.thrown?.code || FINAL.includes(problem.code)
       if (isKnown && problem !== CLOSED) throw new ActorError(problem)
-      throw new ActorError({ ...problem, code: mayBeApplied ? 'undetermined' : problem.code }, key)
+      throw new ActorError(mayBeApplied ? undetermined(problem) : problem, key)
     }
   }
 

@@ -132,7 +132,10 @@ export async function verifyJwt(
 export function headerOf(token: string, maxLength: number): ProtectedHeaderParameters | undefined {
   if (token.length > maxLength || token.indexOf('.') > MAX_HEADER_LENGTH) return undefined
   try {
-    return token.split('.', 4).length === 3 ? decodeProtectedHeader(token) : undefined
+    if (token.split('.', 4).length !== 3) return undefined
+    const header = decodeProtectedHeader(token)
+    const { alg = '', kid = '', typ = '' } = header
+    return [alg, kid, typ].every((each) => typeof each === 'string') ? header : undefined
   } catch {
     return undefined
   }

@@ -102,7 +102,7 @@ const RULES: readonly Rule[] = [
     return {
       path: ['users', users.jwks === undefined ? 'issuer' : 'jwks'],
       message: 'is no URL from which the keys can be fetched safely',
-      fix: 'set users.jwks to an https URL, or to an http URL of 127.0.0.1',
+      fix: 'begin users.issuer with https://, or set users.jwks to an https URL or to an http URL of 127.0.0.1',
     }
   },
   ({ users, iam }) => {

@@ -82,6 +82,8 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
       }),
       count: query(z.void(), ({ count }) => count),
       costly: query(z.void(), ({ count }) => spend(15) && count),
+      isLocked: query(z.void(), ({ isLocked = false }) => isLocked),
+      long: query(z.void(), ({ count }) => `${count}`.padEnd(500_000)),
       broken: query(z.void(), fail),
     },
   })
@@ -246,6 +248,48 @@ test("the time of a user's watches and broadcasts counts too, but does not end i
   const late = attach('eve', 'a', 'connect')
   await advance(50)
   assert.match(`${late.got}`, /^ended .*overloaded/)
+})
+
+test('the watchers of a query share its time, and a result that changes costs by its size', async () => {
+  const { call, attach, advance } = await createWorld({ durable: { userMsPerSecond: 10 } })
+  const sharing = Array.from({ length: 10 }, (_, i) => attach(`user-${i}`, 'a', 'watch', 'costly'))
+  const [changing, same] = [
+    attach('eve', 'a', 'watch', 'long'),
+    attach('ada', 'b', 'watch', 'long'),
+  ]
+  await advance()
+  for (let i = 0; i < 6; i++) {
+    await call(undefined, 'a/say', `${i}`)
+    await call(undefined, i % 2 ? 'b/pardon' : 'b/ban')
+  }
+  await advance(10)
+  assert.deepEqual(new Set(sharing.map(({ got }) => got.at(-1))), new Set(['value 6']))
+  assert.match(`${changing.got.at(-1)}`, /^ended .*overloaded/)
+  assert.equal(same.got.length, 1)
+})
+
+test('among many watchers, none gets a result of a state that has shut it out', async () => {
+  const { world, router, newCall, attach, advance } = await createWorld()
+  const first = await newCall(undefined, 'a/say', '1')
+  await world.send(first)
+  const eve = attach('eve', 'a', 'watch', 'isLocked')
+  await advance()
+  const request = { actor: first.actor, type: 'watch', name: 'isLocked', input: '' } as const
+  for (let i = 0; i < 1000; i++)
+    router.attach(
+      request,
+      () => {},
+      () => {},
+    )
+  await advance(1000)
+  const callOf = (handler: string, sequence: number) => ({
+    ...first,
+    handler,
+    id: { ...first.id, sequence },
+  })
+  router.call(callOf('lock', 2), () => router.call(callOf('unlock', 3), () => {}))
+  await advance(1000)
+  assert.deepEqual(eve.got, ['value false'])
 })
 
 test("a user's calls fill only its own share of the queue, not that of their actor", async () => {

@@ -112,7 +112,7 @@ async function setUp(t: TestContext, options: Partial<EndUserOptions> = {}) {
     return call
   }
   await pass(3)
-  return { provider, pass, admit, open }
+  return { gate, provider, pass, admit, open }
 }
 
 for (const [what, keys] of [
@@ -142,7 +142,10 @@ test('an outage of the issuer ends nothing for a day', async (t) => {
   assert.deepEqual([textOf(stream.end), await admit(first.token('bob'))], ['ok', 'ok'])
   await pass(500)
   assert.notEqual(stream.end, undefined)
-  assert.match(await admit(first.token('bob')), /^actor: unavailable: .*it is down/)
+  assert.match(
+    await admit(first.token('bob')),
+    /^actor: unavailable: the issuer's keys cannot be fetched; see/,
+  )
 })
 
 test('a token ends at the limit of its life, whatever it says', async (t) => {
@@ -246,6 +249,43 @@ test("the key tells the cluster's own tokens from those of an issuer that writes
     await admit(issuers.token('ada', { iss: 'https://other.example' })),
     /not a JWT of the issuer/,
   )
+})
+
+test('a header whose members are no strings is refused like any other', async (t) => {
+  const { admit } = await setUp(t)
+  for (const name of ['alg', 'kid', 'typ']) {
+    const header = { alg: 'EdDSA', typ: 'at+jwt', kid: 'own', [name]: { toString: 1 } }
+    assert.match(await admit(`${encode(header)}.e30.AAAA`), /is not a signed JWT/)
+  }
+})
+
+test('the logins that have waited for keys go on over many turns', async (t) => {
+  const { provider, pass, admit } = await setUp(t)
+  const fetched = Promise.withResolvers()
+  provider.answer = () => fetched.promise
+  await pass(40)
+  const token = second.token('eve')
+  let answers = 0
+  const logins = Array.from({ length: 500 }, () => admit(token).then(() => answers++))
+  await setImmediate()
+  provider.answer = async () => ({ keys: [first.jwk] })
+  fetched.resolve({ keys: [first.jwk] })
+  await pass(3)
+  const timer = setTimeout(() => {}, 60_000)
+  t.after(() => clearTimeout(timer))
+  await Promise.race(logins)
+  await setImmediate()
+  assert.ok(answers < 100, `${answers} were answered at once`)
+  await Promise.all(logins)
+})
+
+test("a user's debt keeps none of its sockets from logging in", async (t) => {
+  const { gate, admit } = await setUp(t)
+  const token = first.token('eve')
+  for (const bytes of [0, 100 * MIB]) assert.equal(await admit(token, { bytes }), 'ok')
+  assert.match(await admit(token), /overloaded/)
+  const method = { service: 'plasma.v1.Actors', name: 'OpenSession' }
+  assert.equal(await gate.admit({ ...callOf(token), method }, {}), undefined)
 })
 
 test('weak RSA keys are not used', () => {

@@ -16,16 +16,10 @@ import type { ActiveActor, Job } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/environment.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import { Changes } from './changes.ts'
-import {
-  type CheckServices,
-  checkMember,
-  decide,
-  type SharedResults,
-  shortValue,
-  type Verdict,
-} from './check.ts'
+import { type CheckServices, checkMember, decide, shortValue, type Verdict } from './check.ts'
 import type { Grant, Member } from './member.ts'
 import type { Outlet, Value } from './outlet.ts'
+import { SharedResults } from './shared-results.ts'
 import type { Stream, StreamView } from './stream.ts'
 
 /** The members of one job. The actor's calls run between two of them. */
@@ -69,7 +63,7 @@ class Round {
   bytes = 0
   /** The latest view of each stream. */
   readonly views = new Map<Stream, StreamView>()
-  readonly results: SharedResults = new Map()
+  results = new SharedResults([])
   checked: ReadonlySet<Member> = this.joined
 }
 
@@ -234,6 +228,7 @@ export class Audience {
     const isDue = (member: Member): boolean =>
       member.request.type === 'watch' || this.#keptGrant(member, round) === undefined
     round.checked = new Set(candidates.filter(isDue))
+    round.results = new SharedResults(round.checked)
     this.#check(round, [...round.checked])
   }
 
@@ -271,12 +266,14 @@ export class Audience {
     const missed: Misses[] = []
     const data = { record: actor.record, changes: this.#changes, results: round.results }
     for (const member of members.toReversed()) {
+      // A result may be of no use after the next handler, so a slow query is not left to run once per member.
+      const hasResult = round.results.get(member, this.#changes) !== undefined
+      if (verdicts.size + missed.length > 0 && !environment.hasBudget && !hasResult) break
       const grant = this.#keptGrant(member, round)
       const verdict = this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
       const misses = environment.endPart()
       if (misses === undefined || givesUp) verdicts.set(member, misses ? GIVEN_UP : verdict)
       else missed.push(misses)
-      if (!environment.hasBudget) break
     }
     for (const misses of missed) actor.rows.addMisses(misses)
     return verdicts

@@ -20,19 +20,20 @@ import type { HostEnvironment } from '../host/environment.ts'
 import type { Changes } from './changes.ts'
 import type { Grant, Member } from './member.ts'
 import type { Value } from './outlet.ts'
+import type { SharedResults } from './shared-results.ts'
 
 /** Only a member that stays has a grant. */
 export type Verdict =
   | { readonly grant: Grant; readonly value: Value }
   | { readonly grant?: undefined; readonly outcome: CallOutcome }
 
-/** By query and input: the results that do not depend on the caller. */
-export type SharedResults = Map<string, Value>
-
 export interface CheckServices {
   readonly environment: HostEnvironment
   readonly code: UserCode
 }
+
+/** What the threads of nodes spend on passing a result on. */
+const PUSH_US_PER_BYTE = 0.02
 
 const DELETED = rejected('not-found', 'the actor was deleted, and its connections with it')
 /** Returned for a run that has missed rows, whose verdict is discarded. */
@@ -71,13 +72,13 @@ function judge(
   actor: Checked,
   services: CheckServices,
 ): Verdict {
-  const { record, results } = actor
+  const { record } = actor
   const granted = grant ?? admit(member, actor, services)
   if ('code' in granted) return { outcome: granted }
   const { type } = member.request
   if (type === 'connect') return { grant: granted, value: shortValue(JSON.stringify(member.id)) }
   if (type !== 'watch') return { grant: granted, value: shortValue(`${record.lastEvent}`) }
-  const result = watch(member, record, results, services)
+  const result = watch(member, granted, actor, services)
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
 }
 
@@ -135,31 +136,41 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Memb
   return undefined
 }
 
+/** Charges the member its part of the query, and of sending a result that has changed. */
 function watch(
-  { request }: Member,
-  record: ActorRecord,
-  results: SharedResults,
+  member: Member,
+  grant: Grant,
+  { record, changes, results }: Checked,
   { environment }: CheckServices,
 ): Value | CallOutcome {
+  const { usage } = environment
+  const known = results.get(member, grant)
+  const { result, us } = known
+    ? { result: { value: known.value, isShared: true }, us: known.us }
+    : usage.measure(() => query(member, record, environment))
+  const { value, isShared } = result
+  const isValue = 'digest' in value
+  // An exception is concealed from end users only.
+  if (isShared && isValue) results.set(member, known ?? { value, step: changes.step, us })
+  const bytes = isValue && !member.outlet.hasValue(member, value) ? value.text.length : 0
+  const payers = isShared && isValue ? results.watchersOf(member) : 1
+  usage.addTime(member.request, (us + PUSH_US_PER_BYTE * bytes) / payers)
+  return value
+}
+
+function query({ request }: Member, record: ActorRecord, environment: HostEnvironment) {
   const { actor, name: handler, input, access } = request
-  const key = `${access?.permission} ${handler} ${input}`
-  const known = results.get(key)
-  if (known !== undefined) return known
   let isShared = true
   const onCallerRead = (): void => {
     isShared = false
   }
   const caller = durableCallerOf(request)
-  const query = { ...actor, handler, input, source: 'call', caller, access, onCallerRead } as const
-  const outcome = runQuery(record, query, environment)
-  if (outcome.type === 'missed') return MISSED
-  const result =
-    outcome.type === 'returned'
-      ? { text: outcome.reply, digest: sha256OfText(outcome.reply) }
-      : outcome
-  // An exception is concealed from end users only.
-  if (isShared && 'digest' in result) results.set(key, result)
-  return result
+  const call = { ...actor, handler, input, source: 'call', caller, access, onCallerRead } as const
+  const outcome = runQuery(record, call, environment)
+  if (outcome.type !== 'returned')
+    return { value: outcome.type === 'missed' ? MISSED : outcome, isShared }
+  const value: Value = { text: outcome.reply, digest: sha256OfText(outcome.reply) }
+  return { value, isShared }
 }
 
 /** Returns what the schema lets through of a client's broadcast. A schema is users' code too. */

@@ -71,6 +71,10 @@ export class Outlet<Member extends { readonly number: number }> {
     this.#members.delete(member)
   }
 
+  hasValue(member: Member, { digest }: Value): boolean {
+    return this.#members.get(member)?.digest === digest
+  }
+
   /** Does nothing if the member has this value already. Returns false if there is no memory for it. */
   setValue(member: Member, { text, digest }: Value, payer?: VerifiedUser): boolean {
     const progress = this.#members.get(member)

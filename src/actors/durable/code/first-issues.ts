@@ -1,52 +1,50 @@
 /**
  * zod collects every issue of a value, which for a long list of invalid items takes seconds and a gigabyte. So a large
- * value is first checked in small parts, up to the first that is invalid.
+ * value gets a copy of its schema, in which each list and record stops at its first invalid member. The copy accepts the
+ * same values, and makes the same of them.
  */
 
-import type { z } from 'zod'
+import { z } from 'zod'
 import { isPlainObject, parseWith } from './prototypes.ts'
 
-/** A part with at most this many values is left to zod. */
+/** A value with at most this many parts is left to its own schema. */
 const SMALL_VALUES = 1000
-
-/** Schemas that pass an array or an object on unchanged. */
-const WRAPPERS = ['default', 'prefault', 'optional', 'nonoptional', 'nullable', 'readonly']
 
 export type Issue = Pick<z.core.$ZodIssue, 'path' | 'message'>
 
-interface Definition {
-  readonly type: string
-  readonly innerType?: z.ZodType
+type Members = Record<string | number, unknown>
+
+/** The parts of zod's definitions that have schemas in them. */
+interface Definition extends z.core.$ZodTypeDef {
+  readonly checks?: z.core.$ZodCheck<unknown>[]
   readonly getter?: () => z.ZodType
-  readonly in?: z.ZodType
-  readonly left?: z.ZodType
-  readonly right?: z.ZodType
   readonly options?: readonly z.ZodType[]
-  readonly discriminator?: string
-  readonly element?: z.ZodType
   readonly items?: readonly z.ZodType[]
-  readonly rest?: z.ZodType | null
   readonly shape?: Readonly<Record<string, z.ZodType>>
-  readonly catchall?: z.ZodType
   readonly keyType?: z.ZodType
-  readonly valueType?: z.ZodType
   readonly mode?: string
 }
 
-type Issues = readonly Issue[] | undefined
+const INNER_SCHEMAS = ['innerType', 'in', 'out', 'left', 'right'] as const
+/** By type: where the definition has the schema for any number of members. */
+const REPEATED: Readonly<Record<string, string>> = {
+  array: 'element',
+  tuple: 'rest',
+  record: 'valueType',
+  object: 'catchall',
+}
+
+const copies = new WeakMap<z.ZodType, z.ZodType>()
 
 /** Like `parseWith`, but it fails with the first issues only. */
 export function parseBounded(
   schema: z.ZodType,
   value: unknown,
 ): { readonly value: unknown } | { readonly issues: readonly Issue[] } {
-  const issues = isSmall(value) ? undefined : issuesOfLarge(schema, value as object)
-  if (issues !== undefined) return { issues }
-  const parsed = parseWith(schema, value)
+  const isSmall = valuesLeft(value, SMALL_VALUES) >= 0
+  const parsed = parseWith(isSmall ? schema : bounded(schema), value)
   return parsed.success ? { value: parsed.data } : { issues: parsed.error.issues }
 }
-
-const isSmall = (value: unknown): boolean => valuesLeft(value, SMALL_VALUES) >= 0
 
 function valuesLeft(value: unknown, budget: number): number {
   if (!Array.isArray(value) && !isPlainObject(value)) return budget - 1
@@ -58,63 +56,69 @@ function valuesLeft(value: unknown, budget: number): number {
   return left
 }
 
-const issuesOfWhole = (schema: z.ZodType, value: unknown): Issues =>
-  parseWith(schema, value).error?.issues
+function bounded(schema: z.ZodType): z.ZodType {
+  const copy = copies.get(schema) ?? copyOf(schema)
+  copies.set(schema, copy)
+  return copy
+}
 
-/** Undefined if its parts are valid. The value as a whole may still be invalid. */
-function issuesOfLarge(schema: z.ZodType, value: object): Issues {
+/** A schema can contain itself only through a getter, a shape or a repeated member, so those are copied on first use. */
+function copyOf(schema: z.ZodType): z.ZodType {
   const def = schema.def as Definition
-  const inner = WRAPPERS.includes(def.type) ? def.innerType : (def.getter?.() ?? def.in)
-  if (inner !== undefined) return issuesOfLarge(inner, value)
-  if (def.left && def.right)
-    return issuesOfLarge(def.left, value) ?? issuesOfLarge(def.right, value)
-  if (def.options) return issuesOfUnion(def.options, value)
-  const types = Array.isArray(value) ? ['array', 'tuple'] : ['object', 'record']
-  if (types.includes(def.type)) return issuesOfMembers(def, value)
-  // These run the application's own code on the whole value.
-  return ['custom', 'transform', 'catch'].includes(def.type)
-    ? undefined
-    : issuesOfWhole(schema, value)
-}
-
-/** The option that has failed deepest in the value is probably the intended one. */
-function issuesOfUnion(options: readonly z.ZodType[], value: object): Issues {
-  const depth = (issues: Issues): number => issues?.[0]?.path.length ?? -1
-  let deepest: Issues
-  for (const option of options) {
-    const issues = issuesOfLarge(option, value)
-    if (issues === undefined) return undefined
-    if (depth(issues) > depth(deepest)) deepest = issues
+  const { getter, options, items, shape } = def
+  if (getter) return z.lazy(() => bounded(getter())).check(...(def.checks ?? []))
+  const changes: Members = {
+    ...(options && { options: options.map(bounded) }),
+    ...(items && { items: items.map(bounded) }),
+    ...(shape && { shape: boundedShape(shape) }),
+    ...stoppingEarly(def),
   }
-  return deepest
+  for (const name of INNER_SCHEMAS) if (name in def) changes[name] = bounded(Reflect.get(def, name))
+  if (Object.keys(changes).length === 0) return schema
+  // A default may be a getter, which must stay one.
+  const properties = [def, changes].map((each) => Object.getOwnPropertyDescriptors(each))
+  return schema.clone(Object.defineProperties({}, Object.assign({}, ...properties)) as Definition)
 }
 
-function issuesOfMembers(def: Definition, value: object): Issues {
-  const members = value as Record<string | number, unknown>
-  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
-    const issues = issuesOfMember(def, key, members[key])
-    if (issues !== undefined)
-      return issues.map(({ path, message }) => ({ path: [key, ...path], message }))
+function boundedShape(shape: NonNullable<Definition['shape']>): object {
+  const copy = {}
+  for (const [name, member] of Object.entries(shape))
+    Object.defineProperty(copy, name, { enumerable: true, get: () => bounded(member) })
+  return copy
+}
+
+/** The changes after which zod passes the repeated members on as they are, and the first check parses them. */
+function stoppingEarly(def: Definition): Members {
+  const name = REPEATED[def.type] ?? ''
+  const member: z.ZodType | null | undefined = Reflect.get(def, name)
+  if (!member || ['never', 'unknown', 'any'].includes(member.def.type)) return {}
+  const isOfType = def.type === 'array' || def.type === 'tuple' ? Array.isArray : isPlainObject
+  const check = z.superRefine<Members>((_, context) => parseMembers(def, member, context), {
+    when: ({ value }) => isOfType(value),
+  })
+  return { [name]: z.unknown(), checks: [check, ...(def.checks ?? [])] }
+}
+
+function parseMembers(def: Definition, schema: z.ZodType, context: z.RefinementCtx<Members>): void {
+  const { value } = context
+  const isList = Array.isArray(value)
+  const members = (isList ? [...value] : { ...value }) as Members
+  const copy = bounded(schema)
+  context.value = members
+  for (const key of isList ? value.keys() : Object.keys(value)) {
+    if (!isRepeated(def, key)) continue
+    const { data, error } = copy.safeParse(members[key])
+    members[key] = data
+    if (error === undefined) continue
+    for (const { path, message } of error.issues)
+      context.addIssue({ code: 'custom', path: [key, ...path], message, continue: false })
+    return
   }
-  return undefined
 }
 
-function issuesOfMember(def: Definition, key: string | number, member: unknown): Issues {
-  const { keyType } = def
+function isRepeated({ items, shape, mode, keyType }: Definition, key: string | number): boolean {
+  if (items) return (key as number) >= items.length
+  if (shape) return !Object.hasOwn(shape, key)
   // A record also takes a key as a number.
-  const keyIssues = keyType && issuesOfWhole(keyType, key)
-  if (keyIssues && issuesOfWhole(keyType, Number(key)))
-    return def.mode === 'loose' ? undefined : keyIssues
-  const schema = schemaOfMember(def, key)
-  if (schema === undefined) return undefined
-  return isSmall(member) ? issuesOfWhole(schema, member) : issuesOfLarge(schema, member as object)
-}
-
-/** Undefined for a member that is ignored, or that only the whole can reject. */
-function schemaOfMember(def: Definition, key: string | number): z.ZodType | undefined {
-  const { shape, catchall, items, rest, element, valueType } = def
-  if (shape === undefined)
-    return element ?? valueType ?? items?.[key as number] ?? rest ?? undefined
-  if (Object.hasOwn(shape, key)) return shape[key]
-  return catchall?.def.type === 'never' ? undefined : catchall
+  return mode !== 'loose' || [key, Number(key)].some((each) => keyType?.validate(each))
 }

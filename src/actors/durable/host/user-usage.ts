@@ -22,7 +22,7 @@ const ALL_USERS = ''
 /** All users together may store this many shares. */
 const STORED_SHARES = 64
 /** A smaller result is paid for with its request. */
-const FREE_RESULT_BYTES = 1024
+const FREE_RESULT_BYTES = 256
 
 const TOO_MANY_LARGE = rejected('overloaded', "users' large inputs have taken too much time")
 
@@ -46,7 +46,7 @@ export class UserUsage {
   readonly #largeTime: Debts
   /** By how long the results are kept. */
   readonly #stored = new Map<number, Debts>()
-  #chargedUs = 0
+  #measuredUs = 0
 
   constructor(context: UsageContext, limits: DurableLimits) {
     this.#context = context
@@ -76,18 +76,30 @@ export class UserUsage {
     return mustWait ? this.#refuse(TOO_MANY_LARGE) : undefined
   }
 
-  /** Like `run`, but refuses nothing. What other users are charged within `work` does not count. */
+  /** Like `run`, but refuses nothing. */
   charge<T>(request: Request, work: () => T): T {
-    const { user } = request
-    if (user === undefined) return work()
-    const context = this.#context
-    const startUs = context.stopwatchUs() - this.#chargedUs
-    const result = work()
-    const us = context.stopwatchUs() - this.#chargedUs - startUs
-    this.#chargedUs += us
-    this.#time.charge(user.id, us / 1000, context.nowMs)
-    if (isLarge(request)) this.#largeTime.charge(ALL_USERS, us / 1000, context.nowMs)
+    if (request.user === undefined) return work()
+    const { result, us } = this.measure(work)
+    this.addTime(request, us)
     return result
+  }
+
+  /** Its time does not count towards the work around it. */
+  measure<T>(work: () => T): { readonly result: T; readonly us: number } {
+    const context = this.#context
+    const startUs = context.stopwatchUs() - this.#measuredUs
+    const result = work()
+    const us = context.stopwatchUs() - this.#measuredUs - startUs
+    this.#measuredUs += us
+    return { result, us }
+  }
+
+  addTime(request: Request, us: number): void {
+    const { user } = request
+    const { nowMs } = this.#context
+    if (user === undefined) return
+    this.#time.charge(user.id, us / 1000, nowMs)
+    if (isLarge(request)) this.#largeTime.charge(ALL_USERS, us / 1000, nowMs)
   }
 
   /** Charges the user for a result that is kept for `ttlMs`, or returns false. */

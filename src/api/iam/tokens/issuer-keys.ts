@@ -69,6 +69,11 @@ export class IssuerKeys {
     return this.#lastError
   }
 
+  /** The last fetch has failed. One that has found no usable key has not. */
+  get isUnreachable(): boolean {
+    return this.#lastError !== undefined && this.#lastError !== NO_KEYS
+  }
+
   /** Returns the claims, and fetches keys as needed. The caller must have checked that the token names this issuer. */
   async verify(token: string, audience: string): Promise<Verified> {
     const expected = { audience, nowMs: this.#deps.clock.wallMs() }
@@ -83,10 +88,10 @@ export class IssuerKeys {
     }
     return result.ok
       ? { ok: true, value: result.claims }
-      : { ok: false, problem: this.explain(result.fault) }
+      : { ok: false, problem: this.#explain(result.fault) }
   }
 
-  explain(fault: TokenFault): Unverified {
+  #explain(fault: TokenFault): Unverified {
     const lacksKeys = fault === 'unknown-key' && this.#lastError !== undefined
     const cause = lacksKeys ? `; fetching its keys failed: ${this.#lastError}` : ''
     return { text: `the token of ${this.#source.issuer} ${FAULTS[fault]}${cause}`, lacksKeys }
