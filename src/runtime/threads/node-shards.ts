@@ -96,7 +96,7 @@ export class NodeShards implements LinkEvents {
     for (let shard = 1; shard <= options.workers; shard++) {
       this.#supervisors.set(shard, this.#supervise(shard, module, restart))
     }
-    // Whoever can crash this thread from outside must not be able to stop the node that way.
+    // A client that can crash this thread must not be able to stop the node that way.
     const always = { ...restart, intensity: Number.POSITIVE_INFINITY }
     for (const shard of this.#listenerShards) {
       this.#supervisors.set(shard, this.#supervise(shard, listenerModule, always))
