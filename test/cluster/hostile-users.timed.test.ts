@@ -22,15 +22,18 @@ const NODES = [0, 1, 2]
 /** The connections' 192 MiB, as much for running requests, and as much again for garbage. */
 const MAX_GROWTH_MIB = 3 * 192
 
-/** What each attack must have got, or else it has not taken place. */
+/**
+ * What each attack must have got, or else it has not taken place. Only costly inputs exceed a budget on any machine:
+ * on a fast one that of bytes, and on a slow one that of time.
+ */
 const EXPECTED: Readonly<Record<string, readonly string[]>> = {
   'forged logins': ['unauthenticated'],
-  'denied inputs': ['denied', 'overloaded'],
-  "another's actor": ['denied', 'overloaded'],
+  'denied inputs': ['denied'],
+  "another's actor": ['denied'],
   'costly inputs': ['reply', 'overloaded'],
-  'invalid lists': ['invalid', 'overloaded'],
-  'stored replies': ['reply', 'overloaded'],
-  'large requests': ['200', '429'],
+  'invalid lists': ['invalid'],
+  'stored replies': ['reply'],
+  'large requests': ['200'],
   gRPC: ['7'],
   'unread watches': ['begun'],
   'broadcasts to itself': ['value'],
