@@ -1,6 +1,7 @@
 /** Users' code that loops, exits, fills the memory or prints too much, on real nodes. The tests share a cluster. */
 
 import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -144,6 +145,16 @@ test('a gradual leak replaces the process, and no call is blamed', async () => {
   await call('a', 'keep')
   assert.ok(!isLogged(/actor code ended its process/))
   assertHasNoFiles(await host())
+})
+
+test('a handler that waits for a core is not taken for a loop', async (t) => {
+  const { pid } = await host()
+  const core = /^Cpus_allowed_list:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
+  execFileSync('taskset', ['-apc', `${core}`, `${pid}`])
+  const rival = spawn('taskset', ['-c', `${core}`, process.execPath, '-e', 'for (;;);'])
+  t.after(() => rival.kill())
+  await call('a', 'compute', 600)
+  assert.equal((await host()).pid, pid)
 })
 
 test('code that ends its process is named, causes no election, and ends no watch', async () => {

@@ -117,7 +117,11 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   assert.ok(Math.max(...growth) < MAX_GROWTH_MIB, `the nodes have grown by ${growth} MiB`)
   const calls = times.slice(operators.length).flat().length
   assert.equal(await operators[0]?.actors.call('note', 'ada', 'count'), calls)
-  for (const i of NODES) assert.doesNotMatch(cluster.child(i).output, /^\{"level":[56]0,.*$/m)
+  const lines = NODES.flatMap((i) => cluster.child(i).lines)
+  assert.deepEqual(
+    lines.filter((line) => /^\{"level":[56]0,/.test(line)),
+    [],
+  )
 }
 
 const options = { timeout: 240_000, skip: process.platform !== 'linux' && 'it reads /proc' }

@@ -49,6 +49,10 @@ export const faulty = defineDurableActor({
     later: handler(z.void(), (_, __, { setTimer }) => setTimer('ring', 0)),
     fetch: handler(z.string(), (_, url, { run }) => void run(work, url, { onResult: 'fetched' })),
     keep: handler(z.void(), () => void leaked.push(Buffer.alloc(2 ** 24, 1))),
+    compute: query(z.int(), (_, ms) => {
+      const endUs = process.threadCpuUsage().user + 1000 * ms
+      while (process.threadCpuUsage().user < endUs) '.'.repeat(10_000).split('')
+    }),
     results: query(z.void(), (state) => state.results),
     describe: query(z.void(), () => ({ pid: process.pid, environment: { ...process.env } })),
     print: query(z.int(), (_, lines) => {

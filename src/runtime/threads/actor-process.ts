@@ -9,6 +9,7 @@ import type { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
 import type { Log } from '../../base/ports.ts'
 import { ActivityFile } from './activity-file.ts'
+import { type CpuWaits, longestWaitMs, readCpuWaits } from './cpu-waits.ts'
 import type { WorkerModule } from './pool.ts'
 import { logOutput } from './process-output.ts'
 import {
@@ -28,7 +29,7 @@ export interface ActorProcessOptions {
   readonly environment: NodeJS.ProcessEnv
   /** The limit of its resident memory. */
   readonly memoryBytes: number
-  /** The limit of one activity. */
+  /** The limit of one activity. On a busy machine, its waits for a core extend that by up to 5 s. */
   readonly activityMs: number
   /** Has the activity file if no temporary directory can. */
   readonly directory: string
@@ -176,13 +177,18 @@ export class ActorProcess {
     const silenceMs = activityMs + HEARTBEAT_MARGIN_MS
     let last = ''
     let stalledMs = 0
+    let waitsAtStall: CpuWaits = new Map()
+    const readWaits = () => readCpuWaits(Number(this.#child.pid))
     return setInterval(() => {
       if (this.#silentMs === undefined) return
       const activity = this.#file.read()
       stalledMs = activity !== '' && activity === last ? stalledMs + checkMs : 0
       last = activity
       this.#silentMs += checkMs
-      if (stalledMs >= activityMs) this.kill(`it was blocked for ${activityMs} ms`)
+      if (stalledMs === checkMs) waitsAtStall = readWaits()
+      // Otherwise load from elsewhere would end the process, and innocent code would be blamed.
+      const waitedMs = stalledMs < activityMs ? 0 : longestWaitMs(waitsAtStall, readWaits())
+      if (stalledMs - waitedMs >= activityMs) this.kill(`it was blocked for ${activityMs} ms`)
       else if (this.#silentMs >= silenceMs) this.kill(`it was blocked for ${silenceMs} ms`)
     }, checkMs)
   }
