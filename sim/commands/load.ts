@@ -53,7 +53,7 @@ async function loadModule(path: string): Promise<FuzzedSuite> {
 
 /** Throws `UsageError` if the runs of a user's simulation passed only because they test nothing. */
 export function rejectVacuous(suite: string | undefined, vacuity: Vacuity): void {
-  const problem = vacuity.problem ?? vacuity.unreached
+  const problem = vacuity.problem ?? (vacuity.runs > 1 ? vacuity.unreached : undefined)
   if (problem === undefined || isBuiltIn(suite)) return
   throw new UsageError(`${suite}: invalid simulation: ${problem}`)
 }

@@ -41,6 +41,8 @@ export interface CalendarOptions {
   readonly limitMs: number
   /** Cluster time in Unix milliseconds. */
   dateMs(): number
+  /** Whether a client waits for an event, which a distant timer may cause. */
+  isAwaited(): boolean
   /** Describes the work that a jump would disturb. */
   inFlight(): string[]
 }
@@ -78,7 +80,7 @@ export class Calendar {
       const sleep = { client, us, endUs: this.#elapsedUs + us, site, resolve }
       this.#sleeps.add(sleep)
       this.#schedule(sleep, 0)
-      this.#pollLater()
+      this.pollLater()
     })
   }
 
@@ -93,7 +95,7 @@ export class Calendar {
     sim.minDeadlineUs = scheduler.nowUs + limitMs * 1000
     const detail = ` ahead by ${showDuration(aheadMs)}, to ${target}`
     journal.add(() => ({ lane: 'clocks', type: 'start', name: 'jump', detail }))
-    this.#pollLater()
+    this.pollLater()
   }
 
   /** Returns the lines that end the message of a stage that took too long. */
@@ -121,21 +123,22 @@ export class Calendar {
     })
   }
 
-  #pollLater(): void {
-    const { sim, canJump, journal } = this.#options
+  /** Looks for a chance to jump, for as long as a client needs one. */
+  pollLater(): void {
+    const { sim, canJump, journal, isAwaited } = this.#options
     if (!canJump || this.#poll?.run !== undefined) return
-    if (this.#targetMs === undefined && ![...this.#sleeps].some(isLong)) return
+    if (this.#targetMs === undefined && ![...this.#sleeps].some(isLong) && !isAwaited()) return
     const { activity } = journal
     this.#poll = sim.world.scheduler.after(POLL_US, POLL, () => {
       if (this.#targetMs === undefined) this.#tryJump(journal.activity === activity)
       else this.#tryResume(this.#targetMs)
-      this.#pollLater()
+      this.pollLater()
     })
   }
 
   #tryJump(wasQuiet: boolean): void {
     const [next] = this.#appointments().sort((a, b) => a.inMs - b.inMs)
-    if (next === undefined || this.#sleeps.size === 0) return
+    if (next === undefined || (this.#sleeps.size === 0 && !this.#options.isAwaited())) return
     if (next.inMs <= NEAR_MS) this.#obstacle = `${next.name} is too near`
     else if (this.jumps >= MAX_JUMPS)
       this.#obstacle = `${next.name} comes after ${MAX_JUMPS} other dates`

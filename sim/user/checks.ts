@@ -77,12 +77,15 @@ export class Checks<Shared> {
     })
   }
 
-  describe(kinds: Set<DurableActor>): string {
+  /** Shows the states of the actors of these kinds, or `only` of some. */
+  describe(kinds: Iterable<DurableActor>, only?: readonly string[]): string {
     const lines = [...kinds].flatMap((actor) =>
-      [...this.#committed.statesOf(actor)].map(
-        ([key, state]) =>
-          `\n    ${actor.kind}/${key} is ${show(isWorkflow(actor) ? runSummary(state) : state)}`,
-      ),
+      [...this.#committed.statesOf(actor)]
+        .filter(([key]) => only?.includes(`${actor.kind}/${key}`) ?? true)
+        .map(
+          ([key, state]) =>
+            `\n    ${actor.kind}/${key} is ${show(isWorkflow(actor) ? runSummary(state) : state)}`,
+        ),
     )
     return clip(lines.join(''), MAX_STATES_TEXT)
   }

@@ -9,15 +9,18 @@ import {
   type SubscribeOptions,
 } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
+import type { WorkflowRun } from '../../src/client/actors/workflow-run.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import { show } from '../../src/formats/history.ts'
-import type { Scheduler } from '../engine/world/scheduler.ts'
+import type { Workflow } from '../../src/workflows/types.ts'
+import type { ScheduledEvent, Scheduler } from '../engine/world/scheduler.ts'
+import { Awaited } from './awaited.ts'
 import type { FaultyServices, FaultyTransport, OpenCall } from './faulty-transport.ts'
 import type { Operation, Operations } from './operations.ts'
 import { nameOf } from './states.ts'
 import { childId } from './story/journal.ts'
 import { showJson } from './story/values.ts'
-import { FAULT_ERRORS } from './tasks.ts'
+import { FAULT_ERRORS, isActorError } from './tasks.ts'
 
 export interface RecordedCall {
   readonly client: string
@@ -52,7 +55,13 @@ export interface ClientSetup extends FaultyServices {
 
 export type Request = Pick<RecordedCall, 'type' | 'input' | 'retryOf'>
 
-/** A subscriber that has neither called nor slept for this long is taken to listen forever. */
+/** The socket of a browser. */
+export interface Follower {
+  /** As in `its watch of board/a`. */
+  describe(): string[]
+}
+
+/** A subscriber that has neither called nor slept for this long is taken to wait for events. */
 const LISTENING_US = 10_000_000
 /** An actor forgets an idempotency key after a day, so no fault may hold a browser's call for as long. */
 const MAX_KEYED_LATE_US = 120_000_000
@@ -64,10 +73,16 @@ export class RecordingClient extends ActorClient {
   readonly subscriptions = new Set<{ readonly actor: string; last: number | undefined }>()
   readonly #setup: ClientSetup
   /** Those of its browsers' sockets that carry more than calls. */
-  readonly #sockets = new Set<object>()
-  #calls = 0
+  readonly #sockets = new Set<Follower>()
+  /** The runs whose results it waits for. */
+  readonly #results = new Set<{ readonly actor: string }>()
+  /** Those that faults do not explain. */
+  readonly #failures: { readonly promise: Awaited<unknown>; readonly error: unknown }[] = []
+  /** As in `add on cart/ada`. */
+  readonly #calls = new Set<{ readonly name: string }>()
   #sleeps = 0
   #activeUs = 0
+  #quiet: ScheduledEvent | undefined
   #thinking = Promise.resolve()
   /** The operation of the latest call, if that has succeeded. */
   #succeeded: Operation | undefined
@@ -79,19 +94,92 @@ export class RecordingClient extends ActorClient {
   }
 
   get isBusy(): boolean {
-    return this.#calls > 0
+    return this.#calls.size > 0
   }
 
+  /** Whether it waits for events, and may do so for ever. */
   get isListening(): boolean {
+    return this.#isQuiet && !this.#mustGoOn
+  }
+
+  /** Whether it waits for an event that must come. */
+  get isStalled(): boolean {
+    return this.#isQuiet && this.#mustGoOn
+  }
+
+  get #isQuiet(): boolean {
     const quietUs = this.#setup.scheduler.nowUs - this.#activeUs
-    return this.#isSubscriber && this.#calls + this.#sleeps === 0 && quietUs >= LISTENING_US
+    return this.#isSubscriber && !this.isBusy && this.#sleeps === 0 && quietUs >= LISTENING_US
+  }
+
+  /** Otherwise the rest of the operation, or what follows the result, would never be checked. */
+  get #mustGoOn(): boolean {
+    return this.#setup.operations.isOpen || this.#results.size > 0
+  }
+
+  /** The actors whose results or events it waits for. */
+  get awaitedActors(): string[] {
+    return [...this.#results, ...this.subscriptions].map(({ actor }) => actor)
+  }
+
+  /** The errors of the calls that nothing has waited for. */
+  get ignoredErrors(): unknown[] {
+    if (this.#hasCrashed) return []
+    return this.#failures.filter(({ promise }) => !promise.isAwaited).map(({ error }) => error)
+  }
+
+  /** Describes the replies and results that have yet to come. */
+  pending(): string[] {
+    const results = [...this.#results].map(({ actor }) => `the result of ${actor}`)
+    return [...[...this.#calls].map(({ name }) => `the reply to ${name}`), ...results]
+  }
+
+  /** Describes what it is most likely waiting for. */
+  waits(): string[] {
+    if (this.isBusy || this.#results.size > 0) return this.pending()
+    if (this.#sleeps > 0) return []
+    return [
+      ...[...this.subscriptions].map(({ actor }) => `an event of ${actor}`),
+      ...[...this.#sockets].flatMap((socket) => socket.describe()),
+    ]
+  }
+
+  /** Returns the promise that a user's code gets for a call. */
+  handOut<T>(outcome: Promise<T>): Promise<T> {
+    const promise = Awaited.of(outcome)
+    outcome.catch((error: unknown) => {
+      if (isActorError(error) && FAULT_ERRORS.includes(error.code)) return
+      this.#failures.push({ promise, error })
+    })
+    return promise
+  }
+
+  /** Returns the same methods, whose waits for the result are noted. */
+  follow<W extends Workflow>(run: WorkflowRun<W>, id: ActorId): WorkflowRun<W> {
+    const result = (options?: { readonly signal?: AbortSignal }): Promise<unknown> => {
+      const wait = { actor: nameOf(id) }
+      this.#results.add(wait)
+      return run.result(options).finally(() => this.#results.delete(wait))
+    }
+    return new Proxy(run, {
+      get: (_, name) => (name === 'result' ? result : Reflect.get(run, name)),
+    })
+  }
+
+  override workflow<W extends Workflow>(
+    of: W | string,
+    key: string,
+    options?: CallOptions,
+  ): WorkflowRun<W> {
+    const kind = typeof of === 'string' ? of : of.kind
+    return this.follow(super.workflow(of, key, options), { kind, key })
   }
 
   get #isSubscriber(): boolean {
     return this.subscriptions.size + this.#sockets.size > 0
   }
 
-  setListening(socket: object, isListening: boolean): void {
+  setListening(socket: Follower, isListening: boolean): void {
     if (!isListening) this.#sockets.delete(socket)
     else if (!this.#sockets.has(socket)) {
       this.#sockets.add(socket)
@@ -108,9 +196,11 @@ export class RecordingClient extends ActorClient {
 
   #noteActivity(): void {
     this.#activeUs = this.#setup.scheduler.nowUs
-    // The model may have no other event at that time.
-    if (this.#isSubscriber && this.#setup.transport.node === '')
-      this.#setup.scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => {}, 0)
+    if (!this.#isSubscriber) return
+    // The model may have no other event at that time, and nodes may have to skip to a distant timer.
+    const { scheduler, calendar } = this.#setup
+    scheduler.cancel(this.#quiet)
+    this.#quiet = scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => calendar.pollLater(), 0)
   }
 
   override async *subscribe(of: DurableActor | string, key: string, options?: SubscribeOptions) {
@@ -191,9 +281,7 @@ export class RecordingClient extends ActorClient {
       if (site) recorded.stack = `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
       throw recorded
     })
-    // A call that is not awaited must not fail whichever test is running when it rejects.
-    result.catch(() => {})
-    return result
+    return this.handOut(result)
   }
 
   /** Thinks, and then makes and records one call. `user` is set for that of a browser, as in ` as ada`. */
@@ -211,7 +299,9 @@ export class RecordingClient extends ActorClient {
     if (this.#crashes(operation, id, `${handler} on ${actor}`)) await forever()
     const isKeyed = user !== undefined
     const mayPause = !isKeyed || retryOf === undefined
-    if (this.#calls++ === 0 && mayPause) this.#thinking = think(operation, id, actor)
+    if (!this.isBusy && mayPause) this.#thinking = think(operation, id, actor)
+    const pending = { name: `${handler} on ${actor}` }
+    this.#calls.add(pending)
     await this.#thinking
     const { nowUs: invokeUs } = scheduler
     const call: RecordedCall = {
@@ -271,7 +361,7 @@ export class RecordingClient extends ActorClient {
         const detail = `${text} from ${handler} on ${actor}${user ?? ''}${why}`
         return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
       })
-      this.#calls--
+      this.#calls.delete(pending)
       this.#noteActivity()
     }
   }

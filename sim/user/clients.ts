@@ -81,6 +81,24 @@ export class Clients {
     return this.#clients.filter(({ client }) => client.isListening).map(({ name }) => name)
   }
 
+  /** Returns the names of the clients that wait for an event that must come. */
+  stalled(): string[] {
+    return this.#clients.filter(({ client }) => client.isStalled).map(({ name }) => name)
+  }
+
+  /** Returns the client of a task, such as `check` or `the workload of c0`. */
+  of(task: string): RecordingClient | undefined {
+    return this.#clients.find(({ name }) => task === name || task === workloadOf(name))?.client
+  }
+
+  /** Fails the run if a call has failed, and no code has looked at its outcome. */
+  reportIgnoredErrors(): void {
+    for (const { client } of this.#clients) {
+      const step = { invariant: 'ignored-error', name: 'a call that was not awaited' }
+      for (const error of client.ignoredErrors) this.#options.tasks.reportThrown(step, error)
+    }
+  }
+
   /** Describes the open subscriptions that lack a committed event. */
   behind(lastEventOf: (actor: string) => number): string[] {
     return this.#clients.flatMap(({ name, client: { subscriptions } }) =>

@@ -31,6 +31,8 @@ export class Operation {
 
 export class Operations {
   current: Operation
+  /** Whether the latest `running()` has returned true. */
+  isOpen = false
   readonly #sim: Simulation
   readonly #client: string
   readonly #taken: Operation[] = []
@@ -52,6 +54,11 @@ export class Operations {
   }
 
   take(): boolean {
+    this.isOpen = this.#takeNext()
+    return this.isOpen
+  }
+
+  #takeNext(): boolean {
     const sim = this.#sim
     // A built-in suite is shrunk only by its timeline.
     if (!sim.schedule.workload.custom) return sim.takeOperation()

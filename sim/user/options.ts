@@ -1,6 +1,6 @@
 /** Checks the options of a simulation, and fills in the defaults. */
 
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import { durableActorsOf, isDurableActor } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
@@ -25,7 +25,10 @@ type Options = SimulationOptions<any> & SeedOptions
 /** A test of a value, and what the test demands. */
 type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
 
-const isFunction = (value: unknown): boolean => typeof value === 'function'
+/** A call of a generator function runs none of its code. */
+export const isRunnable = (value: unknown): boolean =>
+  typeof value === 'function' && !types.isGeneratorFunction(value)
+export const RUNNABLE = 'a function without *'
 const isMapping = (value: unknown): value is object =>
   Object.prototype.toString.call(value).match(/Object]|Module]/) !== null
 const isDurableList = (value: unknown): boolean =>
@@ -35,10 +38,10 @@ const integer = (low: number, high: number): Rule => [
   (value) => Number.isInteger(value) && Number(value) >= low && Number(value) <= high,
   `an integer from ${low} to ${high}`,
 ]
-const FUNCTION: Rule = [isFunction, 'a function']
+const FUNCTION: Rule = [isRunnable, RUNNABLE]
 const FUNCTIONS: Rule = [
-  (value) => isMapping(value) && Object.values(value).every(isFunction),
-  'an object of functions',
+  (value) => isMapping(value) && Object.values(value).every(isRunnable),
+  'an object of functions without *',
 ]
 const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a path']
 

@@ -4,9 +4,10 @@ import { runSuite } from '../engine/run.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { Phase } from '../engine/suite.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'
+import { workloadOf } from './clients.ts'
 import { withGuards } from './guards.ts'
 import { MAX_LATENCY_US } from './model/context.ts'
-import { checkOptions, invalidOptions, schedulesOf } from './options.ts'
+import { checkOptions, invalidOptions, isRunnable, RUNNABLE, schedulesOf } from './options.ts'
 import { UserSuite } from './suite.ts'
 import type { ClientContext, ScenarioContext, ScenarioOptions, SimulationOptions } from './types.ts'
 import { atCallSite, withStackOf } from './user-stack.ts'
@@ -15,10 +16,12 @@ import { watched } from './watchdog.ts'
 const OPTIONS = ['actors', 'from', 'effects', 'allow']
 /** Actors may keep each other busy for ever. */
 const MAX_HOPS = 200
+const WORKLOAD = workloadOf('c0')
 
 /**
  * Runs `steps` once, without faults, and rejects with what it throws. It also rejects if a handler or a fake fails as
- * it would in `simulate`. Work that is pending when `steps` returns is dropped.
+ * it would in `simulate`, if `steps` waits for something that never comes, or if it does not await a call. The work of
+ * actors that is pending when `steps` returns is dropped.
  */
 export async function scenario(
   options: ScenarioOptions,
@@ -28,12 +31,16 @@ export async function scenario(
   const thrown: unknown[] = []
   let suite: ScenarioSuite
   const workload: SimulationOptions['workload'] = async (context) => {
+    // Within an operation, every wait must end.
+    context.running()
     try {
       await steps(suite.contextOf(context))
+      suite.onReturned()
     } catch (error) {
       thrown.push(error)
     }
   }
+  if (!isRunnable(steps)) throw withStackOf(site, invalidOptions(`steps must be ${RUNNABLE}`))
   const simulation = atCallSite(site, () => simulationOf(options, workload))
   const base = schedulesOf(simulation)(1)
   const schedule = { ...base, workload: { ...base.workload, thinkTimeUs: 0 } }
@@ -42,7 +49,8 @@ export async function scenario(
   const { violations } = await withGuards(() =>
     runSuite(createSuite, schedule, { watch: watched, record: {} }),
   )
-  if (violations[0]) throw withStackOf(site, new Error(violations[0].message))
+  const message = violations[0]?.message.replace(WORKLOAD, 'the scenario')
+  if (message !== undefined) throw withStackOf(site, new Error(message))
   if (thrown.length > 0) throw thrown[0]
 }
 
@@ -67,6 +75,11 @@ class ScenarioSuite extends UserSuite<undefined> {
       await catchUp(this.sim.world.scheduler, sleep)
     }
     return { cluster, browser, random, nowMs, states, rows, sleep: sleepAndCatchUp }
+  }
+
+  onReturned(): void {
+    this.clients.reportIgnoredErrors()
+    this.requireAwaited({ invariant: 'workload', name: WORKLOAD })
   }
 
   override *recovery(): Iterable<Phase> {

@@ -109,7 +109,7 @@ export async function simulate<Shared = undefined>(
   // A schedule that was shrunk may have no calls left.
   const problem = written ? undefined : totals.problem
   if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
-  if (totals.unreached) throw withStackOf(site, new Error(totals.unreached))
+  if (!isSingle && totals.unreached) throw withStackOf(site, new Error(totals.unreached))
   return totals.result
 }
 

@@ -33,12 +33,12 @@ import { Runs, type RunsOptions, type WatchRun } from './runs.ts'
 import { CommittedStates, nameOf } from './states.ts'
 import { Journal, type Origin } from './story/journal.ts'
 import { retell } from './story/retell.ts'
-import { Tasks } from './tasks.ts'
+import { Tasks, type UserStep } from './tasks.ts'
 import type { SimulatedTransport } from './transport.ts'
 import type { SimulationOptions } from './types.ts'
 import { Upgrade } from './upgrade.ts'
 import { userFrames } from './user-stack.ts'
-import { sometimesTotals, workloadTotals } from './vacuity.ts'
+import { acceptedTotals, sometimesTotals, workloadTotals } from './vacuity.ts'
 import { isContinuation, isWorkflow, withoutExpiry } from './workflows.ts'
 
 const MAX_OPERATIONS_AT_ONCE = 1_000_000
@@ -141,6 +141,7 @@ export class UserSuite<Shared> implements Suite {
       ...{ sim, tasks, journal, committed, canJump: this.#canJump, limitMs: STAGE_LIMIT_MS },
       dateMs: () => this.#level.dateMs(),
       inFlight: () => this.#inFlight(),
+      isAwaited: () => this.clients.stalled().some((name) => tasks.isUnfinished(workloadOf(name))),
     })
     const services = { sim, tasks, journal, faults, runs, isUpgrading, calendar }
     const onEnd = (): void => this.#checkInvariants([])
@@ -323,12 +324,21 @@ export class UserSuite<Shared> implements Suite {
         this.#checkInvariants([])
         const result = await this.#options.check?.(checkContext)
         if (result === false) this.#tasks.report(step, 'returned false')
+        this.clients.reportIgnoredErrors()
+        this.requireAwaited(step)
       })
       yield this.returned()
     } finally {
       this.#started = false
       this.#tasks.close()
     }
+  }
+
+  /** Call it when the last step returns, because the run then ends. */
+  protected requireAwaited(step: UserStep): void {
+    const [pending] = this.clients.of(step.name)?.pending() ?? []
+    if (pending === undefined) return
+    this.#tasks.report(step, `returned before ${pending} had come; await the call`)
   }
 
   protected beforeSettling(): Phase[] {
@@ -405,6 +415,7 @@ export class UserSuite<Shared> implements Suite {
         // The pending work of an export is a test even without calls.
         ...((!this.#options.from || ofWorkload.length > 0) &&
           workloadTotals(ofWorkload, isWrite, lateFaults.length)),
+        ...(this.#isCustom && acceptedTotals(ofWorkload)),
         ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.checks.reached),
       },
       ...(this.#isCustom && {
@@ -527,7 +538,11 @@ export class UserSuite<Shared> implements Suite {
     return limitMs === undefined ? END_OF_MODEL_US : this.sim.world.scheduler.nowUs + limitMs * 1000
   }
 
-  #phase(unmet: () => readonly string[], isHopeless = (): boolean => false): Phase {
+  #phase(
+    unmet: () => readonly string[],
+    isHopeless = (): boolean => false,
+    describe = (condition: string, limit: string): string => condition + limit,
+  ): Phase {
     const { scheduler } = this.sim.world
     const isOver = (): boolean => isHopeless() || this.#isEndless
     const limit = (): string => {
@@ -541,15 +556,18 @@ export class UserSuite<Shared> implements Suite {
         return isOver() || unmet().length === 0
       },
       violations: () =>
-        unmet().map((message) => ({
+        unmet().map((condition) => ({
           invariant: 'liveness',
-          message: isHopeless() ? message : `${message}${limit()}${this.#calendar.describeSleep()}`,
+          message: describe(
+            condition,
+            isHopeless() ? '' : limit() + this.#calendar.describeSleep(),
+          ),
           atUs: scheduler.nowUs,
         })),
     }
   }
 
-  /** Leaves out the workloads that only wait for events. */
+  /** Leaves out the workloads that only listen. */
   #unreturned(): string[] {
     const listening = this.clients.listening().map(workloadOf)
     return this.#tasks.unfinished.filter((name) => !listening.includes(name))
@@ -563,9 +581,18 @@ export class UserSuite<Shared> implements Suite {
         ? `${name} awaits a promise that the simulation cannot settle; await only cluster and sleep()`
         : `${name}${this.#fakes.isHeld ? ', which fakes wait for,' : ''} has not returned`
     return this.#phase(
-      () => this.#unreturned().map(describe),
+      () => this.#unreturned(),
       () => tasks.isIdle,
+      (name, limit) => `${describe(name)}${limit}${this.#describeWaits(name)}`,
     )
+  }
+
+  #describeWaits(task: string): string {
+    const client = this.clients.of(task)
+    const waits = client?.waits() ?? []
+    if (client === undefined || waits.length === 0) return ''
+    const states = this.checks.describe(this.#upgrade.merged, client.awaitedActors)
+    return `\n  It waits for ${waits.join(', or ')}.${states}`
   }
 
   #checkInvariants(changed: readonly string[]): void {

@@ -48,6 +48,10 @@ export class Tasks {
     return [...this.#unfinished]
   }
 
+  isUnfinished(name: string): boolean {
+    return this.#unfinished.has(name)
+  }
+
   /** Whether no task waits for the simulation. An unfinished one can then never continue. */
   get isIdle(): boolean {
     return this.#waits === 0

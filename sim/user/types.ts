@@ -132,7 +132,7 @@ export interface SimulationOptions<Shared = unknown> {
   readonly stageLimitMs?: number
   /** Runs once, before the generated faults. It returns the value of `shared`. */
   setup?(context: ClientContext): Shared | Promise<Shared>
-  /** Runs once per client, during the faults. If it throws, the run fails. */
+  /** Runs once per client, during the faults. The run fails if it throws, or if it never ends an operation. */
   workload(context: WorkloadContext<NoInfer<Shared>>): Promise<unknown>
   /**
    * By name, what runs instead of each effect's `run`, once `setup` has returned. A fake throws to fail its attempt,

@@ -1,5 +1,6 @@
 /** Recognizes simulations that pass only because they test nothing. */
 
+import { Counters } from '../engine/coverage.ts'
 import type { RunReport } from '../engine/report.ts'
 import type { RecordedCall } from './client.ts'
 
@@ -7,10 +8,13 @@ import type { RecordedCall } from './client.ts'
 const SUCCEEDED = 'workload calls that succeeded'
 const READS = 'reads that succeeded'
 const FAILED = 'that failed with '
+const ACCEPTED = 'accepted calls of '
 const LATE_FAULTS = 'faults after the workload'
 const SOMETIMES = 'sometimes '
 /** Faults may make every call of one run fail in these ways. */
 const FAULT_CODES = new Set(['undetermined', 'unavailable'])
+/** The mistakes of a caller, with which no handler has run. */
+const MISTAKES = new Set(['invalid', 'not-found'])
 
 export const sometimesTotals = (names: readonly string[], reached: ReadonlySet<string>) =>
   Object.fromEntries(names.map((name) => [SOMETIMES + name, Number(reached.has(name))]))
@@ -33,6 +37,17 @@ export function workloadTotals(
   return lateFaults > 0 ? { ...totals, [LATE_FAULTS]: lateFaults } : totals
 }
 
+/** For each handler that has answered, how many of its calls were no mistake. */
+export function acceptedTotals(calls: readonly RecordedCall[]): Record<string, number> {
+  const totals: Record<string, number> = {}
+  for (const { actor, type, outcome } of calls) {
+    if (outcome === undefined || (!outcome.ok && FAULT_CODES.has(outcome.code))) continue
+    const key = `${ACCEPTED}${actor.split('/')[0]}.${type}`
+    totals[key] = (totals[key] ?? 0) + Number(outcome.ok || !MISTAKES.has(outcome.code))
+  }
+  return totals
+}
+
 /** Judges a series of runs together, because faults may leave a single one without a success. */
 export class Vacuity {
   /** For each `sometimes` condition, the number of runs in which it has held. */
@@ -43,6 +58,8 @@ export class Vacuity {
   #hasReads = false
   #hasTimelyFaults = false
   readonly #codes = new Set<string>()
+  /** For each handler that was called, how often that was no mistake. */
+  readonly #accepted = new Counters()
 
   /** The number of runs so far. */
   get runs(): number {
@@ -58,14 +75,15 @@ export class Vacuity {
     for (const [key, count] of Object.entries(totals)) {
       const name = key.slice(SOMETIMES.length)
       if (key.startsWith(SOMETIMES)) this.sometimes[name] = (this.sometimes[name] ?? 0) + count
+      if (key.startsWith(ACCEPTED)) this.#accepted.merge({ [key.slice(ACCEPTED.length)]: count })
       if (key.startsWith(FAILED)) this.#codes.add(key.slice(FAILED.length))
     }
   }
 
-  /** Names the `sometimes` conditions that no run has reached. One run need not reach any. */
+  /** Names the `sometimes` conditions that no run has reached. */
   get unreached(): string | undefined {
     const names = Object.keys(this.sometimes).filter((name) => this.sometimes[name] === 0)
-    if (names.length === 0 || this.#runs < 2 || this.#hasFailure) return undefined
+    if (names.length === 0 || this.#hasFailure) return undefined
     return `sometimes ${names.join(', ')} held in none of ${this.#runs} seeds; make the workload and the fakes reach that situation, or run more seeds`
   }
 
@@ -80,6 +98,9 @@ export class Vacuity {
         ? 'the workload made no calls; await them in a loop: while (running()) { … }'
         : `every ${calls} failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
     }
+    const [wrong] = Object.entries(this.#accepted.counts()).find(([, count]) => count === 0) ?? []
+    if (wrong !== undefined && this.#runs > 1)
+      return `every call of ${wrong} was invalid or not found; await the calls and rethrow their errors to see why`
     if (this.#hasTimelyFaults) return undefined
     return 'a step in faults fires after the workloads have returned; move it, or raise operations'
   }

@@ -335,7 +335,7 @@ it('ends a process whose run loops, also in a built-in suite, and names the loop
 it('rejects invalid options', async () => {
   const cases: [object, RegExp][] = [
     [{ seedz: 1 }, /unknown option seedz; did you mean seeds?\?/],
-    [{ workload: undefined }, /workload must be a function, not undefined/],
+    [{ workload: undefined }, /workload must be a function without \*, not undefined/],
     [{ nodes: 0 }, /nodes must be an integer from 1 to 7, not 0/],
     [{ actors: [{}] }, /actors\[0\] is not a result of/],
     [{ actors: [{ kind: 'a', ref() {}, create() {} }] }, /actor a: node-local actors were removed/],

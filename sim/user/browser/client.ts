@@ -1,6 +1,7 @@
 /** The shipped browser client. Its calls and joins take part in the think times, faults and history of their client. */
 
 import type { Calls, DurableActor } from '../../../src/actors/durable/definition.ts'
+import type { WorkflowRun } from '../../../src/client/actors/workflow-run.ts'
 import {
   type ActorConnection,
   BrowserClient,
@@ -9,6 +10,7 @@ import {
 import { ActorError } from '../../../src/client/browser/error.ts'
 import type { BrowserPlatform } from '../../../src/client/browser/platform.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
+import type { Workflow } from '../../../src/workflows/types.ts'
 import { copy, type RecordingClient, type Request } from '../client.ts'
 import type { OpenCall } from '../faulty-transport.ts'
 import { RETRIES } from '../retrying.ts'
@@ -45,6 +47,14 @@ export class RecordingBrowser extends BrowserClient {
     return new Proxy(super.actor(kind, key) as Methods, { get }) as never
   }
 
+  override workflow<W extends Workflow>(
+    kind: string,
+    key: string,
+    options?: { readonly idempotencyKey?: string | undefined },
+  ): WorkflowRun<W> {
+    return this.#setup.owner.follow(super.workflow<W>(kind, key, options), { kind, key })
+  }
+
   override async join<A extends DurableActor>(kind: string, key: string, options?: FollowOptions) {
     let connection: ActorConnection<A> | undefined
     await this.#record({ kind, key }, { type: 'join' }, async () => {
@@ -75,8 +85,6 @@ export class RecordingBrowser extends BrowserClient {
         error.stack = `${error.name}: ${error.message}${site.stack?.replace(/^.*/, '')}`
       throw error
     })
-    // A call that is not awaited must not fail whichever test is running when it rejects.
-    result.catch(() => {})
-    return result
+    return owner.handOut(result)
   }
 }

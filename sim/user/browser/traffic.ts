@@ -48,6 +48,10 @@ export class Traffic {
     this.#user = user
   }
 
+  describe(): string[] {
+    return [...this.followed.values()].map(({ request }) => `its ${describe(request)}`)
+  }
+
   onSent(text: string): Observed {
     const message = parseMessage(text) as ClientMessage
     if (message.type === 'auth') return { label: 'auth', record() {} }
