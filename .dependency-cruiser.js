@@ -24,7 +24,13 @@ const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
 const LAYERS = {
-  'main.ts': ['src/cli/program.ts', 'apps/*/command.ts', 'apps/*/smoke.ts'],
+  'main.ts': [
+    'src/cli/program.ts',
+    'apps/*/command.ts',
+    'apps/*/smoke.ts',
+    'sim/main.ts',
+    'bench/main.ts',
+  ],
   'src/base': [],
   'src/core': ['src/base'],
   'src/storage': ['src/base', 'src/core/raft'],
@@ -70,9 +76,6 @@ const LAYERS = {
     'src/client',
     'src/workflows/status.ts',
     'src/node',
-    'sim/main.ts',
-    'sim/real/**/run.ts',
-    'bench/main.ts',
   ],
   'sim/real': [
     'src/base',
@@ -100,6 +103,7 @@ const LAYERS = {
     'src/client/actors',
     'src/client/browser',
     'src/workflows/journal.ts',
+    'src/workflows/types.ts',
   ],
   bench: [
     'src/base',
@@ -169,7 +173,6 @@ const ADAPTERS = {
 
 /** Where each package may be imported. Replacing a package then changes only these directories. */
 const PACKAGES = {
-  '@swc/core': ['sim/measure'],
   'ipaddr.js': ['src/base'],
   'classic-level': ['src/storage/level'],
   '@node-rs/crc32': ['src/core/raft/entry.ts', 'src/storage', 'src/formats/backup'],
@@ -204,7 +207,7 @@ const PACKAGES = {
   ],
   asn1js: ['src/cli'],
   'cli-table3': ['src/cli'],
-  commander: ['sim/main.ts', 'sim/commands', 'sim/measure', 'src/cli'],
+  commander: ['sim/main.ts', 'sim/commands', 'bench/main.ts', 'src/cli'],
   'csv-parse': ['src/cli'],
   esbuild: ['src/cli/deploy'],
   'log-update': ['src/cli'],

@@ -1,8 +1,8 @@
-/** The entry point of `plasma`. It adds the applications to the CLI, which they import as a library. */
+/** The entry point of `plasma`. It adds the applications and the tools to the CLI, which stands below them. */
 
 import { runProgram } from './src/cli/program.ts'
 
-await runProgram({
+const apps = {
   vmc: {
     command: 'vm',
     description: 'Manage virtual machines, or run the agent of a host',
@@ -15,4 +15,17 @@ await runProgram({
     loadCommands: () => import('./apps/k8shost/command.ts'),
     loadSmoke: () => import('./apps/k8shost/smoke.ts'),
   },
-})
+}
+
+await runProgram(apps, [
+  {
+    command: 'sim',
+    description: 'Run the deterministic simulator',
+    loadCommands: () => import('./sim/main.ts'),
+  },
+  {
+    command: 'bench',
+    description: 'Compare Plasma with etcd, Restate and workerd',
+    loadCommands: () => import('./bench/main.ts'),
+  },
+])

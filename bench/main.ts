@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Command } from 'commander'
 import { packageFile } from '../src/node/config/own-files.ts'
 import { makeDirectory } from '../src/node/os/directories.ts'
 import { describeEnvironment, type Environment, namespaceCommand } from './environment.ts'
@@ -24,8 +25,19 @@ import type { Result } from './rows/row.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
+/** The runner parses the same arguments, so they are passed on as they are. */
+export function defineCommand(bench: Command): void {
+  bench
+    .helpOption(false)
+    .allowUnknownOption()
+    .argument('[args...]')
+    .action(async (args: string[]) => {
+      process.exitCode = await main(args)
+    })
+}
+
 /** Returns the exit code: 1 if the run was cut short or a row failed. A missed floor is not a failure. */
-export async function main(args: readonly string[]): Promise<number> {
+async function main(args: readonly string[]): Promise<number> {
   let options: Options | undefined
   let environment: Environment
   let namespace: readonly string[]

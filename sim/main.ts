@@ -13,7 +13,6 @@ import {
   UsageError,
 } from './commands/arguments.ts'
 import { Output } from './commands/output.ts'
-import type { RunReal } from './commands/run.ts'
 import { EXIT } from './engine/report.ts'
 import { SUITES } from './suites.ts'
 
@@ -33,18 +32,13 @@ Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
 4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed,
 7 a schedule's expectation was not met.`
 
-type RunSoak = (
-  flags: { for: number; seed: number; out: string },
-  output: Output,
-) => Promise<number>
-
-export function addSimCommands(sim: Command, runReal: RunReal, runSoak: RunSoak): void {
+export function defineCommand(sim: Command): void {
   // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.
   sim.exitOverride(({ exitCode, code, message }) => {
     throw new CommanderError(exitCode === 0 ? 0 : INVALID, code, message)
   })
   sim.helpCommand(true).addHelpText('after', HELP)
-  addRunCommands(sim, runReal)
+  addRunCommands(sim)
   addSearchCommands(sim)
 
   withJsonFlag(sim.command('soak'))
@@ -53,7 +47,10 @@ export function addSimCommands(sim: Command, runReal: RunReal, runSoak: RunSoak)
     .option('--seed <seed>', 'selects the faults (default: a random one)', parseSeed)
     .option('--out <directory>', 'directory for the picture, samples and logs', 'sim-soak')
     .action((flags) =>
-      exitWith(() => runSoak({ seed: randomInt(1e9), ...flags }, new Output(flags))),
+      exitWith(async () => {
+        const { runSoak } = await import('./real/soak/run.ts')
+        return runSoak({ seed: randomInt(1e9), ...flags }, new Output(flags))
+      }),
     )
 
   withJsonFlag(sim.command('mutants'))
@@ -78,7 +75,7 @@ export function addSimCommands(sim: Command, runReal: RunReal, runSoak: RunSoak)
     })
 }
 
-function addRunCommands(sim: Command, runReal: RunReal): void {
+function addRunCommands(sim: Command): void {
   const runSeeds = (seeds: SeedRange, flags: object): Promise<void> =>
     exitWith(async () => (await import('./commands/run.ts')).runSeeds(seeds, flags))
   const withSeedFlags = (command: Command): Command =>
@@ -112,7 +109,7 @@ function addRunCommands(sim: Command, runReal: RunReal): void {
     .action((files: string[], flags) =>
       exitWith(async () => {
         const { runFiles, runRealFiles } = await import('./commands/run.ts')
-        return flags.real ? runRealFiles(files, flags, runReal) : runFiles(files, flags)
+        return flags.real ? runRealFiles(files, flags) : runFiles(files, flags)
       }),
     )
 }

@@ -2,11 +2,22 @@
 
 import { matchesGlob } from 'node:path'
 
+/** The most test files that can run at a time: see `support/ports.ts`. */
+export const MAX_LANES = 3
+
+/** Every test file runs with these. */
+export const NODE_FLAGS: readonly string[] = [
+  // The applications import this package by its name.
+  '--conditions=plasma-source',
+  `--import=${import.meta.resolve('../bin/imports.js')}`,
+  `--import=${import.meta.resolve('./support/property-seed.ts')}`,
+]
+
 export interface Part {
   readonly name: string
   /** A file belongs to the last part whose pattern matches it. */
   readonly files: string
-  /** The number of files that run at a time. At most 3: see `support/ports.ts`. */
+  /** The number of files that run at a time. */
   readonly concurrency: 1 | 2 | 3
   /** The time limit for one file. */
   readonly timeoutMinutes: number
@@ -22,8 +33,14 @@ const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
 export const PARTS: readonly Part[] = [
   { name: 'units', files: '**', concurrency: 3, timeoutMinutes: 2, quick: true },
   { name: 'sim', files: '{test/sim,examples}/**', concurrency: 2, timeoutMinutes: 4, quick: true },
-  { name: 'actors', files: 'test/{actors,workflows}/**', concurrency: 2, timeoutMinutes: 2 },
-  { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2 },
+  {
+    name: 'actors',
+    files: 'test/{actors,workflows}/**',
+    concurrency: 2,
+    timeoutMinutes: 2,
+    quick: true,
+  },
+  { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2, quick: true },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
   { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 10 },
   // It uses all cores itself.

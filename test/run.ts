@@ -18,7 +18,7 @@ import { buildLibraries, buildProgram } from '../build.ts'
 import { runChecks } from './architecture/check.ts'
 import { changedSince, isCommit } from './changed/git.ts'
 import { selectTests } from './changed/select.ts'
-import { PARTS, type Part, partOf } from './parts.ts'
+import { NODE_FLAGS, PARTS, type Part, partOf } from './parts.ts'
 import { BUILT, DEFAULT_SHARDS, DEFAULT_SHARDS_MARKER } from './support/program.ts'
 
 /** One run of a file, in its own process. */
@@ -34,12 +34,6 @@ const CACHE = join(ROOT, 'node_modules/.cache')
 const TIMEOUT_FACTOR = process.env.PLASMA_LONG === undefined ? 1 : 30
 /** Files that take at least this long are listed after their part. */
 const SLOW_SECONDS = 10
-const NODE_FLAGS = [
-  // The applications import this package by its name.
-  '--conditions=plasma-source',
-  `--import=${import.meta.resolve('../bin/imports.js')}`,
-  `--import=${import.meta.resolve('./support/property-seed.ts')}`,
-]
 
 const {
   values: flags,

@@ -62,14 +62,9 @@ export async function runFiles(paths: readonly string[], flags: RunFlags): Promi
   return worst
 }
 
-/** Plays a schedule against real processes, which the simulator cannot start. Returns the exit code. */
-export type RunReal = (schedule: Schedule, output: Output) => Promise<number>
-
-export async function runRealFiles(
-  paths: readonly string[],
-  flags: OutputFlags,
-  runReal: RunReal,
-): Promise<number> {
+/** Plays schedules against real processes. */
+export async function runRealFiles(paths: readonly string[], flags: OutputFlags): Promise<number> {
+  const { runReal } = await import('../real/run.ts')
   let worst: number = EXIT.pass
   for (const schedule of paths.map((path) => readSchedule(path))) {
     worst = Math.max(worst, await runReal(schedule, new Output(flags)))

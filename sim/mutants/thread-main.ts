@@ -1,22 +1,14 @@
 /** The entry point of a `SimulatorThread`. It loads the simulator, and then runs one schedule per message. */
 
 import { Session } from 'node:inspector/promises'
-import { enableCompileCache, flushCompileCache, registerHooks } from 'node:module'
+import { enableCompileCache, flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import type { Block, ThreadOptions, ThreadResult } from './thread.ts'
+import { type Block, blocksOf, replaceSources } from './sources.ts'
+import type { ThreadOptions, ThreadResult } from './thread.ts'
 
-const ROOT = new URL('../../', import.meta.url)
 const { sources = {}, coverage = [] } = workerData as ThreadOptions
-const pathOf = (url: string): string => url.slice(ROOT.href.length)
-
-registerHooks({
-  load(url, context, next) {
-    const loaded = next(url, context)
-    const source = sources[pathOf(url)]
-    return source === undefined ? loaded : { ...loaded, source }
-  },
-})
+replaceSources(sources)
 
 const session = new Session()
 if (coverage.length > 0) {
@@ -35,16 +27,7 @@ flushCompileCache()
 async function takeBlocks(): Promise<Record<string, Block[]>> {
   if (coverage.length === 0) return {}
   const { result } = await session.post('Profiler.takePreciseCoverage')
-  return Object.fromEntries(
-    result
-      .filter(({ url }) => coverage.some((folder) => url.startsWith(`${ROOT.href}${folder}/`)))
-      .map(({ url, functions }) => [
-        pathOf(url),
-        functions.flatMap(({ ranges }) =>
-          ranges.map((range): Block => [range.startOffset, range.endOffset, range.count]),
-        ),
-      ]),
-  )
+  return blocksOf(result, coverage)
 }
 
 await takeBlocks()

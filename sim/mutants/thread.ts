@@ -8,16 +8,14 @@ import { Worker } from 'node:worker_threads'
 import { RunAborted } from '../engine/failure/shrink.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { isExpectation, mostSevereFirst, type RunReport, verdictOf } from '../engine/report.ts'
+import type { Block } from './sources.ts'
 
 export interface ThreadOptions {
   /** Replaces the text of source files, by path. */
   readonly sources?: Readonly<Record<string, string>>
-  /** The directories whose blocks are counted. */
+  /** The files whose blocks are counted. */
   readonly coverage?: readonly string[]
 }
-
-/** A range of a source file, in UTF-16 units, and how often it ran. Ranges nest. */
-export type Block = readonly [start: number, end: number, count: number]
 
 export interface ThreadResult {
   readonly report: RunReport
@@ -116,8 +114,8 @@ export function checkerFindings(report: RunReport): RunReport {
 export async function inParallel<T>(
   items: readonly T[],
   jobs: number,
-  worker: (items: Iterable<T>) => Promise<void>,
+  worker: (items: Iterable<T>, number: number) => Promise<void>,
 ): Promise<void> {
   const waiting = items.values()
-  await Promise.all(Array.from({ length: jobs }, () => worker(waiting)))
+  await Promise.all(Array.from({ length: jobs }, (_, number) => worker(waiting, number)))
 }

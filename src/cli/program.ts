@@ -16,18 +16,22 @@ import type { AppSmoke } from './smoke/check.ts'
 /** Imports the module that adds a command's options and subcommands. */
 type CommandLoader = () => Promise<{ defineCommand(command: Command): void }>
 
-/** What an application adds to the program. */
-interface Application {
+/** A command that is implemented outside the command line. */
+interface Tool {
   readonly command: string
   readonly description: string
   readonly loadCommands: CommandLoader
+}
+
+/** What an application adds to the program. */
+interface Application extends Tool {
   loadSmoke(): Promise<AppSmoke>
 }
 
 type Applications = Readonly<Record<App, Application>>
 
 /** Runs the command in `process.argv`. */
-export async function runProgram(apps: Applications): Promise<void> {
+export async function runProgram(apps: Applications, tools: readonly Tool[]): Promise<void> {
   // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
   // users.
   process.noDeprecation = true
@@ -46,7 +50,10 @@ export async function runProgram(apps: Applications): Promise<void> {
   await addOperatorCommands(program)
   for (const command of CLIENT_COMMANDS) await addOnDemand(program, ...command)
   await addApplicationCommands(program, apps)
-  await addToolCommands(program)
+  addCompletionCommand(program)
+  for (const { command, description, loadCommands } of tools) {
+    await addOnDemand(program, command, description, loadCommands)
+  }
 
   try {
     // Node has already replaced the bytes of an argument that are not UTF-8.
@@ -278,7 +285,7 @@ async function addApplicationCommands(program: Command, apps: Applications): Pro
   defineSmoke(smoke, (app) => apps[app].loadSmoke())
 }
 
-async function addToolCommands(program: Command): Promise<void> {
+function addCompletionCommand(program: Command): void {
   program
     .command('completion')
     .description('Print a shell completion script: source <(plasma completion bash)')
@@ -286,26 +293,5 @@ async function addToolCommands(program: Command): Promise<void> {
     .action(async (shell: Shell) => {
       const { completionFor } = await import('./completion.ts')
       console.log(completionFor(shell, program))
-    })
-
-  const sim = program.command('sim').description('Run the deterministic simulator')
-  if (isInvoked('sim')) {
-    const { addSimCommands } = await import('../../sim/main.ts')
-    addSimCommands(
-      sim,
-      async (...args) => (await import('../../sim/real/run.ts')).runReal(...args),
-      async (...args) => (await import('../../sim/real/soak/run.ts')).runSoak(...args),
-    )
-  }
-
-  program
-    .command('bench')
-    .description('Compare Plasma with etcd, Restate and workerd')
-    .helpOption(false)
-    .allowUnknownOption()
-    .argument('[args...]')
-    .action(async (args: string[]) => {
-      const { main } = await import('../../bench/main.ts')
-      process.exitCode = await main(args)
     })
 }

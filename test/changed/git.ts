@@ -20,3 +20,14 @@ export function changedSince(root: string, ref: string): string[] {
     ...git(root, 'ls-files', '-z', '--others', '--exclude-standard'),
   ]
 }
+
+/** Returns a test of whether a line of the file, counted from 1, differs from the merge base with `ref`. */
+export function changedLines(root: string, ref: string, file: string): (line: number) => boolean {
+  if (git(root, 'ls-files', '-z', file).length === 0) return () => true
+  const [diff = ''] = git(root, 'diff', '--unified=0', '--merge-base', ref, '--', file)
+  const hunks = [...diff.matchAll(/^@@ -\S+ \+(\d+)(?:,(\d+))? @@/gm)]
+  return (line) =>
+    hunks.some(
+      ([, first, count = 1]) => line >= Number(first) && line < Number(first) + Number(count),
+    )
+}

@@ -5,6 +5,7 @@
 
 import { randomInt } from 'node:crypto'
 import { randomFreePorts } from '../../src/local/ports.ts'
+import { MAX_LANES } from '../parts.ts'
 
 const LOWEST = 15_000
 const HIGHEST = 32_000
@@ -12,8 +13,10 @@ const HIGHEST = 32_000
  * Concurrent test files use disjoint sets of ports, so that no test takes the port of another's
  * stopped node.
  */
-const LANES = 3
 const LANE = Number(process.env.PLASMA_TEST_LANE ?? 0)
 
 export const freePorts = (count: number): Promise<number[]> =>
-  randomFreePorts(count, () => Math.floor(randomInt(LOWEST, HIGHEST) / LANES) * LANES + LANE)
+  randomFreePorts(
+    count,
+    () => Math.floor(randomInt(LOWEST, HIGHEST) / MAX_LANES) * MAX_LANES + LANE,
+  )

@@ -1,16 +1,21 @@
 /** Reports the branch coverage of a set of runs. */
 
+import type { MeasuredTrial } from './baseline.ts'
 import { type Branch, branchesIn, isTaken } from './branches.ts'
-import { filesIn, MEASURED, type MeasuredCase, readSource } from './corpus.ts'
+import { readSource } from './files.ts'
 import { lineAt, lineOf } from './syntax.ts'
 
 export const percent = (part: number, total: number): string =>
   `${((100 * part) / Math.max(1, total)).toFixed(1)} %`
 
 /** Prints the branches that no run took, in the files under `listed`, and a total per directory. */
-export function printCoverage(runs: readonly MeasuredCase[], listed: readonly string[]): void {
+export function printCoverage(
+  files: readonly string[],
+  runs: readonly MeasuredTrial[],
+  listed: readonly string[],
+): void {
   const totals = new Map<string, { taken: number; all: number }>()
-  for (const file of filesIn(...MEASURED.map((folder) => `${folder}/**/*.ts`))) {
+  for (const file of files) {
     const text = readSource(file)
     const branches = branchesIn(text)
     const missed = branches.filter(

@@ -5,8 +5,8 @@
  * - a `case`, a `default` or a `catch`.
  */
 
+import type { Block } from '../../sim/mutants/sources.ts'
 import { must } from '../../src/base/assert.ts'
-import type { Block } from '../mutants/thread.ts'
 import { type Place, placesIn } from './syntax.ts'
 
 export interface Branch {
@@ -48,8 +48,8 @@ export function countAt(blocks: readonly Block[], offset: number): number {
   let found = 0
   for (const [start, end, count] of blocks) {
     if (offset < start || offset >= end || end - start > smallest) continue
+    found = end - start === smallest ? Math.max(found, count) : count
     smallest = end - start
-    found = count
   }
   return found
 }

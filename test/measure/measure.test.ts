@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { Session } from 'node:inspector/promises'
 import { it } from 'node:test'
 import { runInThisContext } from 'node:vm'
-import { branchesIn, isTaken } from '../../sim/measure/branches.ts'
-import { applyMutation, mutationsOf, sample } from '../../sim/measure/mutations.ts'
-import { lineAt, lineOf } from '../../sim/measure/syntax.ts'
-import type { Block } from '../../sim/mutants/thread.ts'
+import type { Block } from '../../sim/mutants/sources.ts'
+import { branchesIn, isTaken } from './branches.ts'
+import { applyMutation, mutationsOf, sample } from './mutations.ts'
+import { lineAt, lineOf } from './syntax.ts'
 
 const SOURCE = `// Offsets must survive µ and ’.
 (function (a, b) {

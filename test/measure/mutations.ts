@@ -47,16 +47,23 @@ const SWAPS: Readonly<Record<string, readonly (readonly [operator: string, put: 
   '-': [['arithmetic', '+']],
 }
 
+const EXTREMES: Readonly<Record<string, string>> = {
+  'Math.min': 'Math.max',
+  'Math.max': 'Math.min',
+}
+
+/** A weaker assertion changes nothing in a correct program, a stronger one fails at once, and a mark only counts. */
+const INERT = /^(assert|[\w.#]*\bmark)\(/
+
 export function mutationsOf(file: string, text: string): Mutation[] {
   const places = placesIn(text)
-  // A weaker assertion changes nothing in a correct program, and a stronger one fails at once.
-  const assertions = places.filter(
-    ({ node, start }) => node.type === 'CallExpression' && text.startsWith('assert(', start),
+  const inert = places.filter(
+    ({ node, start, end }) => node.type === 'CallExpression' && INERT.test(text.slice(start, end)),
   )
   const blocks = places.filter(({ node }) => Array.isArray(node.stmts))
   const seen = new Map<string, number>()
   return places
-    .filter(({ start }) => !assertions.some((each) => start >= each.start && start < each.end))
+    .filter(({ start }) => !inert.some((each) => start >= each.start && start < each.end))
     .flatMap((place) =>
       changesAt(place, text).map((change) => {
         const key = `${file} ${change.operator} ${lineAt(text, change.start)}`
@@ -94,6 +101,10 @@ function changesAt(place: Place, text: string): Change[] {
       // The negation of a comparison is generated already.
       if (/^[<>=!]/.test(String(node.operator)) && node.type === 'BinaryExpression') return []
       return [{ operator: 'negation', start, end, put: `!(${text.slice(start, end)})` }]
+    }
+    case 'MemberExpression': {
+      const put = EXTREMES[text.slice(place.start, place.end)]
+      return put ? [{ operator: 'extreme', start: place.start, end: place.end, put }] : []
     }
     case 'ExpressionStatement':
       if (text.startsWith('super(', place.start)) return []

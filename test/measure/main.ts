@@ -1,0 +1,87 @@
+/** `npm run measure`: how much of the source the simulator executes, and how much of it the tests check. */
+
+import { availableParallelism } from 'node:os'
+import { Command, InvalidArgumentError } from 'commander'
+import { changedLines, changedSince } from '../changed/git.ts'
+import { selectTests } from '../changed/select.ts'
+import { MAX_LANES } from '../parts.ts'
+import { measure } from './baseline.ts'
+import { printCoverage } from './coverage.ts'
+import { modulesIn, ROOT, readSource } from './files.ts'
+import { describeFates, type MutateOptions, runMutations } from './mutate.ts'
+import { type Mutation, mutationsOf, sample } from './mutations.ts'
+import { lineOf } from './syntax.ts'
+import { quickTests, simulatorRuns, testFile } from './trials.ts'
+
+const SIMULATED = ['src/core', 'src/actors']
+const MUTATED = ['src', 'apps', 'sim/user']
+
+interface Flags extends MutateOptions {
+  readonly seeds: number
+  readonly changed?: string
+  readonly only?: readonly string[]
+  readonly count: number
+  readonly sample: number
+}
+
+function positive(text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('It must be a positive integer.')
+  return Number(text)
+}
+
+/** Those in the files, or only in the lines that have changed since a commit. */
+function mutationsIn(files: readonly string[], since: string | undefined): Mutation[] {
+  const changed = since === undefined ? files : changedSince(ROOT, since)
+  return files
+    .filter((file) => changed.includes(file))
+    .flatMap((file) => {
+      const text = readSource(file)
+      const isChanged = since === undefined ? () => true : changedLines(ROOT, since, file)
+      return mutationsOf(file, text).filter(({ start }) => isChanged(lineOf(text, start)))
+    })
+}
+
+async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
+  const all = mutationsIn(modulesIn(paths.length > 0 ? paths : MUTATED), flags.changed)
+  if (all.length === 0) program.error('those paths and lines have no code to change')
+  const named = (name: string): Mutation =>
+    all.find((each) => each.name === name) ??
+    program.error(`there is no mutant ${name}; its line may have changed`)
+  const chosen = flags.only?.map(named) ?? sample(all, flags.sample, flags.count)
+  console.error(`${chosen.length} of ${all.length} mutants`)
+
+  // All files are measured, so that another sample of them needs no new baseline.
+  const files = [...new Set((flags.only ? chosen : all).map(({ file }) => file))]
+  const { tests } = await selectTests(ROOT, files, quickTests())
+  const trials = [...tests.map(testFile), ...simulatorRuns(flags.seeds)]
+  const measured = await measure(trials, files, flags.jobs)
+  console.log(describeFates(await runMutations(chosen, measured, flags)))
+}
+
+const program = new Command('npm run measure --')
+const subcommand = (name: string, description: string): Command =>
+  program
+    .command(name)
+    .description(description)
+    .option('--seeds <count>', 'seeds of each suite, besides all schedule files', positive, 2)
+    .option('--jobs <count>', 'cores to use', positive, Math.min(MAX_LANES, availableParallelism()))
+
+subcommand('coverage', `report the simulator's branch coverage of ${SIMULATED.join(' and ')}`)
+  .argument('[path...]', 'list the branches under these paths that no run took')
+  .action(async (paths: string[], { seeds, jobs }: Flags) => {
+    const files = modulesIn(SIMULATED)
+    printCoverage(files, await measure(simulatorRuns(seeds), files, jobs), paths)
+  })
+
+subcommand('mutants', 'make small random changes, and list those that no test or seed notices')
+  .argument('[path...]', `the files and folders to change (default: ${MUTATED.join(' ')})`)
+  .option('--changed <commit>', 'only the lines that differ from the merge base with this commit')
+  .option('--count <count>', 'size of the sample', positive, 60)
+  .option('--sample <seed>', 'seed of the sample', positive, 1)
+  .option('--only <name...>', 'these mutants of an earlier sample')
+  .option('--seconds <count>', 'time for the tests and seeds of one mutant', positive, 120)
+  .action(mutants)
+
+// Tests run in process groups of their own, which are killed on exit.
+process.on('SIGINT', () => process.exit(130))
+await program.parseAsync()

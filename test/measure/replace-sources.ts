@@ -1,0 +1,6 @@
+/** Preloaded by a test that runs with a mutant. The variable names a JSON file of texts by path. */
+
+import { readFileSync } from 'node:fs'
+import { replaceSources } from '../../sim/mutants/sources.ts'
+
+replaceSources(JSON.parse(readFileSync(`${process.env.PLASMA_TEST_SOURCES}`, 'utf8')))
