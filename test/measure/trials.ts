@@ -84,7 +84,7 @@ export const testFile = (file: string): Trial => ({
 
 async function runTestFile(file: string, lane: Lane, limitSeconds: number): Promise<Outcome> {
   const { sources, coverage = [] } = lane.options
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'plasma-trial-'))
+  const directory = mkdtempDisposableSync(join(tmpdir(), 'plasma-trial-'))
   const [counts, replaced] = [join(directory.path, 'counts'), join(directory.path, 'sources.json')]
   mkdirSync(counts)
   writeFileSync(replaced, JSON.stringify(sources ?? {}))
@@ -105,6 +105,7 @@ async function runTestFile(file: string, lane: Lane, limitSeconds: number): Prom
   const results = readdirSync(counts).flatMap(
     (name) => JSON.parse(readFileSync(join(counts, name), 'utf8')).result,
   )
+  directory.remove()
   return { failure, blocks: blocksOf(results, coverage) }
 }
 
