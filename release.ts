@@ -15,14 +15,14 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { type BundledPackage, buildPackage } from './build.ts'
+import nodePackage from './bin/node/package.json' with { type: 'json' }
+import { buildPackage } from './build.ts'
 import manifest from './package.json' with { type: 'json' }
 import lock from './package-lock.json' with { type: 'json' }
 
 /** The parts of an SPDX document that are changed here. */
 interface Sbom {
   readonly creationInfo: object
-  readonly documentDescribes: readonly [string]
   readonly packages: readonly { SPDXID: string; name: string; versionInfo: string }[]
   readonly relationships: readonly { spdxElementId: string; relatedSpdxElement: string }[]
 }
@@ -39,16 +39,14 @@ const npm = (cwd: string, ...args: string[]) =>
   JSON.parse(execFileSync('npm', [...args, '--json'], { cwd, encoding: 'utf8' }))
 const checksumOf = (file: string): string => hash('sha256', readFileSync(join(directory, file)))
 
-/** Returns the packages that are bundled into it. */
-export async function writeTarball(): Promise<BundledPackage[]> {
+export async function writeTarball(): Promise<void> {
   mkdirSync(directory, { recursive: true })
-  const bundled = await buildPackage()
+  await buildPackage()
   pack()
-  return bundled
 }
 
-export function writeSbomAndChecksums(bundled: readonly BundledPackage[]): void {
-  writeFileSync(join(directory, sbom), `${JSON.stringify(describe(bundled), null, 2)}\n`)
+export function writeSbomAndChecksums(): void {
+  writeFileSync(join(directory, sbom), `${JSON.stringify(describe(), null, 2)}\n`)
   const sums = [tarball, sbom].map((file) => `${checksumOf(file)}  ${file}\n`)
   writeFileSync(join(directory, 'SHA256SUMS'), sums.join(''))
 }
@@ -64,33 +62,28 @@ function pack(): void {
   npm(copy.path, 'pack', '--ignore-scripts', '--pack-destination', directory)
 }
 
-/** Lists what is installed with the package on any platform, and what is bundled into it. */
-function describe(bundled: readonly BundledPackage[]): object {
+/** Lists what is installed with the package on any platform. */
+function describe(): object {
   // The lock file names no registry. `--omit=dev` would also drop what the development tools share with Plasma.
   const all: Sbom = npm(ROOT, 'sbom', '--sbom-format=spdx', '--package-lock-only')
-  const idsOf = (wanted: readonly { name: string; version?: string }[]): string[] =>
-    all.packages
-      .filter((each) => wanted.some((w) => w.name === each.name && w.version === each.versionInfo))
-      .map(({ SPDXID }) => SPDXID)
+  const onlyInClones = [nodePackage.name, ...Object.keys(nodePackage.optionalDependencies)]
   const installed = Object.entries(lock.packages)
-    .filter(([, entry]) => !('dev' in entry || 'devOptional' in entry || 'link' in entry))
+    .filter(([, entry]) => !('dev' in entry || 'devOptional' in entry))
     .map(([path, entry]) => ({ name: path.split('node_modules/').at(-1) ?? '', ...entry }))
-  const ids = new Set(['SPDXRef-DOCUMENT', ...idsOf(installed)])
-  const dependencies = all.relationships.filter(
-    (each) => ids.has(each.spdxElementId) && ids.has(each.relatedSpdxElement),
+    .filter(({ name }) => !onlyInClones.includes(name))
+    .map((entry) => `${entry.name} ${Reflect.get(entry, 'version')}`)
+  const packages = all.packages.filter((each) =>
+    installed.includes(`${each.name} ${each.versionInfo}`),
   )
-  const contents = idsOf(bundled).map((id) => ({
-    spdxElementId: all.documentDescribes[0],
-    relatedSpdxElement: id,
-    relationshipType: 'CONTAINS',
-  }))
-  const shipped = new Set(idsOf([...installed, ...bundled]))
+  const ids = new Set(['SPDXRef-DOCUMENT', ...packages.map(({ SPDXID }) => SPDXID)])
   return {
     ...all,
     documentNamespace: `http://spdx.org/spdxdocs/${release}-${checksumOf(tarball)}`,
     creationInfo: { ...all.creationInfo, created: creationTime() },
-    packages: all.packages.filter(({ SPDXID }) => shipped.has(SPDXID)),
-    relationships: [...dependencies, ...contents],
+    packages,
+    relationships: all.relationships.filter(
+      (each) => ids.has(each.spdxElementId) && ids.has(each.relatedSpdxElement),
+    ),
   }
 }
 
@@ -100,8 +93,8 @@ function creationTime(): string {
 }
 
 if (import.meta.main) {
-  const bundled = await writeTarball()
+  await writeTarball()
   check('publint', '--strict')
   check('attw', '--profile=esm-only', '--no-definitely-typed')
-  writeSbomAndChecksums(bundled)
+  writeSbomAndChecksums()
 }

@@ -106,8 +106,8 @@ export interface Stored {
 /** `value` is the schema's output. */
 export function store(schema: z.ZodType, value: unknown): Stored {
   try {
-    // Unlike `parse`, it stops at the first issue.
-    if (schema.validate(value)) return { value }
+    // Unlike `parse`, it stops at the first issue. zod has it from version 4.6.
+    if (schema.validate?.(value) ?? schema.safeParse(value).success) return { value }
   } catch {
     // A transform may throw on its own output.
   }

@@ -84,14 +84,12 @@ test('a bundle computes the same as its sources', async (t) => {
     'a.ts': `import conditions from 'conditions'
 import fields from 'fields'
 import optional from 'optional'
-import { z } from 'zod'
 import { Failure as Other } from './b.ts'
 import data from './data.json' with { type: 'json' }
 class Failure {}
 const names = [Failure.name, Other.name]
-const invalid = z.string().safeParse(1).error?.issues
 const late = await import('./c.ts')
-console.log(names, conditions, fields, optional, invalid, data, late.value, process.env.NODE_ENV)`,
+console.log(names, conditions, fields, optional, data, late.value, process.env.NODE_ENV)`,
     'b.ts': 'export class Failure {}',
     'c.ts': 'export const value = await Promise.resolve(1)',
     'data.json': '{ "a": 1 }',
@@ -109,7 +107,6 @@ try { require('fast') } catch { exports.isSlow = true }`,
     'node_modules/fast/index.js': "require('./fast.node')",
     'node_modules/fast/fast.node': '',
   })
-  symlinkSync(join(PACKAGE_ROOT, 'node_modules/zod'), join(root, 'node_modules/zod'))
   const { bytes, inputs } = await bundleActors(join(root, 'a.ts'))
   assert.ok(inputs.includes(join(root, 'data.json')))
   const elsewhere = project(t, { 'a.js': `${inflateSync(bytes)}` })
@@ -121,4 +118,29 @@ try { require('fast') } catch { exports.isSlow = true }`,
   ])
   assert.equal(sources.code, 0, sources.stderr)
   assert.equal(bundle.stdout, sources.stdout, bundle.stderr)
+})
+
+test("a bundle has no copy of the project's zod, but keeps a package's other version", async (t) => {
+  const root = project(t, {
+    'a.ts': `import { z as plasmas } from 'plasma-cluster/actors'
+import byDefault, { z, enum as oneOf } from 'zod'
+import * as all from 'zod/v4'
+import { $ZodError } from 'zod/v4/core'
+import required from 'sharing'
+import other from 'older'
+const same = [z === plasmas, byDefault === z, oneOf === z.enum, all.int === z.int, required.z === z]
+console.log(same.join(), $ZodError === z.core.$ZodError, other)`,
+    'node_modules/sharing/index.js': "module.exports = require('zod')",
+    'node_modules/older/index.js': "module.exports = require('zod')",
+    'node_modules/older/node_modules/zod/index.js': "module.exports = 'zod 3'",
+  })
+  symlinkSync(PACKAGE_ROOT, join(root, 'node_modules/plasma-cluster'))
+  symlinkSync(join(PACKAGE_ROOT, 'node_modules/zod'), join(root, 'node_modules/zod'))
+  const { bytes, inputs, warnings } = await bundleActors(join(root, 'a.ts'))
+  assert.deepEqual([warnings, inputs.filter((file) => !existsSync(file))], [[], []])
+  assert.ok(!inputs.some((file) => file.includes(join(PACKAGE_ROOT, 'node_modules'))))
+  writeFileSync(join(root, 'bundle.mjs'), inflateSync(bytes))
+  const args = ['--conditions=plasma-source', 'bundle.mjs']
+  const { stdout, stderr } = await runProgram(process.execPath, args, { cwd: root })
+  assert.equal(stdout, 'true,true,true,true,true true zod 3\n', stderr)
 })

@@ -15,6 +15,8 @@ import { quickTests, simulatorRuns, testFile } from './trials.ts'
 
 const SIMULATED = ['src/core', 'src/actors']
 const MUTATED = ['src', 'apps', 'sim/user']
+/** The other suites are slow to measure, and do not use this code. */
+const ONLY_FOR_ACTORS = /\/durable\/|^(src\/(workflows|client)|sim\/user)\//
 
 interface Flags extends MutateOptions {
   readonly seeds: number
@@ -53,7 +55,8 @@ async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
   // All files are measured, so that another sample of them needs no new baseline.
   const files = [...new Set((flags.only ? chosen : all).map(({ file }) => file))]
   const { tests } = await selectTests(ROOT, files, quickTests())
-  const trials = [...tests.map(testFile), ...simulatorRuns(flags.seeds)]
+  const needsActors = files.every((file) => ONLY_FOR_ACTORS.test(file))
+  const trials = [...tests.map(testFile), ...simulatorRuns(flags.seeds, needsActors)]
   const measured = await measure(trials, files, flags.jobs)
   console.log(describeFates(await runMutations(chosen, measured, flags)))
 }

@@ -36,21 +36,23 @@ export interface Trial {
   run(lane: Lane, limitSeconds: number): Promise<Outcome>
 }
 
-/** The first seeds of every suite, and every schedule file. */
-export function simulatorRuns(seeds: number): Trial[] {
+/** The first seeds of every suite, and every schedule file. Those that run no durable actors may be left out. */
+export function simulatorRuns(seeds: number, needsActors = false): Trial[] {
   const version = digestOf(...filesIn('sim/**/*.{ts,yaml}'))
-  const trialOf = (name: string, schedule: () => Schedule): Trial => ({
-    name,
-    version,
-    run: ({ thread }, limitSeconds) => runSchedule(thread, schedule(), limitSeconds),
-  })
   const generated = Array.from({ length: seeds }, (_, i) =>
-    SUITES.map((suite) => trialOf(`${suite}:${i + 1}`, () => scheduleForSeed(suite, i + 1))),
+    SUITES.map((suite) => ({ name: `${suite}:${i + 1}`, schedule: scheduleForSeed(suite, i + 1) })),
   )
-  const written = filesIn('sim/**/schedules/**/*.yaml').map((file) =>
-    trialOf(file, () => parseSchedule(file, readSource(file))),
-  )
+  const written = filesIn('sim/**/schedules/**/*.yaml').map((name) => ({
+    name,
+    schedule: parseSchedule(name, readSource(name)),
+  }))
   return [...generated.flat(), ...written]
+    .filter(({ schedule }) => schedule.workload.actors || !needsActors)
+    .map(({ name, schedule }) => ({
+      name,
+      version,
+      run: ({ thread }, limitSeconds) => runSchedule(thread, schedule, limitSeconds),
+    }))
 }
 
 async function runSchedule(

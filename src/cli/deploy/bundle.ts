@@ -10,6 +10,7 @@ import { locateText } from '../../node/actors/import-error.ts'
 import { CommandError } from '../error.ts'
 import { formatSize } from '../output.ts'
 import { Imports, packageNameOf } from './imports.ts'
+import { SHARED_ZOD, sharedZod } from './shared-zod.ts'
 import {
   type BundleWarning,
   describeWarning,
@@ -59,9 +60,9 @@ export async function bundleActors(path: string): Promise<Bundle> {
     )
   }
   // A file that is imported in several ways has its attributes after its name.
-  const inputs = Object.keys(metafile.inputs).map((input) =>
-    join(root, input.replace(/ with \{.*/, '')),
-  )
+  const inputs = Object.keys(metafile.inputs)
+    .filter((input) => !input.startsWith(`${SHARED_ZOD}:`))
+    .map((input) => join(root, input.replace(/ with \{.*/, '')))
   const warnings = [...leftOut, ...warningsOf(text, new Imports(metafile), messages)]
   return { file: relative(root, entry), bytes, inputs, warnings }
 }
@@ -124,7 +125,7 @@ async function build(root: string, entry: string, absent: readonly string[]) {
       external: ['plasma-cluster/actors', ...ADDON_LOADERS],
       loader: { '.node': 'empty' },
       alias: Object.fromEntries(absent.map((name) => [name, `not-deployed:${name}`])),
-      plugins: [missingPackages(absent)],
+      plugins: [sharedZod(entry), missingPackages(absent)],
       ...MARKERS,
     })
     .catch((error: BuildFailure) => {

@@ -120,5 +120,5 @@ function isRepeated({ items, shape, mode, keyType }: Definition, key: string | n
   if (items) return (key as number) >= items.length
   if (shape) return !Object.hasOwn(shape, key)
   // A record also takes a key as a number.
-  return mode !== 'loose' || [key, Number(key)].some((each) => keyType?.validate(each))
+  return mode !== 'loose' || [key, Number(key)].some((each) => keyType?.safeParse(each).success)
 }
