@@ -6,6 +6,7 @@ import { generateDurableSchedule } from './durable/generate.ts'
 import { DurableSuite } from './durable/run.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from './engine/run.ts'
+import { ExpirySuite, generateExpirySchedule } from './expiry/suite.ts'
 import {
   generateEventualSchedule,
   generateFlareSchedule,
@@ -31,6 +32,7 @@ export const SUITES = [
   'tenants',
   'actors',
   'realtime',
+  'expiry',
   'maintenance',
 ] as const
 export type Suite = (typeof SUITES)[number]
@@ -47,6 +49,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,
   realtime: generateRealtimeSchedule,
+  expiry: generateExpirySchedule,
   maintenance: generateMaintenanceSchedule,
 }
 
@@ -59,6 +62,8 @@ export const scheduleForSeed = (
 export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.realtime)
     return runSuite(createRealtimeSuite, withActors(schedule), options)
+  if (schedule.workload.expiry)
+    return runSuite((sim) => new ExpirySuite(sim), withActors(schedule), options)
   if (schedule.workload.actors) {
     return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
   }

@@ -72,7 +72,8 @@ export function readSchedule(path: string, suite?: string): Schedule {
   }
   const schedule = parseSchedule(path, text)
   // The built-in actors would run it, and pass.
-  if (schedule.workload.custom && !schedule.workload.realtime && isBuiltIn(suite)) {
+  const { custom, realtime, expiry } = schedule.workload
+  if (custom && !realtime && !expiry && isBuiltIn(suite)) {
     throw new UsageError(
       `${path} needs your own simulation; add --suite MODULE, or run your test with PLASMA_SIM_SCHEDULE=${shellCommand(path)}`,
     )

@@ -4,6 +4,7 @@
  */
 
 import type { MarkTrigger } from './faults/schedule.ts'
+import { EXPIRY_MARKS } from './marks.ts'
 
 const MEMBERSHIP_MARKS = [
   'roster.active.voter',
@@ -131,6 +132,8 @@ const REALTIME_MARKS = [
 export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'actors') return ACTOR_MARKS
   if (suite === 'realtime') return REALTIME_MARKS
+  if (suite === 'expiry')
+    return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.

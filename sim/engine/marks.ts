@@ -19,14 +19,22 @@ export type RosterStep = (typeof ROSTER_STEPS)[number]
 /** The refusals of a membership change that depend on the state of the nodes. */
 export const TEMPORARY_REFUSALS = ['would-lose-quorum', 'learner-behind'] as const
 
+/** A client has looked for something before, while or after it expired. */
+export const EXPIRY_STAGES = ['before', 'during', 'after'] as const
+export const EXPIRY_MARKS = (
+  ['session', 'deleted', 'reply', 'key', 'event', 'history'] as const
+).flatMap((subject) => EXPIRY_STAGES.map((stage) => `expiry.${subject}.${stage}` as const))
+
 export const ALL_MARKS = [
   ...MARKS,
   ...ROSTER_STEPS.map((step) => `roster.${step}` as const),
   ...TEMPORARY_REFUSALS.map((code) => `member.refused.${code}` as const),
   ...MISTAKES.map((mistake) => `identity.exit.${mistake}` as const),
+  ...EXPIRY_MARKS,
   'backup.finished',
   'disk.alteration-detected',
   'disk.damage-detected',
+  'expiry.near',
   'member.deceived',
   'member.disk-replaced',
   'member.intrusion',

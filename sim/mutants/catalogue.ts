@@ -2,7 +2,7 @@
 
 import type { Suite } from '../suites.ts'
 import { CHAINFIRE, MAINTENANCE } from './chainfire.ts'
-import { DURABLE } from './durable.ts'
+import { DURABLE, EXPIRY } from './durable.ts'
 import { EVENTUAL, MODE } from './eventual.ts'
 import { FLARE } from './flare.ts'
 import { IAM } from './iam.ts'
@@ -30,4 +30,5 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('iam', IAM),
   ...inSuite('actors', DURABLE),
   ...inSuite('realtime', REALTIME),
+  ...inSuite('expiry', EXPIRY),
 ]

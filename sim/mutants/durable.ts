@@ -287,3 +287,36 @@ export const DURABLE = [
     edit('core/durable/index-state.ts', '...previous.rows.filter(isInherited)', ''),
   ),
 ]
+
+export const EXPIRY = [
+  mutant(
+    'actor-sweep-keeps-watermark',
+    'a call is applied once after its session was swept',
+    edit('core/durable/session-rows.ts', '    evicted = laterTs(evicted, session.id)\n', ''),
+  ),
+  mutant(
+    'actor-sweep-takes-new-rows',
+    'a result is kept for a whole round',
+    edit('core/durable/session-rows.ts', 'round < sessionRows.round', 'round <= sessionRows.round'),
+  ),
+  mutant(
+    'actor-deletion-forgets-sessions',
+    "a call is applied once after its actor's deletion has expired",
+    edit('core/durable/session-rows.ts', '...evict(record, 0), ', 'sessions: [], '),
+  ),
+  mutant(
+    'actor-key-expires-early',
+    'an idempotency key holds for a day',
+    edit('core/durable/keys.ts', "row.startsWith('k$', end + 1)", "row.startsWith('k', end + 1)"),
+  ),
+  mutant(
+    'actor-events-never-expire',
+    'an event is kept for a day',
+    edit('core/durable/keys.ts', "row[end + 1] === 'e' || ", ''),
+  ),
+  mutant(
+    'actor-history-never-expires',
+    'an entry of a history is kept for keepMs',
+    edit('core/durable/history.ts', 'write(row, value, keepMs)', 'write(row, value)'),
+  ),
+]

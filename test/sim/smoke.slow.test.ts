@@ -1,4 +1,4 @@
-/** One short run of every simulator suite. Other tests run more seeds and longer workloads. */
+/** One short run of the simulator's suites. Other tests run more seeds and longer workloads. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -6,8 +6,10 @@ import { formatFailure } from '../../sim/engine/report.ts'
 import { runSchedule, SUITES, scheduleForSeed } from '../../sim/suites.ts'
 
 const OPERATIONS = 200
+/** These have several seeds in `durable.slow.test.ts` and `realtime.slow.test.ts`. */
+const ELSEWHERE = ['actors', 'expiry', 'realtime']
 
-for (const suite of SUITES) {
+for (const suite of SUITES.filter((each) => !ELSEWHERE.includes(each))) {
   it(`a short run of the ${suite} suite passes`, async () => {
     const report = await runSchedule(scheduleForSeed(suite, 1, OPERATIONS))
     assert.equal(report.verdict, 'pass', formatFailure(report))

@@ -18,7 +18,7 @@ import {
 } from './end-users.ts'
 import { eraseHistory, hasEntries } from './history.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
-import { hashOfCall, keyRow } from './keys.ts'
+import { hashOfCall, keyRow, ttlMsOf } from './keys.ts'
 import { isLarge, LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
 import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
 import { type ActorRecord, exists, keyRecord, type PendingTimer } from './record.ts'
@@ -196,10 +196,12 @@ function lookUpLargeReply(call: RoutedCall, environment: Environment & Authorize
 
 function lookUpKey(call: RoutedCall, environment: Environment & Authorizer) {
   const { rows, nowMs } = environment
-  const value = rows.get(keyRowOf(call, environment))
+  const row = keyRowOf(call, environment)
+  const value = rows.get(row)
   if (rows.hasMissed) return MISSED
   const stored = value && keyRecord.decode(value)
-  if (stored === undefined || stored.atMs + RETENTION_MS <= nowMs) return undefined
+  // The copy in memory may outlast the row.
+  if (stored === undefined || stored.atMs + ttlMsOf(row) <= nowMs) return undefined
   environment.mark('durable.duplicate-key')
   if (stored.checksum !== checksumOf(call, environment)) return KEY_REUSED
   return stored.isDropped ? RESULT_NOT_KEPT : stored.result

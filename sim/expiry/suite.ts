@@ -1,0 +1,70 @@
+/**
+ * The suite of what takes time: sessions, large replies, idempotency keys, events and histories expire after their real
+ * lifetimes, because the clocks are set ahead while all clients sleep. Faults strike at those moments.
+ */
+
+import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
+import { DURABLE_LIMITS } from '../../src/core/durable/limits.ts'
+import { expiryMsOf } from '../../src/core/durable/session-rows.ts'
+import { type ActorDefinition, userShards } from '../../src/runtime/index.ts'
+import { generateSteps } from '../durable/generate.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import type { Violation } from '../engine/report.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { Randomness } from '../engine/world/random.ts'
+import { asCustom, generateActorSchedule } from '../user/generate.ts'
+import { UserSuite } from '../user/suite.ts'
+import { NODE_FAULTS } from '../user/types.ts'
+import { register, till } from './actors.ts'
+import { checkLifetimes } from './checkers/lifetimes.ts'
+import { type Plan, workload } from './workload.ts'
+
+const NEAR = 'expiry.near'
+/** A wrong clock may change when something expires. */
+const FAULTS = [...NODE_FAULTS.filter((kind) => kind !== 'clock'), 'lose-calls'] as const
+const THINK_TIME_US = 30_000
+
+export function generateExpirySchedule(seed: number, operations = 6): Schedule {
+  const shape = { name: 'expiry', nodes: 3, clients: 3, operations, faults: FAULTS, intensity: 3 }
+  const base = generateActorSchedule(seed, shape)
+  const { shards: workers, userThreads = 1 } = base.cluster
+  const random = new Randomness(seed).stream('expiry', '')
+  const timeline = [
+    ...base.timeline,
+    ...generateSteps(random, userShards({ workers, userThreads })),
+  ]
+    .map((step) => ({ ...step, on: { mark: NEAR, occurrence: random.between(1, operations) } }))
+    .sort((a, b) => a.atUs - b.atUs)
+  const workload = { ...base.workload, expiry: true, thinkTimeUs: THINK_TIME_US }
+  return asCustom({ ...base, timeline, workload })
+}
+
+export class ExpirySuite extends UserSuite<undefined> {
+  readonly #plan: Plan
+
+  constructor(sim: Simulation) {
+    const plan: Plan = {
+      sightings: [],
+      sweepMsOf: (key) => {
+        const record = this.committed.get(`till/${key}`)?.record
+        return record === undefined ? Infinity : expiryMsOf(record)
+      },
+      onNear: () => sim.world.mark(NEAR, 'n1'),
+      onSeen: (subject, stage) => sim.world.mark(`expiry.${subject}.${stage}`, 'n1'),
+    }
+    super(sim, { actors: [till, register], workload: (context) => workload(context, plan) })
+    this.#plan = plan
+  }
+
+  /** With small pages, a sweep takes several commits. */
+  override defineActors(options: NodeActorOptions, deps: NodeActorDeps): ActorDefinition[] {
+    const pageRows = [1, 2, DURABLE_LIMITS.pageRows][this.sim.schedule.seed % 3] as number
+    return super.defineActors({ ...options, durable: { ...DURABLE_LIMITS, pageRows } }, deps)
+  }
+
+  override checkHistory(): Violation[] {
+    if (this.sim.violations.length > 0) return []
+    const { timesMs = {} } = Object(this.committed.get('register/all')?.state)
+    return checkLifetimes(this.#plan.sightings, timesMs)
+  }
+}
