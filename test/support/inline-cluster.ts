@@ -64,10 +64,13 @@ export interface ClusterOptions {
   readonly durable?: Partial<DurableLimits>
   readonly audit?: AuditOptions
   readonly log?: Log
-  /** Called at each start of a node. */
+  /** Called at each start of a node. With `deploy`, the node has a deployer. */
   readonly userActors?: (
     name: NodeName,
-  ) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode' | 'startAttempt' | 'telemetry'>
+  ) => Pick<
+    NodeActorDeps,
+    'durableActors' | 'runUserCode' | 'startAttempt' | 'telemetry' | 'deploy'
+  >
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */
@@ -123,6 +126,7 @@ export class InlineCluster {
     this.#stores.set(name, store)
     const incarnation = overrides.incarnation ?? this.#incarnations.get(name) ?? `${name}-first`
     const role = memberNamed(this.roster(name), name)?.role ?? 'store'
+    const userDeps = this.#options.userActors?.(name)
     const options: NodeActorOptions = {
       node: name,
       initialMembers: this.names,
@@ -136,6 +140,7 @@ export class InlineCluster {
       flare: this.#options.flare,
       durable: { ...DURABLE_LIMITS, ...this.#options.durable },
       ...(this.#options.audit && { audit: this.#options.audit }),
+      hasDeployer: userDeps?.deploy !== undefined,
       ...overrides,
     }
     const authMarker = new AuthMarker()
@@ -148,7 +153,7 @@ export class InlineCluster {
       versions: () => ({ release: 'test', ...VERSIONS, disk: VERSIONS.max }),
       raiseDiskVersion: () => {},
       saveRoster: (roster) => this.#rosters.set(name, roster),
-      ...this.#options.userActors?.(name),
+      ...userDeps,
     })
     const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))
     const program = { actors, ports: PORTS }

@@ -1,75 +1,162 @@
-/** What a socket's session does when its user renews the token, or does not read. */
+/** What an end user's socket does when the user renews the token, or does not read. */
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import type { OnPush } from '../../../src/api/durable/attachments.ts'
-import { SocketSession } from '../../../src/api/durable/socket/session.ts'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { on, once } from 'node:events'
+import type { Socket } from 'node:net'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { WebSocket } from 'ws'
+import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
+import { OPEN_GATE } from '../../../src/api/access/gate.ts'
+import { withEndUsers } from '../../../src/api/gate/end-user-gate.ts'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
+import { connect, type PlasmaClient } from '../../../src/client/connect.ts'
+import { type IamServer, startActorServer } from '../../support/iam-server.ts'
+import { room } from '../../support/room-actors.ts'
 
-test('only new claims are sent to the hosts, and only as fast as the rate allows', () => {
-  const seen = { renewals: 0, inputs: [] as string[], isClosed: false }
-  let allowance = 1
-  const attachment = { renew: () => void seen.renewals++, broadcast() {}, close() {} }
-  const session = new SocketSession(
-    {
-      authenticate: (claims = '', done) =>
-        done({ ok: true, value: { user: { id: 'ada', claims } } }),
-      call: () => assert.fail(),
-      spend: () => allowance-- > 0,
-      admit(_, __, done) {
-        const attach = (
-          { input }: { input: string },
-          _: unknown,
-          opened: (outcome: object) => void,
-        ) => {
-          seen.inputs.push(input)
-          opened({ ok: true, value: attachment })
-        }
-        const identity = { user: { id: 'ada', claims: 'first' } }
-        done({ ok: true, value: { identity, router: { attach } as never } })
-        return () => {}
-      },
-    },
-    { send() {}, isCongested: false, close: () => Object.assign(seen, { isClosed: true }) },
-  )
-  const authenticate = (token: string) =>
-    session.receive(`${JSON.stringify({ type: 'auth', token })}\n`)
-  authenticate('first')
-  session.receive('{"id":1,"type":"connect","kind":"room","key":"a"}\n"a body"')
-  for (const token of ['first', 'first', 'second']) authenticate(token)
-  assert.deepEqual(seen, { renewals: 1, inputs: [''], isClosed: false })
-  authenticate('third')
-  assert.deepEqual(seen, { renewals: 1, inputs: [''], isClosed: true })
+const ISSUER = 'https://id.example'
+/** The gate's clock stands still, so a user has these requests and no more. */
+const ALLOWANCE = 40
+const keys = await generateKeyPair('ES256')
+const iat = Math.floor(Date.now() / 1000)
+
+const tokenOf = (sub: string, claims = {}): Promise<string> =>
+  new SignJWT({ sub, iss: ISSUER, aud: 'app', iat, exp: iat + 600, ...claims })
+    .setProtectedHeader({ alg: 'ES256' })
+    .sign(keys.privateKey)
+
+/** After its first version, each result has a megabyte. */
+const poster = defineDurableActor({
+  kind: 'poster',
+  state: z.object({ version: z.int().default(0) }),
+  authorize: () => true,
+  handlers: {
+    change: handler(z.void(), (state) => ++state.version),
+    view: query(z.void(), ({ version }) => `${version}`.padEnd(version && 1_000_000)),
+  },
 })
 
-test('the results that wait for a slow client are bounded, and only the latest of a watch counts', () => {
-  const pushes: OnPush[] = []
-  const sent: string[] = []
-  const output = { send: (text: string) => sent.push(text), isCongested: false, close() {} }
-  const session = new SocketSession(
-    {
-      authenticate: (_, done) => done({ ok: true, value: {} }),
-      call: () => assert.fail(),
-      spend: () => true,
-      admit(_, __, done) {
-        const attach = (_: unknown, onPush: OnPush) => pushes.push(onPush)
-        done({ ok: true, value: { identity: {}, router: { attach } as never } })
-        return () => {}
-      },
-    },
-    output,
-  )
-  session.receive('{"type":"auth"}\n')
-  for (let id = 1; id <= 10; id++)
-    session.receive(`{"id":${id},"type":"watch","kind":"room","key":"a","name":"read"}\n`)
-  output.isCongested = true
-  const data = `"${'x'.repeat(1_000_000)}"`
-  for (const _ of [1, 2]) for (const push of pushes) push({ type: 'value', data })
-  assert.equal(session.postponedBytes, 8 * data.length)
-  output.isCongested = false
-  session.drained()
-  const types = sent
-    .map((text) => JSON.parse(text))
-    .map(({ type, problem }) => problem?.code ?? type)
-  assert.deepEqual(types, ['ready', 'overloaded', 'overloaded', ...Array(8).fill('value')])
-  assert.equal(session.postponedBytes, 0)
+interface Received {
+  readonly type: string
+  readonly id?: number
+  readonly data?: unknown
+  readonly problem?: { readonly code: string; readonly detail: string }
+}
+
+describe("an end user's socket", { timeout: 60_000 }, () => {
+  let node: IamServer
+  let endpoint: string
+  let operator: PlasmaClient
+  before(async () => {
+    node = await startActorServer([room, poster])
+    const gate = withEndUsers(OPEN_GATE, {
+      issuer: ISSUER,
+      audience: 'app',
+      jwks: `${ISSUER}/keys`,
+      maxTokenSeconds: 3600,
+      requestsPerSecond: ALLOWANCE / 2,
+      totalRequestsPerSecond: 1000,
+      connections: 100,
+      trustedProxies: [],
+      clock: { monotonicMs: () => 0, wallMs: Date.now },
+      fetch: async () => ({ keys: [await exportJWK(keys.publicKey)] }),
+      isOwnKey: async () => false,
+      meter: NOOP_METER,
+      log: NOOP_LOG,
+    })
+    endpoint = await node.listen({ gate })
+    operator = connect({ endpoints: [endpoint], timeoutMs: 60_000 })
+  })
+  after(async () => {
+    operator.close()
+    await node.close()
+  })
+
+  /** Opens a socket that speaks the protocol by hand, and logs in. */
+  async function open(t: TestContext, user: string, claims = {}) {
+    const socket = new WebSocket(`ws://${endpoint}/v1/socket`)
+    t.after(() => socket.terminate())
+    const frames = on(socket, 'message', { close: ['close'] })
+    const closed = once(socket, 'close')
+    await once(socket, 'open')
+    const unread: Received[] = []
+    async function next(): Promise<Received> {
+      while (unread.length === 0) {
+        const { done, value } = await frames.next()
+        assert.ok(!done, 'the socket is closed')
+        unread.push(...JSON.parse(`${value[0]}`))
+      }
+      return unread.shift()!
+    }
+    const send = (header: object, body = '') => socket.send(`${JSON.stringify(header)}\n${body}`)
+    async function logIn(claims = {}): Promise<Received> {
+      send({ type: 'auth', token: await tokenOf(user, claims) })
+      return next()
+    }
+    async function watch(id: number, kind: string, key: string): Promise<void> {
+      send({ type: 'watch', id, kind, key, name: 'view' })
+      assert.partialDeepStrictEqual(await next(), { id, type: 'value' })
+    }
+    assert.equal((await logIn(claims)).type, 'ready')
+    return { send, next, logIn, watch, closed }
+  }
+
+  it('renews the same claims for free, and closes if they change faster than the rate', async (t) => {
+    const { logIn, watch, closed } = await open(t, 'ada')
+    await watch(1, 'room', 'ada')
+    for (let i = 0; i < 2 * ALLOWANCE; i++) assert.equal((await logIn()).type, 'ready')
+    let changes = 0
+    let reply: Received
+    do reply = await logIn({ changes })
+    while (reply.type === 'ready' && ++changes < ALLOWANCE)
+    assert.equal(reply.problem?.code, 'overloaded')
+    assert.match(reply.problem.detail, /sends too much to renew its token/)
+    assert.ok(changes > ALLOWANCE / 2, `only ${changes} changes were allowed`)
+    assert.equal((await closed)[0], 1008)
+  })
+
+  it('loses a watch that its new claims do not allow', async (t) => {
+    const { logIn, watch, next } = await open(t, 'bob', { isAdmin: true })
+    await watch(1, 'room', 'private')
+    assert.equal((await logIn({ isAdmin: false })).type, 'ready')
+    await operator.actor(room, 'private').write('a secret')
+    assert.partialDeepStrictEqual(await next(), { id: 1, problem: { code: 'denied' } })
+  })
+
+  it('does not pass on the body of a connect', async (t) => {
+    const { send, next } = await open(t, 'cy')
+    // An input of this size would be refused on its way to the host.
+    send({ type: 'connect', id: 1, kind: 'room', key: 'cy' }, `"${'x'.repeat(1_000_000)}"`)
+    assert.partialDeepStrictEqual(await next(), { id: 1, type: 'value' })
+  })
+
+  it('keeps 8 MiB of results for a client that does not read, and only the latest', async (t) => {
+    const accepted: Socket[] = []
+    const onAccepted = (event: unknown) => accepted.push((event as { socket: Socket }).socket)
+    subscribe('net.server.socket', onAccepted)
+    const slow = await open(t, 'slow')
+    unsubscribe('net.server.socket', onAccepted)
+    const WATCHES = 12
+    for (let id = 1; id <= WATCHES; id++) await slow.watch(id, 'poster', 'a')
+    // Its watch is the last, so the others have got a result when it has.
+    const witness = await open(t, 'witness')
+    await witness.watch(1, 'poster', 'a')
+
+    // Pausing the client would first fill the kernel's buffers, whose size is unknown.
+    for (const socket of accepted) socket.cork()
+    for (let version = 1; version <= 3; version++) {
+      await operator.actor(poster, 'a').change()
+      assert.equal(Number((await witness.next()).data), version)
+    }
+    for (const socket of accepted) socket.uncork()
+
+    const got: (string | number)[] = []
+    while (got.length < 1 + WATCHES) {
+      const { data, problem } = await slow.next()
+      got.push(problem?.code ?? Number(data))
+    }
+    // The first result congests the socket.
+    assert.deepEqual(got, [1, ...Array(4).fill('overloaded'), ...Array(8).fill(3)])
+  })
 })
