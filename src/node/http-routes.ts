@@ -76,11 +76,17 @@ async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promi
   }
 }
 
+type Shards = Pick<
+  NodeShards,
+  'external' | 'hasUserThreads' | 'poll' | 'request' | 'requestAll' | 'requestSystem'
+>
+type Links = Pick<SwarmLinks, 'peers' | 'network' | 'faults'>
+
 export interface NodeRoutesDeps {
   readonly spec: NodeSpec
-  readonly thread: NodeThread
-  readonly shards: NodeShards
-  readonly links: SwarmLinks
+  readonly thread: Pick<NodeThread, 'log' | 'meter' | 'roster' | 'disk'>
+  readonly shards: Shards
+  readonly links: Links
 }
 
 /** The HTTP port has its own access control, separate from that of the client port. */
@@ -156,7 +162,7 @@ export function nodeGateway(
   return gate && restGateway({ gate, services: iamServices(access), maxRequestBytes, slots, log })
 }
 
-function groupRouters(spec: NodeSpec, shards: NodeShards): ReadonlyMap<GroupId, Chainfire> {
+function groupRouters(spec: NodeSpec, shards: Shards): ReadonlyMap<GroupId, Chainfire> {
   return new Map(
     loadableGroups(spec).map((group) => [group, chainfireRouter(spec, 0, shards.external, group)]),
   )
@@ -166,7 +172,7 @@ function groupRouters(spec: NodeSpec, shards: NodeShards): ReadonlyMap<GroupId, 
 const loadableGroups = ({ tree }: NodeSpec): readonly GroupId[] =>
   tree.groups.filter((group) => group !== SYSTEM)
 
-function faultInjector({ tree }: NodeSpec, shards: NodeShards, { faults }: SwarmLinks): Faults {
+function faultInjector({ tree }: NodeSpec, shards: Shards, { faults }: Links): Faults {
   const onDisk = async (fault: DiskFault): Promise<void> => {
     for (const response of await shards.requestSystem(DISK_FAULT, fault)) checkResponse(response)
   }

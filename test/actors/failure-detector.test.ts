@@ -1,4 +1,4 @@
-/** The failure detector of one shard, on a fake context. */
+/** The failure detector of one shard, on a scripted context. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,13 +11,9 @@ import {
 } from '../../src/actors/failure-detector/protocol.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
-import {
-  type Address,
-  type Context,
-  declareActor,
-  type MessageOf,
-  type Protocol,
-} from '../../src/runtime/index.ts'
+import { declareActor, type MessageOf } from '../../src/runtime/index.ts'
+import { isMessage } from '../support/messages.ts'
+import { ScriptedContext } from '../support/scripted-context.ts'
 
 const [n1, n2, n3] = [nodeName('n1'), nodeName('n2'), nodeName('n3')]
 const subscriber = declareActor('subscriber', livenessProtocol).ref(n1, 'g')
@@ -28,40 +24,30 @@ type Message = MessageOf<FailureDetectorProtocol & LivenessProtocol>
 /** Starts the detector of n1's only worker, with one subscriber that monitors n2. */
 function setUp() {
   const meter = new MetricsRegistry()
-  const sent: { to: Address; message: Message }[] = []
   const notifications: string[] = []
-  // The first tick is at a whole second, as are all later pings.
-  const time = { nowMs: 750, stopwatchUs: 0 }
-  let onTimer = () => {}
-  let timerMs = 0
-  const send = (to: Address, message: Message) => {
-    sent.push({ to, message })
-    if (message.kind === 'liveness') notifications.push(`${message.node} ${message.state}`)
-  }
-  const context = {
-    self: failureDetectorActor.ref(n1, '1'),
-    generation: 1,
-    meter,
+  const context = new ScriptedContext(failureDetectorActor.ref(n1, '1'))
+  const { sent } = context
+  const time = {
     get nowMs() {
-      return time.nowMs
+      return context.nowMs
     },
-    stopwatchUs: () => time.stopwatchUs,
-    createTimer: (callback: () => void) => {
-      onTimer = callback
-      return { start: (afterMs: number) => (timerMs = time.nowMs + afterMs) }
-    },
-    send,
-    sendNow: send,
-  } as unknown as Context<Protocol>
+    stopwatchUs: 0,
+  }
+  // The first tick is at a whole second, as are all later pings.
+  context.nowMs = 750
+  context.meter = meter
+  context.stopwatchUs = () => time.stopwatchUs
+  context.send = (to, message) => {
+    sent.push({ to, message })
+    if (isMessage(message, livenessProtocol, 'liveness'))
+      notifications.push(`${message.node} ${message.state}`)
+  }
   const { handlers } = defineFailureDetector(1, () => [subscriber]).create(context)
   const receive = (message: Message, node = n2) =>
     handlers[message.kind]?.(message, failureDetectorActor.ref(node, '0'))
   const subscribe = () =>
     receive({ kind: 'subscribe', subscriber, nodes: [n2], believedSilent: [] }, n1)
-  const tick = () => {
-    time.nowMs = timerMs
-    onTimer()
-  }
+  const tick = () => context.timers[0]!.fire()
   subscribe()
   return {
     time,
@@ -73,7 +59,7 @@ function setUp() {
       for (const endMs = time.nowMs + 1000; time.nowMs < endMs; ) tick()
       const [ping, ...others] = sent.splice(0).filter(({ message }) => message.kind === 'ping')
       assert.deepEqual([ping?.to, others], [failureDetectorActor.ref(n2, '0'), []])
-      assert.ok(ping?.message.kind === 'ping')
+      assert.ok(ping && isMessage(ping.message, failureDetectorActor.protocol, 'ping'))
       return ping.message.sequence
     },
     /** Advances by one tick, and returns its heartbeats as [shard, wantsHeartbeats]. */
@@ -81,7 +67,9 @@ function setUp() {
       sent.length = 0
       tick()
       return sent.flatMap(({ to, message }) =>
-        message.kind === 'heartbeat' ? [[`${to.node} ${to.key}`, message.wantsHeartbeats]] : [],
+        isMessage(message, failureDetectorActor.protocol, 'heartbeat')
+          ? [[`${to.node} ${to.key}`, message.wantsHeartbeats]]
+          : [],
       )
     },
     takeNotifications: () => notifications.splice(0),

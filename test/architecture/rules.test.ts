@@ -11,7 +11,12 @@ import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 
 const ROOT = join(import.meta.dirname, '../..')
-const CONFIGS = ['.dependency-cruiser.js', 'biome.json', 'test/architecture/determinism.grit']
+const CONFIGS = [
+  '.dependency-cruiser.js',
+  'biome.json',
+  'test/architecture/casts.grit',
+  'test/architecture/determinism.grit',
+]
 
 /** Writes `files` beside the repository's configuration, runs a tool there, and returns its output. */
 function runTool(t: TestContext, files: Record<string, string>, tool: string, ...args: string[]) {
@@ -110,4 +115,23 @@ it('the lint rules reject nondeterminism in core and actors, and long files', (t
   )
   const reported = new Set(output.match(/(?<=^::error .*file=.*)(?:src|apps)\/[^,]+(?=,line=)/gm))
   assert.deepEqual([...reported].sort(), Object.keys(rejected).sort())
+})
+
+it('the lint rules reject casts that turn off type checking in tests and examples', (t) => {
+  const rejected = {
+    'test/never.ts': 'String({} as never)',
+    'test/angle.ts': 'String(<never>{})',
+    'test/unknown.ts': 'String({} as unknown as Date)',
+    'test/parentheses.ts': 'String(({} as unknown) as Date)',
+    'examples/a/never.ts': 'String({} as never)',
+  }
+  const accepted = {
+    'test/accepted.ts': 'String([new Promise<never>(() => {}), [] as never[], 1 as unknown])',
+    'test/ignored.ts': '// biome-ignore lint/plugin: a reason\nString({} as unknown as Date)',
+    'src/base/accepted.ts': 'String({} as never)',
+  }
+  const output = runTool(t, { ...rejected, ...accepted }, 'biome', 'lint', '--reporter=github', '.')
+  const reported = output.match(/(?<=^::error .*file=.*)(?:test|examples|src)\/[^,]+(?=,line=)/gm)
+  assert.deepEqual(reported?.sort(), Object.keys(rejected).sort())
+  assert.match(output, /Use the real thing/)
 })

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
 import type { Gate } from '../../src/api/access/gate.ts'
-import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { ClientServer } from '../../src/api/server.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { MEMBERSHIP, openServerOn } from '../support/client-server.ts'
+import { NO_CHAINFIRE } from '../support/flare-server.ts'
 import { fixedRoster } from '../support/roster.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 
@@ -29,7 +29,6 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
 
   before(async () => {
     cluster = new ScriptedRegions().live()
-    const status = async () => ({ term: 1 })
     const roster = fixedRoster(names)
     const clientUrlOf = (node: string) => `http://${endpoints[names.indexOf(nodeName(node))]}`
     servers = await Promise.all(
@@ -45,7 +44,7 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
             return name === silent ? new Promise(() => {}) : undefined
           },
         }
-        return openServerOn({ status } as unknown as Chainfire, {
+        return openServerOn(NO_CHAINFIRE, {
           flare: createAsyncFlareRouter(cluster, { node: name, timeoutMs: 5_000 }),
           membership: { ...MEMBERSHIP, roster, clientUrlOf },
           gate,

@@ -2,16 +2,28 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Calls } from '../../src/client/flaredb/calls.ts'
+import type { Bytes } from '../../src/base/bytes.ts'
+import { EMPTY } from '../../src/base/bytes.ts'
 import { Conflict, textOf } from '../../src/client/flaredb/index.ts'
 import { Namespace } from '../../src/client/flaredb/namespace.ts'
 import { type Transaction, transact } from '../../src/client/flaredb/transaction.ts'
 import type { TxnKey } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import {
+  BeginResponse,
+  CommitResponse,
+  TxnDefinition,
+} from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { callsTo } from '../support/scripted-calls.ts'
 
-interface Request {
-  readonly firstStart?: bigint
-  readonly keys?: readonly TxnKey[]
-  readonly mutations?: readonly TxnKey[]
+function decodeRequest(
+  name: string,
+  bytes: Bytes,
+): { keys: readonly TxnKey[]; firstStart?: bigint | undefined } {
+  const { commit, retry, release } = TxnDefinition.methods
+  if (name === 'Begin') return { keys: [] }
+  if (name !== 'Commit') return (name === 'Retry' ? retry : release).requestType.decode(bytes)
+  const { mutations, firstStart } = commit.requestType.decode(bytes)
+  return { keys: mutations, firstStart }
 }
 
 /** Each attempt writes the next set of one-letter keys, or throws. The first `conflicts` abort. */
@@ -19,14 +31,18 @@ async function run(attempts: (string | Error)[], conflicts: number) {
   const requests: string[] = []
   let start = 0n
   let commits = 0
-  const call = async (_: string, { name }: { name: string }, request: Request) => {
-    const keys = (request.keys ?? request.mutations ?? []).map(({ key }) => textOf(key)).join('')
-    requests.push(`${name} ${keys} ${request.firstStart ?? ''}`.trim())
-    if (name !== 'Commit') return { start: ++start }
-    const aborted = { reason: 'conflict', text: '', again: true }
-    return { committed: ++commits > conflicts, version: 99n, aborted }
-  }
-  const calls = { read: call, write: call } as unknown as Calls
+  const calls = callsTo(async (name, bytes) => {
+    const request = decodeRequest(name, bytes)
+    const keys = request.keys.map(({ key }) => textOf(key)).join('')
+    requests.push(`${name} ${keys} ${request.firstStart || ''}`.trim())
+    if (name !== 'Commit') return BeginResponse.encode({ start: ++start }).finish()
+    const aborted = { reason: 'conflict', text: '', key: EMPTY, again: true }
+    return CommitResponse.encode({
+      committed: ++commits > conflicts,
+      version: 99n,
+      aborted,
+    }).finish()
+  })
   const attempt = async (txn: Transaction): Promise<void> => {
     const keys = attempts.shift() ?? ''
     if (keys instanceof Error) throw keys

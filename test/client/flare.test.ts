@@ -55,7 +55,8 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await assert.rejects(ns.cas('unsent', 'v', 2n ** 64n), invalid)
     await assert.rejects(ns.page({ limit: 1.5 }), invalid)
     await assert.rejects(nextChanges(ns.watch({ holdMs: 2 ** 32 }), 1), invalid)
-    await assert.rejects(db.admin.createNamespace('typo', 'eventaul' as never), invalid)
+    // @ts-expect-error: unknown mode
+    await assert.rejects(db.admin.createNamespace('typo', 'eventaul'), invalid)
     assert.equal(await ns.get('unsent'), undefined)
     assert.equal(textOf(Buffer.from('\ufeffa')), '\ufeffa')
   })

@@ -130,8 +130,8 @@ it('says how to go on at the quota, and warns if the alarm outlasts the import',
 
 it('does not blame the addresses if a cluster answers that it is unavailable', async () => {
   const noLeader = new CallFailed('a:1', 14, 'etcdserver: no leader', 'not-done')
-  const stub = { names: ['a:1'], current() {}, rotate() {}, read: () => Promise.reject(noLeader) }
-  const endpoints = stub as unknown as Endpoints
+  const endpoints = new Endpoints({ endpoints: ['a:1'], tls: undefined, timeoutMs: 0 })
+  endpoints.read = () => Promise.reject(noLeader)
   const remote = new Remote({ name: 'Plasma', endpoints, timeoutMs: 0, warn() {} })
   await assert.rejects(statusOf(remote), { message: /no leader; run the command again/ })
 })

@@ -177,7 +177,8 @@ describe('actors on three nodes', { timeout: 300_000 }, () => {
       if (error) await Promise.all(replies.map((reply) => assert.rejects(reply, error)))
       else for (const reply of await Promise.all(replies)) assert.deepEqual(reply, value)
     }
-    for (const actor of [undefined as never, '', '\ud800'].flatMap(libraries)) {
+    // @ts-expect-error: no key
+    for (const actor of [undefined, '', '\ud800'].flatMap(libraries)) {
       await assert.rejects(actor.echo(1), { code: 'invalid' })
     }
     for (const actor of libraries('..')) assert.equal(await actor.echo(1), 1)

@@ -34,7 +34,7 @@ describe("etcd's users", { timeout: 240_000 }, () => {
   }
 
   const addUser = ({ name, password }: typeof ROOT) =>
-    callAuth(admin, 'userAdd', { name, password, hashedPassword: '' })
+    callAuth(admin, 'userAdd', { name, password, hashedPassword: '', options: undefined })
 
   before(async () => {
     cluster = await TestCluster.start({ nodes: 1, tls: true, sets: ['shards=2'] })

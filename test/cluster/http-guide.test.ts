@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { DurableActor, Handler } from 'plasma-cluster/actors'
 import { chromium } from 'playwright-core'
 import { type BrowserClient, connect } from '../../src/client/browser/index.ts'
 import { runProgram } from '../support/child.ts'
@@ -25,12 +26,16 @@ interface Message {
   readonly text: string
 }
 
-/** The guide's actor has no types here. */
-const roomOf = (client: BrowserClient, key: string) =>
-  client.actor('room', key) as unknown as {
-    say(message: Message): Promise<void>
-    join(): Promise<{ lastEvent: number }>
+/** The guide's actor has no types here, so this describes the handlers that the test calls. */
+type Room = DurableActor<
+  unknown,
+  {
+    say: Handler<unknown, string, Message, void>
+    join: Handler<unknown, string, void, { lastEvent: number }>
   }
+>
+
+const roomOf = (client: BrowserClient, key: string) => client.actor<Room>('room', key)
 
 describe('the HTTP guide', { timeout: 300_000 }, () => {
   const project = mkdtempSync(join(tmpdir(), 'plasma-room-'))

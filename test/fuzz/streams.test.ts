@@ -125,10 +125,12 @@ function trackTimers(t: TestContext): () => string[] {
   const setters = [spy('setTimeout'), spy('setInterval')]
   const clearers = [spy('clearTimeout'), spy('clearInterval')]
   return () => {
-    const cleared = new Set(clearers.flatMap(({ calls }) => calls.map((call) => call.arguments[0])))
+    const cleared = new Set<unknown>(
+      clearers.flatMap(({ calls }) => calls.map((call) => call.arguments[0])),
+    )
     return setters
       .flatMap(({ calls }) => calls)
-      .filter((call) => Number(call.arguments[1]) > 1000 && !cleared.has(call.result as never))
+      .filter((call) => Number(call.arguments[1]) > 1000 && !cleared.has(call.result))
       .flatMap(({ stack }) => /src\/(api|rpc\/grpc)\/.*/.exec(stack.stack ?? '')?.[0] ?? [])
   }
 }

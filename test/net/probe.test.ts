@@ -1,7 +1,6 @@
 /** Probes of real links on loopback. */
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { after, describe, it } from 'node:test'
 import DHT from 'hyperdht'
 import { probeKeys } from '../../src/net/swarm/identity.ts'
@@ -54,7 +53,12 @@ describe('a probe', () => {
       dht.connect(probeKeys().publicKey, { relayAddresses: [node.address] }),
     )
     const lanes = streams.map((stream) => new Lane(stream, 'outbound'))
-    await Promise.all(streams.map((stream) => once(stream as never, 'open')))
+    await Promise.all(
+      streams.map(
+        (stream) =>
+          new Promise<void>((resolve, reject) => stream.on('open', resolve).on('error', reject)),
+      ),
+    )
     assert.ok((await prober.probe(node.address, [SECRET]))?.details)
     assert.equal(lanes.filter(({ closed }) => closed).length, 1)
   })

@@ -4,12 +4,15 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
+import { EMPTY } from '../../src/base/bytes.ts'
 import { addAuditCommands } from '../../src/cli/iam/audit.ts'
 import { readAuditLog } from '../../src/cli/iam/audit-log.ts'
 import { addSimulateCommand } from '../../src/cli/iam/policy-changes.ts'
-import type { PlasmaClient } from '../../src/client/connect.ts'
+import { connect } from '../../src/client/connect.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
 import { Simulation } from '../../src/client/iam/simulation.ts'
+import { Member } from '../../src/rpc/proto/etcdserverpb/cluster.ts'
+import { AuditRecord } from '../../src/rpc/proto/iam/v1/audit.ts'
 import { collect } from '../support/collect.ts'
 import type { IamServer } from '../support/iam-server.ts'
 import { authorizeRequestOf, user } from '../support/policy-requests.ts'
@@ -102,25 +105,24 @@ describe('audit records that a tenant has caused', { timeout: 120_000 }, () => {
   })
 })
 
-it('an administrative change is read from the first log that has it', async () => {
-  const copyOf = (change: number) => ({ number: 9n, details: { change: String(change) } })
-  const logs: Record<string, readonly object[]> = {
-    admin: [{ number: 3n, details: {} }],
+it('an administrative change is read from the first log that has it', async (t) => {
+  const recordOf = (number: bigint, details = {}) => ({
+    ...AuditRecord.decode(EMPTY),
+    number,
+    details,
+  })
+  const copyOf = (change: number) => recordOf(9n, { change: String(change) })
+  const logs: Record<string, readonly AuditRecord[]> = {
+    admin: [recordOf(3n)],
     n1: [copyOf(2), copyOf(2), copyOf(3)],
-    n2: [copyOf(1), copyOf(2), copyOf(3), { number: 3n, details: {} }],
+    n2: [copyOf(1), copyOf(2), copyOf(3), recordOf(3n)],
   }
-  const client = {
-    cluster: { members: async () => [{ name: 'n1' }, { name: 'n2' }] },
-    iam: {
-      listChains: async () => [],
-      listAudit: async ({ node }: { node: string }) => ({
-        node,
-        records: logs[node],
-        damaged: [],
-        next: 0n,
-      }),
-    },
-  } as unknown as PlasmaClient
+  const client = connect({ endpoints: ['127.0.0.1:1'] })
+  t.after(() => client.close())
+  client.cluster.members = async () =>
+    ['n1', 'n2'].map((name) => ({ ...Member.decode(EMPTY), name }))
+  client.iam.listChains = async () => []
+  client.iam.listAudit = async ({ node }) => ({ node, records: logs[node]!, damaged: [], next: 0n })
   const found = await collect(readAuditLog(client, {} as Parameters<typeof readAuditLog>[1]))
   assert.deepEqual(
     found.map(({ node, record }) => `${node} ${record.details.change ?? 'original'}`),

@@ -14,16 +14,29 @@ import { ConnectionSlots } from '../../src/rpc/connection-slots.ts'
 import { UNREACHABLE_CALLER } from '../support/client-server.ts'
 import { PROTECTED_PAGES, PUBLIC_PAGES } from '../support/http-routes.ts'
 import { testSpec } from '../support/node-spec.ts'
+import { unused } from '../support/unused.ts'
 
 it('with access: iam, each HTTP route is listed as public or protected', () => {
   const telemetry = { log: NOOP_LOG, meter: new MetricsRegistry() }
-  const node = {
+  const deps: NodeRoutesDeps = {
     spec: testSpec({ access: 'iam' }),
-    thread: { ...telemetry, roster: () => undefined },
-    shards: { external: UNREACHABLE_CALLER },
-    links: {},
+    thread: { ...telemetry, roster: () => undefined, disk: unused },
+    shards: {
+      external: UNREACHABLE_CALLER,
+      hasUserThreads: false,
+      poll: unused,
+      request: unused,
+      requestAll: unused,
+      requestSystem: unused,
+    },
+    links: {
+      peers: unused,
+      network: unused,
+      get faults() {
+        return unused()
+      },
+    },
   }
-  const deps = node as unknown as NodeRoutesDeps
   const access = startHttpAccessControl(deps)
   const slots = new ConnectionSlots({ ...telemetry, port: 'http', limit: 1 })
   const gateway = nodeGateway(deps.spec, access, slots, NOOP_LOG)

@@ -10,6 +10,7 @@ import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { adminKey, decodeAdminRecord } from '../../src/actors/iam/rows.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
+import { regionId } from '../../src/core/flaredb/region/types.ts'
 import { survivorRoster, wouldHaveQuorum } from '../../src/core/membership/new-cluster.ts'
 import {
   initialRoster,
@@ -109,7 +110,7 @@ test('a learner recovers FlareDB, and the cluster grows again under the old name
   await world.split('m')
   await world.put('z', 'v')
   const holds = async () => {
-    const { regions } = await world.value(world.flare().regions(undefined, 0 as never, 10))
+    const { regions } = await world.value(world.flare().regions(undefined, regionId(0), 10))
     return regions.filter(({ descriptor }) =>
       descriptor.peers.some(({ store }) => store === learner),
     )
@@ -139,7 +140,7 @@ test('a learner recovers FlareDB, and the cluster grows again under the old name
   await world.put(lost, 'new', learner)
   // The old cluster may also have had a namespace that the learner has not heard of.
   await world.value(flare.createNamespace('later', 'strong'))
-  const { regions } = await world.value(flare.regions(undefined, 0 as never, 10))
+  const { regions } = await world.value(flare.regions(undefined, regionId(0), 10))
   assert.deepEqual(
     regions.map(({ descriptor }) => descriptor.recoveredMs !== undefined),
     [true, true, true],

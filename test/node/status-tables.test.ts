@@ -5,12 +5,43 @@ import { RECOVERING_STATUS } from '../../src/actors/chainfire/group/protocol.ts'
 import { chainfireLine, nodesTable } from '../../src/cli/status/tables.ts'
 import type { GroupReport, StatusReport } from '../../src/node/telemetry/status-report.ts'
 
+function reportOf(view: Partial<GroupReport>): StatusReport {
+  const groups = [{ ...RECOVERING_STATUS, group: 'chainfire', ...view }]
+  return {
+    cluster: 'test',
+    clusterId: '1',
+    node: 'b',
+    version: '0',
+    pid: 1,
+    uptimeSeconds: 0,
+    memoryBytes: 0,
+    client: '',
+    http: '',
+    noSync: false,
+    members: [],
+    shards: [
+      {
+        shard: 0,
+        isUserThread: false,
+        isListenerThread: false,
+        turns: 0,
+        inputs: 0,
+        batches: 0,
+        actors: 0,
+        deepestMailbox: 0,
+        fallen: [],
+        connections: 0,
+        groups,
+        regions: { peers: 0, leaders: 0 },
+      },
+    ],
+    links: [],
+    network: { nat: 'unknown', addresses: [], dht: false, bootstrap: [] },
+  }
+}
+
 function lineOf(...views: Partial<GroupReport>[]): string {
-  const statuses = views.map((view) => {
-    const groups: readonly GroupReport[] = [{ ...RECOVERING_STATUS, group: 'chainfire', ...view }]
-    const shards: readonly Partial<StatusReport['shards'][number]>[] = [{ groups }]
-    return { name: 'b', report: { shards } as StatusReport }
-  })
+  const statuses = views.map((view) => ({ name: 'b', report: reportOf(view) }))
   return stripVTControlCharacters(chainfireLine(statuses, 0))
 }
 
@@ -23,11 +54,8 @@ it('the summary names the latest leader, even if it runs on another machine', ()
 })
 
 it('the table says why Chainfire rejects writes', () => {
-  const tableOf = (view: Partial<GroupReport>): string => {
-    const shards = [{ groups: [{ ...RECOVERING_STATUS, group: 'chainfire', ...view }] }]
-    const report = { shards, members: [], links: [], memoryBytes: 0 } as unknown as StatusReport
-    return nodesTable([{ name: 'b', report }])
-  }
+  const tableOf = (view: Partial<GroupReport>) =>
+    nodesTable([{ name: 'b', report: reportOf(view) }])
   assert.doesNotMatch(tableOf({}), /rejects/)
   assert.match(tableOf({ isImporting: true }), /rejects writes until "plasma import" ends/)
   const alarms = [{ type: 'NOSPACE', member: '1', node: 'b' }] as const

@@ -1,9 +1,9 @@
 /** Eviction at the connection limit, in isolation and behind a real client port. */
 
 import assert from 'node:assert/strict'
-import { EventEmitter, once } from 'node:events'
+import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
-import { connect as connectTcp, type Socket } from 'node:net'
+import { connect as connectTcp, Socket } from 'node:net'
 import { after, describe, it } from 'node:test'
 import { connect as connectTls } from 'node:tls'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
@@ -31,15 +31,10 @@ function pool() {
   const slots = new ConnectionSlots({ port: 'client', limit: LIMIT, meter, log })
   let remotePort = 0
   const open = (): Socket => {
-    const socket = Object.assign(new EventEmitter(), {
-      remotePort: remotePort++,
-      destroyed: false,
-      destroy() {
-        socket.destroyed = true
-      },
-    })
-    slots.add(socket as unknown as Socket)
-    return socket as unknown as Socket
+    // A socket that is not connected has no port of its own.
+    const socket = Object.defineProperty(new Socket(), 'remotePort', { value: remotePort++ })
+    slots.add(socket)
+    return socket
   }
   const begin = (socket: Socket) => slots.acquire(connectionId(socket))
   const call = (socket: Socket): Socket => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
 import { LargeResponse, type ResponseMemory } from '../../src/rpc/grpc/large-response.ts'
-import type { TransportStream } from '../../src/rpc/transport.ts'
+import { UNUSED_STREAM } from '../support/unused.ts'
 
 test('slow readers lose their responses, oldest first, when another needs the memory', (t) => {
   let nowMs = 0
@@ -14,8 +14,8 @@ test('slow readers lose their responses, oldest first, when another needs the me
   const deadlines = new Deadlines()
   const resets: string[] = []
   const open = (name: string) => {
-    const stream = { sendData: () => false, reset: () => resets.push(name) }
-    return new LargeResponse(memory, deadlines, stream as unknown as TransportStream)
+    const stream = { ...UNUSED_STREAM, sendData: () => false, reset: () => resets.push(name) }
+    return new LargeResponse(memory, deadlines, stream)
   }
   const slow = [open('first'), open('second')]
   for (const response of slow) {

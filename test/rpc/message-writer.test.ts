@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import fc from 'fast-check'
 import { MessageWriter } from '../../src/rpc/grpc/framing.ts'
 import { MemberListResponse } from '../../src/rpc/proto/etcdserverpb/cluster.ts'
@@ -11,7 +12,7 @@ import { HealthCheckResponse } from '../../src/rpc/proto/grpc/health/v1/health.t
 import { Test } from '../../src/rpc/proto/iam/v1/iam.ts'
 
 interface Codec<T> {
-  encode(message: T, writer?: never): { finish(): Uint8Array }
+  encode(message: T, writer?: BinaryWriter): { finish(): Uint8Array }
 }
 
 const writer = new MessageWriter()
@@ -19,7 +20,8 @@ const writer = new MessageWriter()
 /** Asserts that `MessageWriter` and the default writer encode a message identically. */
 function assertSameEncoding<T>(codec: Codec<T>, message: T): void {
   const expected = codec.encode(message).finish()
-  codec.encode(message, writer.start() as never)
+  // biome-ignore lint/plugin: generated encoders name this class, but need only its writing methods
+  codec.encode(message, writer.start() as unknown as BinaryWriter)
   const frame = Buffer.from(writer.frame())
   assert.equal(frame[0], 0)
   assert.equal(frame.readUInt32BE(1), expected.length)
@@ -103,9 +105,7 @@ describe('the message writer', () => {
     const list = fc.record({ header, members: fc.array(member, { maxLength: 5 }) })
     fc.assert(fc.property(list, (message) => assertSameEncoding(MemberListResponse, message)))
     fc.assert(
-      fc.property(fc.integer(), (status) =>
-        assertSameEncoding(HealthCheckResponse, { status: status as never }),
-      ),
+      fc.property(fc.integer(), (status) => assertSameEncoding(HealthCheckResponse, { status })),
     )
   })
 

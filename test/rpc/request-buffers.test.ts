@@ -11,8 +11,8 @@ import { type CallContext, UnaryCall } from '../../src/rpc/grpc/calls.ts'
 import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
 import { MessageDeframer } from '../../src/rpc/grpc/framing.ts'
 import type { Call, Method } from '../../src/rpc/grpc/service.ts'
-import type { TransportStream } from '../../src/rpc/transport.ts'
 import { frame } from '../support/raw-grpc.ts'
+import { UNUSED_STREAM } from '../support/unused.ts'
 
 const MAX_BYTES = 1 << 20
 
@@ -67,8 +67,17 @@ function startRequest(releasesRequest: boolean) {
     call.releasesRequest = releasesRequest
     return promise
   }
-  const method = { decode: (bytes: Bytes) => bytes, encode: () => EMPTY } as unknown as Method
-  const stream = { fields: {}, peer: {}, sendResponse() {} } as unknown as TransportStream
+  const method: Method = {
+    service: 'test.Test',
+    name: 'Test',
+    labels: '',
+    startedMetric: 'started',
+    requestStream: false,
+    decode: (bytes) => bytes,
+    encode: () => EMPTY,
+    run: { type: 'unary', handler },
+  }
+  const stream = { ...UNUSED_STREAM, sendResponse() {} }
   const call = new UnaryCall(CONTEXT, method, handler, stream, undefined)
   call.data(frame(new Uint8Array(50_000)))
   call.end()

@@ -266,10 +266,11 @@ describe('a client port with client certificates', () => {
 })
 
 /** Answers HTTP/2's preface with an empty SETTINGS frame. */
-const NO_TRANSPORT = {
+const NO_TRANSPORT: Transport = {
   accept: (socket: Socket) => void socket.end(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0])),
+  connections: () => 0,
   close: async () => {},
-} as unknown as Transport
+}
 
 describe('a client that cannot connect says why', { concurrency: true }, () => {
   const identity = async (clientAuth: TlsIdentity['clientAuth'], days = 1) => ({

@@ -367,14 +367,14 @@ describe('upgrades', () => {
         shrinkMs: 0,
         setup: base.setup,
         actors: [to],
-        upgrade: { from: [from as never] },
+        upgrade: { from: [from] },
       },
       async workload({ cluster, running, shared }) {
         while (running())
           shared.notes.push(`${await retrying(() => cluster.call('tally', 'a', 'add'))}`)
       },
       check: ({ states, shared }) =>
-        assert.deepEqual(Object.values(states(to as never).get('a') ?? {}), [shared.notes.length]),
+        assert.deepEqual(Object.values(states(to).get('a') ?? {}), [shared.notes.length]),
       ...more,
     })
   const good = version2({ remind() {} })

@@ -97,8 +97,8 @@ const task = (id: number, fields: Pick<Task, 'type' | 'handler'> & Partial<Task>
 })
 const idle: Build = (record) => record
 const paying =
-  (to: string, ...amounts: number[]): Build =>
-  (record) =>
+  (to: string, ...amounts: number[]) =>
+  (record: ActorRecord) =>
     enqueue(
       record,
       amounts.map((coins) => newSend(id(to), 'add', `${coins}`)),
@@ -138,12 +138,12 @@ it('starts at the time of the export, with its states, rows and timers', async (
 
 it('finishes messages, effects and timers once, and faults strike them', async () => {
   // b has applied two messages that a still has.
-  const applied = paying('b', 8, 1)(NEW_RECORD, undefined as never).lastSequence
+  const applied = paying('b', 8, 1)(NEW_RECORD).lastSequence
   const from = exportOf({
     a(record, rows) {
       const later = [newSend(id('b'), 'add', '4')]
       rows.set(overflowRow(rows.actor, 0), overflowRecord.encode(later))
-      return addOverflow(paying('b', 8, 1, 2)(record, rows), later)
+      return addOverflow(paying('b', 8, 1, 2)(record), later)
     },
     b(record, rows) {
       rows.set(cursorRow(rows.actor, id('a')), numberRecord.encode(applied))

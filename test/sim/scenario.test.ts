@@ -76,6 +76,7 @@ it('does not pass if the steps cannot finish', async () => {
   await assert.rejects(withoutFake, /the effect measure of gauge\/a has no fake/)
   const hung = scenario({ actors }, () => new Promise(() => {}))
   await assert.rejects(hung, /awaits a promise that the simulation cannot settle/)
-  const withSeeds = scenario({ actors, seeds: 2 } as never, () => {})
+  // @ts-expect-error: unknown option
+  const withSeeds = scenario({ actors, seeds: 2 }, () => {})
   await assert.rejects(withSeeds, /scenario has no option seeds/)
 })

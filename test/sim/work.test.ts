@@ -3,10 +3,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WorkChecker } from '../../sim/engine/world/work.ts'
+import { nodeName } from '../../src/base/ids.ts'
 import { OrderedMap } from '../../src/base/ordered-map.ts'
-import { type Context, defineActor, message, type Protocol } from '../../src/runtime/index.ts'
+import * as schema from '../../src/base/schema.ts'
+import {
+  type Context,
+  declareActor,
+  defineActor,
+  message,
+  type Protocol,
+} from '../../src/runtime/index.ts'
+import { ScriptedContext } from '../support/scripted-context.ts'
 
 const KEY = Uint8Array.of(1)
+const take = message({ nested: schema.list(schema.list(schema.count, 10), 1) })
+const sink = declareActor('sink', { take }).ref(nodeName('n1'), '')
 const times = <T>(count: number, value: T): T[] => new Array(count).fill(value)
 
 /** Returns the reports about one input that runs `work`. Scans and tasks call back afterwards. */
@@ -18,26 +29,19 @@ function check(work: (context: Context<Protocol>) => void): string[] {
     protocol: { go: message({}) },
     create: (context) => ({ handlers: { go: () => work(context as Context<Protocol>) } }),
   })
-  const later: (() => void)[] = []
-  const context: Partial<Context<Protocol>> = {
-    self: { node: 'n1', kind: 'worker', key: 'a' } as Context<Protocol>['self'],
-    read: () => undefined,
-    write() {},
-    send() {},
-    scan: (_range, { rows }, onPage) =>
-      void later.push(() => onPage({ rows: times(rows, [KEY, KEY] as const), more: false })),
-  }
+  const context = new ScriptedContext(definition.ref(nodeName('n1'), 'a'))
   const checker = new WorkChecker(bound, (report) => reports.push(report))
-  const actor = checker.wrap(definition).create(context as Context<Protocol>)
-  actor.handlers.go?.({ kind: 'go' }, context.self as never)
-  for (const run of later) run()
+  const actor = checker.wrap(definition).create(context)
+  actor.handlers.go?.({ kind: 'go' }, context.self)
+  for (const { limit, onPage } of context.scans)
+    onPage({ rows: times(limit.rows, [KEY, KEY] as const), more: false })
   return reports
 }
 
 const WORK: Readonly<Record<string, (context: Context<Protocol>, count: number) => void>> = {
   read: (context, count) => times(count, KEY).map((key) => context.read(key)),
   written: (context, count) => context.write(times(count, { type: 'delete', key: KEY })),
-  sent: (context, count) => context.send(context.self, { nested: [times(count - 1, 0)] } as never),
+  sent: (context, count) => context.send(sink, { kind: 'take', nested: [times(count - 1, 0)] }),
   visited(_, count) {
     const map = new OrderedMap<number>()
     for (let i = 0; i < count; i++) map.add(`${i}`, i)

@@ -3,13 +3,20 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Authority } from '../../src/cli/init/certificates.ts'
-import type { Endpoints } from '../../src/client/endpoints.ts'
+import type { Endpoints, UnaryMethod } from '../../src/client/endpoints.ts'
 import { AuthDefinition } from '../../src/rpc/proto/etcdserverpb/auth.ts'
 
 const { fullName, methods } = AuthDefinition
 
-export const callAuth = (endpoints: Endpoints, method: keyof typeof methods, request: object) =>
-  endpoints.write(fullName, methods[method] as never, request)
+type Methods = typeof methods
+type Requests = { [Name in keyof Methods]: ReturnType<Methods[Name]['requestType']['decode']> }
+const METHODS: { [Name in keyof Methods]: UnaryMethod<Requests[Name], unknown> } = methods
+
+export const callAuth = <Name extends keyof Methods>(
+  endpoints: Endpoints,
+  method: Name,
+  request: Requests[Name],
+) => endpoints.write<Requests[Name], unknown>(fullName, METHODS[method], request)
 
 /** A client certificate with its chain, as any node could issue it. `directory` is from `plasma init --tls`. */
 export async function issueFromNodeCa(directory: string, name: string) {

@@ -1,16 +1,25 @@
 /** A client API server over scripted regions, for tests of FlareDB's services, client and CLI. */
 
-import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
+import { RECOVERING_STATUS } from '../../src/actors/chainfire/group/protocol.ts'
+import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
 } from '../../src/api/flaredb/router/async-router.ts'
 import type { ClientServerOptions } from '../../src/api/server.ts'
-import { openServerOn } from './client-server.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import { openServerOn, UNREACHABLE_CALLER } from './client-server.ts'
+import { CHAINFIRE } from './inline-cluster.ts'
 import { NODES, ScriptedRegions } from './scripted-regions.ts'
 
 /** These tests do not use Chainfire, but a server watches its leader. */
-const NO_CHAINFIRE = { status: async () => ({ leader: NODES[0] }) } as unknown as Chainfire
+export const NO_CHAINFIRE = createChainfireRouter(UNREACHABLE_CALLER, {
+  node: nodeName('n1'),
+  group: CHAINFIRE,
+  shard: 0,
+  timeoutMs: 1000,
+})
+NO_CHAINFIRE.status = async () => ({ ...RECOVERING_STATUS, role: 'leader', leader: 'n1', term: 1 })
 
 export interface FlareServer {
   readonly endpoint: string
@@ -27,7 +36,7 @@ export async function startFlareServerWith(
   ...splitKeys: readonly string[]
 ): Promise<FlareServer> {
   const cluster = new ScriptedRegions(...splitKeys).live()
-  const options = { node: NODES[0] as never, timeoutMs: 5000 }
+  const options = { node: NODES[0]!, timeoutMs: 5000 }
   const flare = createAsyncFlareRouter(cluster, options)
   const server = await openServerOn(NO_CHAINFIRE, { flare, ...overrides })
   return { endpoint: `127.0.0.1:${server.port}`, cluster, close: () => server.close() }
@@ -40,7 +49,7 @@ export const startHangingServer = (): Promise<Omit<FlareServer, 'cluster'>> =>
 /** Responds to everything except writes. */
 export function startWriteHangingServer(): Promise<Omit<FlareServer, 'cluster'>> {
   const cluster = new ScriptedRegions().live()
-  const flare = createAsyncFlareRouter(cluster, { node: NODES[0] as never, timeoutMs: 5000 })
+  const flare = createAsyncFlareRouter(cluster, { node: NODES[0]!, timeoutMs: 5000 })
   return startServerThatHangs(flare, (name) => name === 'write' || name === 'batch')
 }
 

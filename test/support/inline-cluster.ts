@@ -4,6 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { inspect, promisify } from 'node:util'
+import type { GroupInspection } from '../../src/actors/chainfire/group/member.ts'
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
@@ -299,7 +300,9 @@ export class InlineCluster {
   /** Returns the Raft and KV state machines of the Chainfire member on a node. */
   group(name: NodeName): { readonly raft: RaftMachine; readonly kv: KvMachine } {
     const shard = this.node(name).shard(shardOfKey(CHAINFIRE, this.workers))
-    return shard.inspectActor(groupActor, CHAINFIRE) as never
+    const { raft, kv } = shard.inspectActor(groupActor, CHAINFIRE) as GroupInspection
+    assert.ok(raft && kv, `the member on ${name} has not recovered yet`)
+    return { raft, kv }
   }
 
   /** Advances virtual time until `call` resolves. */

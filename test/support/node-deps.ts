@@ -1,15 +1,13 @@
 /** The dependencies of actor definitions that a test inspects but does not run. */
 
-import assert from 'node:assert/strict'
 import type { NodeActorDeps } from '../../src/actors/options.ts'
-
-const notRun = (): never => assert.fail('these actors are not run')
+import { unused } from './unused.ts'
 
 export const UNUSED_DEPS: NodeActorDeps = {
-  disk: notRun,
-  roster: notRun,
-  confirmedRoster: notRun,
-  saveRoster: notRun,
-  versions: notRun,
-  raiseDiskVersion: notRun,
+  disk: unused,
+  roster: unused,
+  confirmedRoster: unused,
+  saveRoster: unused,
+  versions: unused,
+  raiseDiskVersion: unused,
 }

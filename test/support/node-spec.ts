@@ -4,8 +4,8 @@ import type { Roster } from '../../src/core/membership/roster.ts'
 import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
 import { buildNodeSpec, type NodeSpec } from '../../src/node/spec.ts'
 
-export function testSpec(overrides: Partial<ConfigInput>, roster?: Roster): NodeSpec {
-  const config = configSchema.parse({
+export const testConfig = (overrides: Partial<ConfigInput>) =>
+  configSchema.parse({
     cluster: { name: 'test', secret: 'a secret of this test', nodes: ['n1'] },
     node: 'n1',
     data: '/nowhere',
@@ -15,6 +15,9 @@ export function testSpec(overrides: Partial<ConfigInput>, roster?: Roster): Node
     links: { host: '127.0.0.1', port: 0 },
     ...overrides,
   })
+
+export function testSpec(overrides: Partial<ConfigInput>, roster?: Roster): NodeSpec {
+  const config = testConfig(overrides)
   return buildNodeSpec({
     config,
     identity: {

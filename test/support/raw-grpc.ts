@@ -40,8 +40,8 @@ export class RawGrpc {
     )
     const headerBlocks: Record<string, string | string[] | undefined>[] = []
     const body: Buffer[] = []
-    request.on('response', (headers) => headerBlocks.push(headers as never))
-    request.on('trailers', (trailers) => headerBlocks.push(trailers as never))
+    request.on('response', (headers) => headerBlocks.push(headers))
+    request.on('trailers', (trailers) => headerBlocks.push(trailers))
     request.on('data', (chunk: Buffer) => body.push(chunk))
     request.on('error', () => {})
     for (const piece of pieces) request.write(piece)

@@ -20,6 +20,9 @@ export const probe = {
     | undefined,
 }
 
+// @ts-expect-error: code without types may return this from `authorize`
+const TRUTHY: boolean = 'yes'
+
 const speak = defineEffect({
   name: 'speak',
   input: z.void(),
@@ -40,7 +43,7 @@ export const room = defineDurableActor({
     const { user, key, operation } = request
     probe.runs.authorize++
     if (user.id === 'bug') throw new Error('a secret of the code')
-    if (user.id === 'truthy') return 'yes' as never
+    if (user.id === 'truthy') return TRUTHY
     if (user.claims.isMuted && operation.type === 'broadcast') return false
     if (key === user.id || user.claims.isAdmin === true) return true
     if (request.state.guests.includes(user.id)) return true

@@ -5,9 +5,9 @@ import { before, it } from 'node:test'
 import { z } from 'plasma-cluster/actors'
 import type { Flow, RunStatus, StepStatus, WorkflowOptions } from 'plasma-cluster/workflows'
 import { Execution } from '../../src/workflows/execution.ts'
-import type { Entry } from '../../src/workflows/journal.ts'
 import { findDifference } from '../../src/workflows/values.ts'
 import { DurableWorld } from '../support/durable-world.ts'
+import { unused } from '../support/unused.ts'
 import { type Code, DAY, work, workflowOf } from './support.ts'
 
 /** Makes a step of each word, and returns their values. `a=1` runs an effect with that value. */
@@ -165,9 +165,13 @@ it('the old code resumes every parked run by itself', async () => {
 })
 
 it('halts at an entry that a later release has written, and does not take it for a cancellation', () => {
-  const context = { self: { key: 'a' }, memory: {} }
-  const execution = Execution.recall({} as never, { journal: 'j' } as never, context as never)
-  execution.apply({ entry: 'note', message: 'hello' } as unknown as Entry)
+  const journal = { get: unused, count: unused, range: unused }
+  const memory = { value: undefined, bytes: 0 }
+  const context = { self: { key: 'a' }, memory, collections: { journal } }
+  const workflow = { kind: 'a', input: z.void(), run: unused }
+  const execution = Execution.recall(workflow, { journal: 'j' }, context)
+  // @ts-expect-error: unknown entry
+  execution.apply({ entry: 'note', message: 'hello' })
   assert.match(`${execution.failure}`, /unknown entry .*"note"/)
 })
 

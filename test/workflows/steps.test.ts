@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ApplicationError, defineDurableActor, handler, z } from 'plasma-cluster/actors'
 import { type ActorError, scenario } from 'plasma-cluster/sim'
-import { defineWorkflow, type Flow, type Step, type StepError } from 'plasma-cluster/workflows'
+import { defineWorkflow, type Step, type StepError } from 'plasma-cluster/workflows'
 import { checkCallable, handlerOf, STEPS } from '../../src/core/durable/iam.ts'
 import { type Code, DAY, diary, MINUTE, note, play, resultOf, work, workflowOf } from './support.ts'
 
@@ -401,14 +401,19 @@ describe('a bug', () => {
   const BUGS: [RegExp, Code][] = [
     [/step "a" was created but not yielded/, (flow) => flow.run('a', work, {}) && flow.now()],
     [/listed in the workflow's "effects"/, (flow) => flow.run('a', { ...work }, {})],
-    [/step "a": the input of work is invalid/, (flow) => flow.run('a', work, { ms: 'x' as never })],
+    // @ts-expect-error: not a number
+    [/step "a": the input of work is invalid/, (flow) => flow.run('a', work, { ms: 'x' })],
     [/step "a", input.value is NaN/, (flow) => errorOf(flow.run('a', work, { value: NaN }))],
-    [/step "sleep" needs a number/, (flow) => flow.sleep('1d' as never)],
-    [/step "g" has a branch that is not/, (flow) => flow.all('g', [5 as never])],
+    // @ts-expect-error: not a number
+    [/step "sleep" needs a number/, (flow) => flow.sleep('1d')],
+    // @ts-expect-error: not a branch
+    [/step "g" has a branch that is not/, (flow) => flow.all('g', [5])],
     [/step "checkpoint" is within a branch/, (flow) => flow.all('g', [flow.checkpoint(1)])],
     [/result exceeds 60 kB/, (flow) => flow.run('a', work, { value: 'x'.repeat(63_000) })],
-    [/can only yield\* the steps/, () => [Promise.resolve()] as never],
-    [/TypeError/, (flow) => flow.allSettled('g', [() => (undefined as never as Flow).now()])],
+    // @ts-expect-error: not a step
+    [/can only yield\* the steps/, () => [Promise.resolve()]],
+    // @ts-expect-error: a bug that throws
+    [/TypeError/, (flow) => flow.allSettled('g', [() => undefined.now()])],
   ]
   for (const [message, code] of BUGS) {
     it(`parks the run without compensation: ${message.source}`, () =>
@@ -514,7 +519,8 @@ describe('a bug', () => {
     assert.throws(define({ effects: [work, work] }), /effects: two have the same name/)
     assert.throws(define({ keep: 1 }), /workflow job: Unrecognized key: "keep"/)
     assert.throws(
-      () => defineWorkflow({ kind: 'a', input: z.void(), run: (async () => {}) as never }),
+      // @ts-expect-error: not a generator
+      () => defineWorkflow({ kind: 'a', input: z.void(), run: async () => {} }),
       /must be a generator/,
     )
   })

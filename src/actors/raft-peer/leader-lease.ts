@@ -19,6 +19,11 @@ const PROMISE_MS = 400
 /** Clocks are read in whole milliseconds. */
 const LEASE_MS = 0.75 * PROMISE_MS - 1
 
+type Core = Pick<
+  RaftCore,
+  'self' | 'role' | 'term' | 'isVoter' | 'configuration' | 'electionElapsed' | 'electionTimeout'
+>
+
 interface Round {
   readonly token: number
   readonly startMs: number
@@ -28,7 +33,7 @@ interface Round {
 }
 
 export class LeaderLease {
-  readonly #core: RaftCore
+  readonly #core: Core
   #pending: Round | undefined
   #confirmed: Round | undefined
   /** The last term in which this peer sent TimeoutNow. */
@@ -37,7 +42,7 @@ export class LeaderLease {
   #promisedUntilMs = Number.NEGATIVE_INFINITY
 
   /** Promises are not stored. `forgottenMs` is the latest time at which this peer may have made one. */
-  constructor(core: RaftCore, forgottenMs: number) {
+  constructor(core: Core, forgottenMs: number) {
     this.#core = core
     const isOnlyVoter = core.isVoter && isQuorum(core.configuration, (peer) => peer === core.self)
     if (!isOnlyVoter) this.#promisedUntilMs = forgottenMs + PROMISE_MS

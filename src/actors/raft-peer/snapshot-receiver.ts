@@ -24,7 +24,7 @@ type Sender = Caller<number, 'unwanted'>
 interface Deps<Header> {
   readonly context: Context
   readonly raft: RaftMachine
-  readonly admission: DiskAdmission
+  readonly admission: Pick<DiskAdmission, 'admitsBulk'>
   readonly snapshots: Snapshots<Header>
 }
 

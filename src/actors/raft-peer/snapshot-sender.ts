@@ -24,7 +24,7 @@ interface Deps<Header> {
   readonly context: Context
   readonly group: GroupId
   readonly raft: RaftMachine
-  readonly peers: Peers<Header>
+  readonly peers: Pick<Peers<Header>, 'refOf'>
   readonly snapshots: Snapshots<Header>
   readonly chunkBytes: number
 }

@@ -37,7 +37,7 @@ const MALFORMED = new Status(
 )
 
 export class CallBatch implements StreamReceiver {
-  readonly #server: GrpcServer
+  readonly #server: Pick<GrpcServer, 'identify' | 'open'>
   readonly #stream: TransportStream
   readonly #fields: HeaderFields
   readonly #deframer: MessageDeframer
@@ -54,7 +54,7 @@ export class CallBatch implements StreamReceiver {
   #isReceived = false
   #isDone = false
 
-  constructor(server: GrpcServer, stream: TransportStream) {
+  constructor(server: Pick<GrpcServer, 'identify' | 'open'>, stream: TransportStream) {
     this.#server = server
     this.#stream = stream
     this.#fields = { ...stream.fields, ':path': CALL_PATH }

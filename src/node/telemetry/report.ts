@@ -10,10 +10,10 @@ import type { ShardReport, StatusReport } from './status-report.ts'
 
 export interface ReportDeps {
   readonly spec: NodeSpec
-  readonly shards: NodeShards
+  readonly shards: Pick<NodeShards, 'external' | 'poll'>
   readonly shardReports: () => Promise<ShardReport[]>
   readonly roster: () => Roster | undefined
-  readonly links: SwarmLinks
+  readonly links: Pick<SwarmLinks, 'peers' | 'network'>
 }
 
 const EMPTY_REPORT = {
@@ -30,7 +30,7 @@ const EMPTY_REPORT = {
 /** Returns a function that reports on all shards. For a busy user or listener thread, it has the last report. */
 export function shardReporter(
   { tree }: NodeSpec,
-  shards: NodeShards,
+  shards: Pick<NodeShards, 'poll' | 'hasUserThreads'>,
 ): () => Promise<ShardReport[]> {
   const latest: ShardReport[] = []
   const without = (shard: number, fallen: string[]): ShardReport => ({

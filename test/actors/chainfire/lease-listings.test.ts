@@ -4,22 +4,27 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Listings } from '../../../src/actors/chainfire/lease-expirer/listings.ts'
 import type { ListCursor } from '../../../src/actors/chainfire/lease-expirer/protocol.ts'
+import {
+  type LeaseExpirerProtocol,
+  leaseExpirerActor,
+} from '../../../src/actors/chainfire/lease-expirer/protocol.ts'
+import { GROUP_LIMITS } from '../../../src/actors/options.ts'
+import { nodeName } from '../../../src/base/ids.ts'
 import { LeaseClock } from '../../../src/core/chainfire/lease/clock.ts'
+import type { ReplyOf } from '../../../src/runtime/index.ts'
+import { ScriptedContext } from '../../support/scripted-context.ts'
+import { UNUSED_CALLER } from '../../support/unused.ts'
 
-const LIMITS = { sliceRecords: 4, maxWaiting: 100, requestTimeoutMs: 5000 }
+const LIMITS = { ...GROUP_LIMITS, sliceRecords: 4, maxWaiting: 100, requestTimeoutMs: 5000 }
 
 function withLeases(count: number) {
   const clock = new LeaseClock({ electionTimeoutMs: 1000, sliceLeases: LIMITS.sliceRecords })
   for (let i = 1; i <= count; i++) {
     clock.onGranted({ id: BigInt(i), grantIndex: i, ttl: 60, remaining: 0, owner: '' }, 0)
   }
-  const steps: (() => void)[] = []
-  const context = {
-    nowMs: 0,
-    random: () => 0,
-    createTask: (_lane: string, step: () => void) => ({ schedule: () => steps.push(step) }),
-  }
-  const listings = new Listings(context as never, clock, LIMITS as never)
+  const context = new ScriptedContext(leaseExpirerActor.ref(nodeName('n1'), 'g'))
+  const steps = context.tasks
+  const listings = new Listings(context, clock, LIMITS)
   listings.setPaused(false)
   let sent = 0
   /** Runs the scheduled steps, and returns the most leases that one of them sent. */
@@ -34,19 +39,20 @@ function withLeases(count: number) {
   }
   function call() {
     const caller = {
+      ...UNUSED_CALLER,
       received: 0,
       next: undefined as ListCursor | undefined,
-      reply(page: { leases: unknown[]; next: ListCursor | undefined }) {
+      reply(page: ReplyOf<LeaseExpirerProtocol, 'list'>) {
         sent += page.leases.length
         caller.received += page.leases.length
         caller.next = page.next
       },
       rejectNow: (reason: string) => assert.fail(reason),
       fetchRest() {
-        while (caller.next !== undefined) listings.sendPage(caller as never, caller.next)
+        while (caller.next !== undefined) listings.sendPage(caller, caller.next)
       },
     }
-    listings.start(caller as never, { revision: 1, term: 1 })
+    listings.start(caller, { revision: 1, term: 1 })
     return caller
   }
   return { context, listings, run, call }

@@ -3,16 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import type { SessionProtocol } from '../../../src/actors/chainfire/watch-server/protocol.ts'
+import { watchServerActor } from '../../../src/actors/chainfire/watch-server/protocol.ts'
 import type { WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import {
-  type ActorDefinition,
-  dispatch,
-  handleAll,
-  type MessageOf,
-} from '../../../src/runtime/index.ts'
+import { type ActorDefinition, dispatch, handleAll } from '../../../src/runtime/index.ts'
 import { CHAINFIRE, type ClusterOptions, InlineCluster } from '../../support/inline-cluster.ts'
+import { isMessage } from '../../support/messages.ts'
 import { bytes, put, text, watchFrom } from '../../support/requests.ts'
 
 async function startCluster(nodes = 3, options: Partial<ClusterOptions> = {}) {
@@ -240,9 +236,8 @@ test('many watchers resume in several messages, with the requests made meanwhile
       const actor = definition.create(context)
       const handlers = handleAll(definition.protocol, (message, sender) => {
         dispatch(actor.handlers, message, sender)
-        if (message.kind !== 'open') return
-        const { streams } = message as unknown as MessageOf<SessionProtocol, 'open'>
-        creates.push(streams.flatMap((stream) => stream.creates).length)
+        if (!isMessage(message, watchServerActor.protocol, 'open')) return
+        creates.push(message.streams.flatMap((stream) => stream.creates).length)
         onOpen()
       })
       return { handlers }

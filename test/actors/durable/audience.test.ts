@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import type { Attachment } from '../../../src/api/durable/attachments.ts'
-import { DurableRouter } from '../../../src/api/durable/router.ts'
+import { type ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../../src/base/json.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
@@ -76,10 +76,8 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
     return reply
   }
   async function callAs(user: string, actor: string, handler: string, input?: unknown) {
-    const outcome = await world.send({
-      ...(await world.newCall(actor, handler, input)),
-      user: userOf(user),
-    } as never)
+    const call: ClientCall = { ...(await world.newCall(actor, handler, input)), user: userOf(user) }
+    const outcome = await world.send(call)
     return outcome.ok ? outcome.value : outcome.problem
   }
   return { world, advance, attach, subscribe, call, callAs, leader, near, far }
@@ -328,7 +326,8 @@ test('a late client gets the chunks that it has missed, and a retry replaces the
   attempt.publish('c')
   await advance()
   assert.deepEqual([textOf(early), textOf(late)], ['abc', 'abc'])
-  assert.throws(() => attempt.publish(1 as never), /the chunk of speak is invalid/)
+  // @ts-expect-error: not a string
+  assert.throws(() => attempt.publish(1), /the chunk of speak is invalid/)
   attempt.end(new Error('cut off'))
   await advance(2000)
   assert.equal(textOf(early), '')

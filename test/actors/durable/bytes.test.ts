@@ -78,7 +78,10 @@ test('a change within bytes of the state is kept or undone like any other', () =
     const actor = cluster.actor(file, 'a')
     await actor.bump(false)
     await actor.bump(false)
-    const error: ActorError = await actor.bump(true).then(assert.fail as never, (error) => error)
+    const error: ActorError = await actor.bump(true).then(
+      () => assert.fail(),
+      (error) => error,
+    )
     assert.deepEqual(error.thrown?.data, of(3, 0))
     assert.deepEqual(await actor.scribble(), of(9, 9))
     assert.deepEqual([await actor.head(), states(file).get('a')?.head], [of(2, 0), of(2, 0)])

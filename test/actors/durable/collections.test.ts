@@ -139,7 +139,7 @@ test('keys sort as their parts do, and are decoded unchanged', () => {
   const key = fc.array(part, { maxLength: 2 })
   fc.assert(
     fc.property(key, key, (a, b) => {
-      const orders = a.map((each, i) => (i < b.length ? compare(each, b[i] as never) : 1))
+      const orders = a.map((each, i) => (i < b.length ? compare(each, b[i]!) : 1))
       const order = orders.find((each) => each !== 0) ?? (a.length < b.length ? -1 : 0)
       assert.equal(encodeRowKey(a) < encodeRowKey(b), order < 0)
       for (const each of [a, ...a]) assert.deepEqual(decodeRowKey(encodeRowKey(each)), each)

@@ -116,7 +116,7 @@ function countCosts(t: TestContext) {
     function (this: MemoryStore, ...[range, limit, done]: Parameters<typeof scan>) {
       scan.call(this, range, limit, (error, page) => {
         read += page?.rows.length ?? 0
-        done(error as never, page as never)
+        done(error, page)
       })
     },
   )

@@ -55,7 +55,7 @@ test('handlers are typed by their schemas and results', () => {
 test('invalid options are rejected with their name', () => {
   const ping = handler(z.void(), () => {})
   const valid = { kind: 'a', state: z.object({}), handlers: { ping } }
-  for (const [change, message] of [
+  const cases: [object, RegExp][] = [
     [{ kind: 'Bank' }, /^TypeError: actor Bank: .* lowercase/],
     [{ timer: {} }, /no option timer/],
     [{ state: { count: 0 } }, /state must be a schema/],
@@ -70,10 +70,12 @@ test('invalid options are rejected with their name', () => {
     [{ handlers: { 'a b': ping } }, /invalid name/],
     [{ handlers: { ping: () => {} } }, /handlers.ping has no input schema/],
     [{ timers: { ring: 1 } }, /timers.ring must be a function/],
-  ] as const) {
-    assert.throws(() => defineDurableActor({ ...valid, ...change } as never), message)
+  ]
+  for (const [change, message] of cases) {
+    assert.throws(() => defineDurableActor({ ...valid, ...change }), message)
   }
-  assert.throws(() => handler((() => {}) as never, undefined as never), /z.void\(\) for no input/)
+  // @ts-expect-error: no schema
+  assert.throws(() => handler(() => {}, undefined), /z.void\(\) for no input/)
 })
 
 test('the iam option is checked', () => {
@@ -92,7 +94,8 @@ test('the iam option is checked', () => {
     [{ read, actions: {}, resource: 'key' }, /own kinds of resource/],
   ]
   for (const [iam, message] of cases) {
-    assert.throws(() => defineDurableActor({ ...base, iam: iam as never }), message)
+    // @ts-expect-error: invalid options
+    assert.throws(() => defineDurableActor({ ...base, iam }), message)
   }
   assert.throws(
     // @ts-expect-error: unknown handler
@@ -110,6 +113,7 @@ test('a declaration is checked', () => {
     ['vm', { toString: amount }, /inputs.toString has a special meaning/],
     ['vm', { ping: undefined }, /inputs.ping must be a schema/],
   ] as const) {
-    assert.throws(() => declareDurableActor(kind as never, inputs as never), message)
+    // @ts-expect-error: invalid arguments
+    assert.throws(() => declareDurableActor(kind, inputs), message)
   }
 })

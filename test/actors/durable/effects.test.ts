@@ -193,7 +193,8 @@ test('a cancelled effect is aborted, and gets one result', async () => {
 test('an effect whose output cannot be stored is not run again', async () => {
   const output = z.union([z.string(), z.date(), z.record(z.string(), z.int())])
   const { attempts, advance, start, results } = setUp({
-    output: output as never,
+    // @ts-expect-error: JSON has no dates
+    output,
     secrets: ['TOKEN', 'PIN'],
   })
   const cases = [
@@ -443,6 +444,7 @@ test("an effect's options are checked", () => {
     [{ retry: { backoffMs: Number.NaN } }, /retry.backoffMs must be/],
   ] as const
   for (const [options, error] of cases) {
-    assert.throws(() => defineEffect({ ...valid, ...options } as never), error)
+    // @ts-expect-error: invalid options
+    assert.throws(() => defineEffect({ ...valid, ...options }), error)
   }
 })

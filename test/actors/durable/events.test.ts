@@ -225,10 +225,10 @@ test('idle subscribers share one long poll, which ends with the last of them', a
   await world.call('room/a', 'say', 1)
   const [node = assert.fail()] = world.cluster.names
   const external = world.cluster.node(node).external(1)
-  const { ask } = external
+  const ask = external.ask.bind(external)
   external.ask = (to, message, ...rest) => {
     requests.push(message.kind)
-    ask.call(external, to, message as never, rest[0], rest[1] as never)
+    ask(to, message, ...rest)
   }
   const router = DurableRouter.create(external, { node, timeoutMs: 10_000, kinds: [room] })
   const subscribers = range(1, 500).map((key) => subscribe(router, `${key}`))

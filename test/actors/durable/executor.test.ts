@@ -3,48 +3,59 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Job } from '../../../src/actors/durable/host/active-actor.ts'
+import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
+import { hostActor } from '../../../src/actors/durable/protocol.ts'
+import { nodeName } from '../../../src/base/ids.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
-
-type Done = (result: object) => void
+import { ScriptedContext } from '../../support/scripted-context.ts'
+import { unused } from '../../support/unused.ts'
 
 function createExecutor() {
   const replies: (() => void)[] = []
   const ignore = (): void => {}
   const slice = { jobs: 0 }
-  const executor: Executor = new Executor({
-    context: { wallMs: 0, mark: ignore },
+  const context = new ScriptedContext(hostActor.ref(nodeName('n1'), '1'))
+  const executor = new Executor({
+    context,
     region: {
       from: '',
-      descriptor: { epoch: { version: 1 } },
-      get: (rows: string[], done: Done) =>
+      get: (rows, done) =>
         replies.push(() => done({ ok: true, value: new Map(rows.map((row) => [row, undefined])) })),
-      confirm: (_: string, done: Done) => done({ ok: true, value: undefined }),
-      write: (...args: Done[]) => args[3]?.({ ok: false, problem: { reason: 'no-space' } }),
+      scan: unused,
+      confirm: (_, done) => done({ ok: true, value: undefined }),
+      write: (_writes, _fence, _freesSpace, done) =>
+        done({ ok: false, problem: { reason: 'no-space' } }),
     },
     environment: {
       limits: DURABLE_LIMITS,
-      run: ({ job, actor }: { job: Job; actor: never }, batch: never) => job.run(batch, actor),
-      reports: { endQueries() {} },
+      run: ({ actor }, batch, job) => job(batch, actor),
+      reports: { endQueries: ignore },
       endBatch: ignore,
     },
     scheduler: {
+      jobBytes: 0,
       fits: () => slice.jobs-- > 0,
-      charge: (_: unknown, run: () => void) => run(),
+      charge(_, run) {
+        run()
+        return 0
+      },
       wake: ignore,
+      remove: unused,
       addJob: ignore,
       removeJob: ignore,
       yieldTurn: ignore,
     },
-    cache: { touch: ignore, evict: ignore },
+    cache: new ActorCache(context, DURABLE_LIMITS, ['kind']),
     headerVersion: NO_TS,
     headerValue: () => 0,
     firstWrites: new Map(),
     entryRows: () => ({ prefix: '', storesRemovals: false }),
     onWork: ignore,
     onCommitted: ignore,
-  } as never)
+    onStale: unused,
+  })
   return {
     executor,
     submit: (run: Job['run'], rest?: Partial<Job>) =>

@@ -11,6 +11,9 @@ import {
   defineDurableActor,
   defineEffect,
   handler,
+  type Immutable,
+  type Indexed,
+  type ReadonlyCollection,
   z,
 } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
@@ -26,14 +29,18 @@ const state = z.object({
   tags: z.array(z.string()).default([]),
 })
 type ScanDone = Parameters<RegionClient['scan']>[1]
-type State = z.output<typeof state>
+type State = Immutable<z.output<typeof state>>
 
-const define = (indexes?: object): DurableActor =>
+const collections = { notes: collection(z.string()) }
+type Context = { collections: { notes: ReadonlyCollection<string, string> } }
+type Index = (state: State, context: Context) => Indexed
+
+const define = (indexes?: Record<string, Index>): DurableActor =>
   defineDurableActor({
     kind: 'user',
     state,
-    collections: { notes: collection(z.string()) },
-    indexes: indexes as never,
+    collections,
+    ...(indexes && { indexes }),
     handlers: {
       set: handler(z.any(), (state, members) => void Object.assign(state, members)),
       note: handler(z.string(), (_, text, { collections }) => collections.notes.put('', text)),
@@ -127,7 +134,8 @@ test('a search selects, orders, pages and counts the entries of all regions', as
   }
   assert.deepEqual(await search('place', { equals: 'Oslo' }), [{ key: 'b', value: ['Oslo', -1.5] }])
   assert.match(inspect(await page('town')), /not-found.*it has: city, place, tags/s)
-  assert.match(inspect(await page('city', { equals: true as never })), /invalid/)
+  // @ts-expect-error: not a value of an index
+  assert.match(inspect(await page('city', { equals: true })), /invalid/)
   const mistyped: [SearchOptions, RegExp][] = [
     [{ equals: 1, to: 30 }, /equals applies to a part such as "Oslo"; pass a string/],
     [{ equals: ['Rome', '30'] }, /equals applies to a part such as 30; pass a number/],
@@ -170,9 +178,11 @@ test('an index that fails makes its handler fail, and changes nothing', async ()
     nan: [() => [Number.NaN], /its value must be a string/],
     long: [() => 'x'.repeat(5000), /the limit is/],
     many: [() => new Set(Array(65).keys()), /at most 64 values/],
+    // @ts-expect-error: the state is read-only
     writes: [(state) => state.tags.push('x'), /cannot change the state/],
   }
   const odd = (state: State) => faults[state.city ?? '']?.[0](state)
+  // @ts-expect-error: `odd` returns what an index cannot hold
   const { world, search } = setUp(define({ city, odd }))
   await world.call('user/a', 'set', { city: 'Rome' })
   for (const [city, [, message]] of Object.entries(faults)) {
@@ -305,7 +315,6 @@ test('an index can read rows that are not in memory, and is built without an act
   const { world, search, fill, deploy } = setUp(define())
   await fill()
   for (const key of 'aby') await world.call(`user/${key}`, 'note', `of ${key}`)
-  type Context = { collections: { notes: { get(key: string): string | undefined } } }
   const note = (state: State, { collections }: Context) =>
     state.city === 'Oslo' ? assert.fail() : collections.notes.get('')
   await deploy(define({ note }))

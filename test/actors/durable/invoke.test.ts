@@ -103,14 +103,18 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
       (value) => void Object.assign(value, { count: 'one' }),
       /left an invalid state: state.count: /,
     ],
-    [(_, { send }) => send(sink, 's').take(1 as never), /input of sink.take is invalid/],
+    // @ts-expect-error: not a string
+    [(_, { send }) => send(sink, 's').take(1), /input of sink.take is invalid/],
     [(_, { send }) => send(sink, ''), /cannot send to sink: .* non-empty/],
-    [(_, { send }) => send('sink' as never, 's'), /result of defineDurableActor/],
+    // @ts-expect-error: not a definition
+    [(_, { send }) => send('sink', 's'), /result of defineDurableActor/],
     [(_, { send }) => times(1025, () => send(sink, 's').take('')), /at most 1024 messages/],
     [(_, { send }) => times(4, () => send(sink, 's').take('x'.repeat(60_000))), /196608 bytes/],
-    [(_, { setTimer }) => setTimer('other' as never, 1), /no timer other/],
+    // @ts-expect-error: unknown timer
+    [(_, { setTimer }) => setTimer('other', 1), /no timer other/],
     [(_, { setTimer }) => setTimer('ring', Number.NaN), /delay of timer ring is NaN/],
-    [(_, { setTimer }) => setTimer('ring', 1, 7 as never), /must be strings/],
+    // @ts-expect-error: not a string
+    [(_, { setTimer }) => setTimer('ring', 1, 7), /must be strings/],
     [(_, { setTimer }) => setTimer('ring', 1, 'x'.repeat(257)), /limit is 256/],
     [(_, { setTimer }) => times(257, (i) => setTimer('ring', 1, `${i}`)), /256 pending timers/],
     [
@@ -134,9 +138,10 @@ test('a message to a declared kind is checked against the definition that is loa
     [(_, { send }) => send(declared, key).note(), /^machine.note$/],
     [(_, { send }) => send(declareDurableActor('later', inputs), 'k').absent(), /^later.absent$/],
     [(_, { send }) => send(declared, key).absent(), /declares absent, but has no such handler/],
-    [(_, { send }) => send(declared, key).note(1 as never), /input of machine.note is invalid/],
+    // @ts-expect-error: not a string
+    [(_, { send }) => send(declared, key).note(1), /input of machine.note is invalid/],
     [(_, { send }) => send(declared, 'web'), /ORG\/PROJECT\/NAME/],
-    [(_, { send }) => void send({ kind: 'a/b', inputs } as never, key), /or declareDurableActor/],
+    [(_, { send }) => void send({ kind: 'a/b', inputs }, key), /or declareDurableActor/],
   ]
   for (const [body, expected] of cases) {
     const result = call(actorOf(body))
@@ -209,8 +214,12 @@ test('a schema that would change a value of the state is an error', () => {
 })
 
 test('an error of runUserCode fails the call', () => {
-  const result = call(actorOf(assert.fail as never), {}, () => {
-    throw Object.assign(new Error('stuck'), { name: 'HandlerStuck' })
-  })
+  const result = call(
+    actorOf(() => assert.fail()),
+    {},
+    () => {
+      throw Object.assign(new Error('stuck'), { name: 'HandlerStuck' })
+    },
+  )
   assert.deepEqual(result, { type: 'threw', name: 'HandlerStuck', message: 'stuck' })
 })

@@ -176,7 +176,8 @@ test('any value can be logged, in a bounded size', () => {
     map: new Map([[1, NaN]]),
     error: new Error('no'),
   }
-  log.info(proxy as never, { cycle, proxy, ...odd })
+  // @ts-expect-error: not a string
+  log.info(proxy, { cycle, proxy, ...odd })
   assert.deepEqual(lines[0]?.fields, {
     cycle: { self: '[circular]' },
     proxy: '[unreadable]',

@@ -164,6 +164,7 @@ test('an invalid result handler is refused by its name', () => {
     [{ 'a b': { of: charge, run } }, /invalid name/],
     [{ reserve: { of: charge, run } }, /reserve is in both handlers and results/],
   ] as const) {
-    assert.throws(() => defineDurableActor({ ...base, results } as never), error)
+    // @ts-expect-error: invalid results
+    assert.throws(() => defineDurableActor({ ...base, results }), error)
   }
 })

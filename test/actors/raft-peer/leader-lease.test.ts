@@ -6,7 +6,6 @@ import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import { LeaderLease, withoutEarlyRound } from '../../../src/actors/raft-peer/leader-lease.ts'
 import { ReadIndexQueue } from '../../../src/actors/raft-peer/read-index.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import type { RaftCore } from '../../../src/core/raft/core.ts'
 import { FIRST, RegionCluster, scanAll } from '../../support/region-cluster.ts'
 
 const [self, from] = [peerId(1), peerId(2)]
@@ -24,9 +23,10 @@ function setUp({ electionTicks = 10, forgottenMs = -Infinity } = {}) {
     term: 2,
     isVoter: true,
     configuration,
-    config: { electionTicks },
-  }
-  const lease = new LeaderLease(core as unknown as RaftCore, forgottenMs)
+    electionElapsed: 0,
+    electionTimeout: electionTicks,
+  } as const
+  const lease = new LeaderLease(core, forgottenMs)
   lease.onRoundStarted(1, 0)
   assert.ok(!lease.isValid(0))
   lease.onRoundEnded(1, true)

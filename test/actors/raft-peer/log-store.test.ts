@@ -2,15 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { LogStore } from '../../../src/actors/raft-peer/log-store.ts'
-import { groupId } from '../../../src/base/ids.ts'
-import type { RaftMachine } from '../../../src/core/raft/machine.ts'
+import { groupId, nodeName, peerId } from '../../../src/base/ids.ts'
+import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { SnapshotMeta } from '../../../src/core/raft/types.ts'
-import type { Context } from '../../../src/runtime/index.ts'
+import { RAFT_DEFAULTS } from '../../../src/core/raft/types.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
-import type { LogOp } from '../../../src/storage/raft-log.ts'
 import { baseOp } from '../../../src/storage/raft-state.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
+import { ScriptedContext } from '../../support/scripted-context.ts'
+import { unused } from '../../support/unused.ts'
 
 const group = groupId('one')
 const keys = new GroupKeys(group)
@@ -21,18 +22,20 @@ const base: SnapshotMeta = {
 }
 
 function startCompaction(installing?: SnapshotMeta) {
-  const written: (StoreOp | LogOp)[] = []
-  const callbacks: (() => void)[] = []
-  const context: Partial<Context> = {
-    writeLazily: (ops) => written.push(...ops),
-    writeLog: (ops) => written.push(...ops),
-    whenAllDurable: (callback) => callbacks.push(callback),
-  }
-  const raft = { core: { installing } } as unknown as RaftMachine
-  const log = new LogStore(context as Context, raft, group, { term: 1, vote: undefined, commit: 8 })
+  const context = new ScriptedContext(groupActor.ref(nodeName('n1'), group))
+  // It would not wait for the applied state, which is written lazily.
+  context.whenDurable = unused
+  const { written, syncs } = context
+  const hardState = { term: 1, vote: undefined, commit: 8 }
+  const raft = new RaftMachine(
+    { ...RAFT_DEFAULTS, self: peerId(1), seed: 1 },
+    { hardState, base, entries: [], applied: 8 },
+  )
+  raft.core.installing = installing
+  const log = new LogStore(context, raft, group, hardState)
   log.compact({ type: 'compact-log', base })
   assert.equal(written.length, 0, 'nothing is written yet')
-  return { log, written, sync: () => callbacks.shift()?.() }
+  return { log, written, sync: () => syncs.shift()?.() }
 }
 
 test('entries are freed once the applied state is durable, and then the base', () => {

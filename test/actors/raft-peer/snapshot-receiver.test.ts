@@ -2,14 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { stagingForCopy } from '../../../src/actors/raft-peer/snapshot-install.ts'
 import { SnapshotReceiver } from '../../../src/actors/raft-peer/snapshot-receiver.ts'
 import type { SnapshotLoader } from '../../../src/actors/raft-peer/state-machine.ts'
-import { groupId, peerId } from '../../../src/base/ids.ts'
+import { groupId, nodeName, peerId } from '../../../src/base/ids.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { RAFT_DEFAULTS } from '../../../src/core/raft/types.ts'
-import type { Caller } from '../../../src/runtime/index.ts'
-import type { KeyRange, Page } from '../../../src/storage/store.ts'
+import type { KeyRange } from '../../../src/storage/store.ts'
+import { ScriptedContext } from '../../support/scripted-context.ts'
+import { UNUSED_CALLER, UNUSED_SNAPSHOTS, unused } from '../../support/unused.ts'
 
 const [self, leader] = [peerId(1), peerId(2)]
 const configuration = { voters: [self, leader], outgoing: [], learners: [], autoLeave: false }
@@ -26,28 +28,25 @@ function createFollower(loader: Partial<SnapshotLoader> = {}) {
   )
   /** The ranges that the receiver has scanned in order to delete their rows. */
   const cleared: KeyRange[] = []
-  const syncs: (() => void)[] = []
-  const context = {
-    write() {},
-    whenDurable: (callback: () => void) => syncs.push(callback),
-    scan(range: KeyRange, _limit: unknown, onPage: (page: Page) => void) {
-      cleared.push(range)
-      onPage({ rows: [], more: false })
-    },
+  const context = new ScriptedContext(groupActor.ref(nodeName('n1'), 'one'))
+  context.scan = (range, _limit, onPage) => {
+    cleared.push(range)
+    onPage({ rows: [], more: false })
   }
   const receiver = new SnapshotReceiver<undefined>({
     context,
     raft,
     admission: { admitsBulk: () => true },
     snapshots: {
+      ...UNUSED_SNAPSHOTS,
       rangesOf: () => [],
       staging: () => stagingForCopy(groupId('one')),
-      createLoader: () => loader,
+      createLoader: () => ({ finish: unused, ...loader }),
     },
-  } as never)
+  })
   const replies: unknown[] = []
   const record = (reply: unknown) => replies.push(reply)
-  const sender = { reply: record, reject: record } as unknown as Caller<number, 'unwanted'>
+  const sender = { ...UNUSED_CALLER, reply: record, reject: record }
   function offer(id: string, index: number): unknown {
     const meta = { index, term: 1, configuration }
     receiver.onOffer({ id, from: leader, to: self, term: 1, meta, header: undefined }, sender)
@@ -57,7 +56,7 @@ function createFollower(loader: Partial<SnapshotLoader> = {}) {
     receiver.onChunk({ kind: 'snapshot-chunk', id, sequence, rows: [], last }, sender)
   }
   const sendLastChunk = (id: string) => sendChunk(id, 0, true)
-  const sync = () => syncs.shift()?.()
+  const sync = () => context.syncs.shift()?.()
   return { raft, receiver, cleared, replies, offer, sendChunk, sendLastChunk, sync }
 }
 

@@ -11,11 +11,11 @@ import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { Command, ImportStep } from '../../../src/core/chainfire/kv/types.ts'
 import { failure, success } from '../../../src/core/iam/outcome.ts'
 import { readBackup } from '../../../src/formats/backup/reader.ts'
-import type { StreamingCall } from '../../../src/rpc/grpc/service.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import type { SnapshotResponse } from '../../../src/rpc/proto/etcdserverpb/maintenance.ts'
 import { backupOf, membershipOf } from '../../support/client-server.ts'
 import { InlineCluster } from '../../support/inline-cluster.ts'
+import { UNUSED_CALL } from '../../support/unused.ts'
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`)
 const LEASES = [1n, 2n, 3n, 4n, 5n]
@@ -194,8 +194,7 @@ function callSnapshot(deps: Parameters<typeof snapshotHandler>[0], isReading: bo
   const responses: SnapshotResponse[] = []
   const { promise: status, resolve: finish } = Promise.withResolvers<Status | undefined>()
   const send = (response: SnapshotResponse) => responses.push(response) > 0 && isReading
-  const call = { peer: { address: '10.0.0.1' }, fields: {}, send, finish }
-  const listener = snapshotHandler(deps)(call as unknown as StreamingCall<SnapshotResponse>)
+  const listener = snapshotHandler(deps)({ ...UNUSED_CALL, send, finish })
   listener.message({})
   return { responses, status, listener }
 }

@@ -60,9 +60,12 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
   })
 
   it('invalid reads and writes are rejected in etcd’s order', async () => {
-    await assertInvalid(range(rangeOf('', { sortOrder: 9 as never })), 'key is not provided')
-    await assertInvalid(range(rangeOf('a', { sortOrder: 9 as never })), 'invalid sort option')
-    await assertInvalid(range(rangeOf('a', { sortTarget: 9 as never })), 'invalid sort option')
+    // @ts-expect-error: unknown order
+    await assertInvalid(range(rangeOf('', { sortOrder: 9 })), 'key is not provided')
+    // @ts-expect-error: unknown order
+    await assertInvalid(range(rangeOf('a', { sortOrder: 9 })), 'invalid sort option')
+    // @ts-expect-error: unknown target
+    await assertInvalid(range(rangeOf('a', { sortTarget: 9 })), 'invalid sort option')
     await assertInvalid(put(putOf('', 'x', { ignoreValue: true })), 'key is not provided')
     await assertInvalid(put(putOf('a', 'x', { ignoreValue: true })), 'value is provided')
     await assertInvalid(put(putOf('a', '', { ignoreLease: true, lease: 1n })), 'lease is provided')
@@ -257,7 +260,7 @@ describe('etcd services without a leader', { timeout: 30_000 }, () => {
       hasleader: 'true',
     })
     const ended = new Promise<{ code: number; details: string }>((resolve) =>
-      stream.on('error', (error) => resolve(error as never)),
+      stream.on('error', resolve),
     )
     await new Promise((resolve) => stream.on('metadata', resolve))
     for (const name of cluster.names) if (name !== leader) cluster.crash(name)

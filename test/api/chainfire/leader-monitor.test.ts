@@ -6,8 +6,8 @@ import { RECOVERING_STATUS } from '../../../src/actors/chainfire/group/protocol.
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import { LeaderMonitor } from '../../../src/api/chainfire/leader-monitor.ts'
 import type { GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
-import type { StreamingCall } from '../../../src/rpc/grpc/service.ts'
 import type { Status } from '../../../src/rpc/grpc/status.ts'
+import { UNUSED_CALL } from '../../support/unused.ts'
 
 const ELECTION_MS = 10
 const SEARCHING: GroupStatus = { ...RECOVERING_STATUS, role: 'follower' }
@@ -26,6 +26,7 @@ function monitorOf(t: TestContext, ...phases: readonly (readonly [GroupStatus, n
   const monitor = new LeaderMonitor({ status }, ELECTION_MS)
   const ended = Promise.withResolvers<Status>()
   const call = {
+    ...UNUSED_CALL,
     fields: { hasleader: 'true' },
     isClosed: false,
     finish(status: Status) {
@@ -34,7 +35,7 @@ function monitorOf(t: TestContext, ...phases: readonly (readonly [GroupStatus, n
     },
   }
   const listener = { message() {}, halfClosed() {}, drained() {}, aborted() {} }
-  monitor.wrap(() => listener)(call as unknown as StreamingCall<never>)
+  monitor.wrap(() => listener)(call)
   void monitor.run()
   // The monitor's timers do not keep the process running.
   const awake = setInterval(() => {}, 1000)

@@ -10,7 +10,6 @@ import { EMPTY } from '../../../src/base/bytes.ts'
 import { connect } from '../../../src/client/index.ts'
 import { PasswordLogin } from '../../../src/client/password-login.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../../src/formats/actors.ts'
-import type { GrpcServer } from '../../../src/rpc/grpc/server.ts'
 import { Code, OK_TRAILERS, Status } from '../../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
 import {
@@ -30,6 +29,7 @@ import { GrpcCaller } from '../../support/grpc-caller.ts'
 import type { IamServer } from '../../support/iam-server.ts'
 import { account, binding, role, user } from '../../support/policy-requests.ts'
 import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
+import { UNUSED_STREAM } from '../../support/unused.ts'
 
 const { fullName, methods } = ActorsDefinition
 const DENIED = { code: 'denied' }
@@ -237,10 +237,12 @@ it('a batch is charged for its calls, and for results that are not read', async 
   const streams: TransportStream[] = []
   const server = {
     identify() {},
-    open: (stream: TransportStream) => streams.push(stream) && DISCARD,
+    open(stream: TransportStream) {
+      streams.push(stream)
+      return DISCARD
+    },
   }
-  const stream = { fields: {}, peer: {}, sendHeaders() {}, sendData: () => false }
-  const batch = new CallBatch(server as unknown as GrpcServer, stream as unknown as TransportStream)
+  const batch = new CallBatch(server, { ...UNUSED_STREAM, sendHeaders() {}, sendData: () => false })
   // Two empty calls.
   batch.data(Buffer.from('00000000040a000a00', 'hex'))
   batch.end()

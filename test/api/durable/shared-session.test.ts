@@ -4,10 +4,11 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type Done, problem } from '../../../src/api/durable/outcome.ts'
-import type { ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
-import { SharedSession } from '../../../src/api/durable/shared-session.ts'
+import type { ClientCall } from '../../../src/api/durable/router.ts'
+import { type SessionRouter, SharedSession } from '../../../src/api/durable/shared-session.ts'
 import { CALL_WINDOW } from '../../../src/base/sequencer.ts'
 import type { CallResult } from '../../../src/core/durable/types.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import type { Call } from '../../../src/rpc/grpc/service.ts'
 
 const RETURNED = { ok: true, value: { type: 'returned', reply: '' } } as const
@@ -16,16 +17,15 @@ function setUp() {
   const sent: { id: ClientCall['id']; done: Done<CallResult> }[] = []
   const outcomes: string[] = []
   let sessions = 0n
-  const router = {
+  const router: SessionRouter = {
     timeoutMs: 600_000,
-    within: () => router,
-    openSession: (done: Done<bigint>) => done({ ok: true, value: ++sessions }),
-    call: ({ id }: ClientCall, done: Done<CallResult>) => sent.push({ id, done }),
-  } as unknown as DurableRouter
+    openSession: (done) => done({ ok: true, value: timestamp(++sessions) }),
+    within: () => ({ call: ({ id }, done) => sent.push({ id, done }) }),
+  }
   const session = new SharedSession()
   async function call(key: string, state: Partial<Call> = {}) {
     const request = { actor: { kind: 'k', key }, handler: 'h', input: '' }
-    session.call(router, request, { requestBytes: 0, ...state } as Call, (outcome) =>
+    session.call(router, request, { requestBytes: 0, isClosed: false, ...state }, (outcome) =>
       outcomes.push(outcome.ok ? 'ok' : outcome.problem.code),
     )
     await turn()

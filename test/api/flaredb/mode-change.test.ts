@@ -15,7 +15,9 @@ const NS = 'cache'
 
 class ModeWorld extends FlareWorld {
   get nodes(): readonly [NodeName, NodeName, NodeName] {
-    return this.cluster.names as unknown as [NodeName, NodeName, NodeName]
+    const [first, second, third] = this.cluster.names
+    assert.ok(first && second && third)
+    return [first, second, third]
   }
 
   async create(mode: NamespaceMode): Promise<void> {

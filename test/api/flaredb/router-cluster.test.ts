@@ -15,8 +15,13 @@ import {
   regionId,
   timestamp,
 } from '../../../src/core/flaredb/region/types.ts'
-import { type DigestRequest, ReplicaState } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import {
+  DigestRequest,
+  DigestResponse,
+  ReplicaState,
+} from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
+import { callsTo } from '../../support/scripted-calls.ts'
 import { key, text } from '../../support/scripted-regions.ts'
 
 async function splitWorld(): Promise<FlareWorld> {
@@ -154,19 +159,15 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
 
   /** The states of the replicas, if the slow one reads this many rows between two calls. */
   async function digest(rowsPerCall: number) {
-    const read = async (_service: string, _method: unknown, { index }: DigestRequest) => {
+    const calls = callsTo(async (_name, request) => {
+      const { index } = DigestRequest.decode(request)
       for (const release of heldScans.splice(0, rowsPerCall)) release()
       await cluster.world.advance(10)
-      return digestsOf(
-        await world.value(
-          world
-            .flare()
-            .within(500)
-            .digest(regionId(1), Number(index) || undefined),
-        ),
-      )
-    }
-    const { replicas } = await new Admin({ read } as never).digest(1n)
+      const flare = world.flare().within(500)
+      const digests = await world.value(flare.digest(regionId(1), Number(index) || undefined))
+      return DigestResponse.encode(digestsOf(digests)).finish()
+    })
+    const { replicas } = await new Admin(calls).digest(1n)
     return cluster.names.map((name) => replicas.find((each) => each.store === name)?.state)
   }
   const { HASHED, HASHING, UNREACHABLE } = ReplicaState

@@ -6,6 +6,7 @@ import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/asyn
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { EventualOp } from '../../../src/core/flaredb/eventual/types.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { type Fault, key, NODES, ScriptedRegions, text } from '../../support/scripted-regions.ts'
 
 const putOf = (name: string): EventualOp => ({
@@ -126,14 +127,14 @@ test('a write is retried during a mode change, then fails with namespace-mode', 
 
 test('the version that the client read is passed on, and strong calls are rejected', () => {
   const fixture = new Fixture()
-  const batch = { ops: [putOf('a')], after: 77n as never, checkExisting: true }
+  const batch = { ops: [putOf('a')], after: timestamp(77n), checkExisting: true }
   fixture.router.rawBatch('', batch, () => {})
   fixture.cluster.run()
   const sent = fixture.cluster.requests.at(-1)?.message
   assert.ok(sent?.kind === 'eventual-write')
   assert.deepEqual([sent.after, sent.checkExisting], [77n, true])
   let text = ''
-  fixture.router.write('', { ...putOf('a'), expect: 0n as never }, undefined, (result) => {
+  fixture.router.write('', { ...putOf('a'), expect: timestamp(0n) }, undefined, (result) => {
     text = result.ok ? 'done' : result.problem.text
   })
   fixture.router.deleteRange('', { from: EMPTY, to: EMPTY }, 1, (result) => {

@@ -27,7 +27,7 @@ import { key } from '../../support/scripted-regions.ts'
 test('a flood of the largest requests does not move the oracle faster than time', async () => {
   const world = new FlareWorld()
   const { cluster } = world
-  const external = cluster.node(cluster.names[0] as never).external(1)
+  const external = cluster.node(cluster.names[0]!).external(1)
   const first = await world.timestamp()
   const startMs = external.nowMs()
   const flood = cluster.names.flatMap((node) =>

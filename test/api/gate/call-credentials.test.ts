@@ -78,7 +78,7 @@ describe("a service that checks its users' tokens", { timeout: 120_000 }, () => 
     const certificate = new X509Certificate(cert)
     const principalFor = async (fields: Record<string, string>) => {
       const peer = { address: '10.0.0.1', certificate }
-      const caller = await node.tokens.authenticator.authenticate({ fields, peer } as never)
+      const caller = await node.tokens.authenticator.authenticate({ fields, peer })
       return caller instanceof Status ? undefined : caller.principal.id
     }
     assert.equal(await principalFor({}), 'root')

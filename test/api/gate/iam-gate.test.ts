@@ -16,6 +16,7 @@ import type { Status } from '../../../src/rpc/grpc/status.ts'
 import { RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import type { Peer } from '../../../src/rpc/transport.ts'
 import { trustingAuthenticator } from '../../support/iam-server.ts'
+import { PEER } from '../../support/unused.ts'
 
 const bindings = ['ada', 'bob'].map((id) => ({
   id,
@@ -32,7 +33,7 @@ const locate = (resource: ResourceRef) => ({ resource })
 const callAs = (userId: string): InterceptedCall => {
   const method = { service: 'etcdserverpb.KV', name: 'Range' }
   const fields = { authorization: `Bearer ${userId}` }
-  return { method, fields, peer: { address: '10.0.0.1' } } as unknown as InterceptedCall
+  return { method, fields, peer: PEER, caller: undefined }
 }
 const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 

@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { ANONYMOUS } from '../../../src/api/access/rule.ts'
 import { RULES } from '../../../src/api/gate/rules.ts'
-import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import type { ServiceDefinition } from '../../../src/rpc/grpc/service.ts'
 import { Code } from '../../../src/rpc/grpc/status.ts'
 import { AdminDefinition } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
@@ -19,6 +18,7 @@ import type { IamServer } from '../../support/iam-server.ts'
 import { account, binding, project, role, user } from '../../support/policy-requests.ts'
 import { RPCS } from '../../support/rpcs.ts'
 import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
+import { PEER } from '../../support/unused.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const PAGE = readFileSync(join(ROOT, 'docs/internals/security.md'), 'utf8')
@@ -102,13 +102,10 @@ describe('two tenants', { timeout: 120_000 }, () => {
   })
 
   async function admits(userId: string, rpc: string, overrides: object = {}): Promise<boolean> {
-    const [service, name] = rpc.split('/')
+    const [service = '', name = ''] = rpc.split('/')
     const fields = { authorization: `Bearer ${userId}` }
-    const call = { method: { service, name }, fields, peer: { address: '10.0.0.1' } }
-    const rejection = await node.gate.admit(
-      call as unknown as InterceptedCall,
-      requestOf(rpc, overrides),
-    )
+    const call = { method: { service, name }, fields, peer: PEER, caller: undefined }
+    const rejection = await node.gate.admit(call, requestOf(rpc, overrides))
     if (rejection !== undefined)
       assert.equal(rejection.code, Code.PERMISSION_DENIED, rejection.message)
     return rejection === undefined

@@ -7,7 +7,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { PlasmaClient } from 'plasma-cluster/client'
+import { connect } from 'plasma-cluster/client'
 import { requestApi } from '../../../apps/k8shost/api-client.ts'
 import { loadServerConfig } from '../../../apps/k8shost/server/config.ts'
 import { createPki, needsRenewal, renewPki } from '../../../apps/k8shost/server/pki.ts'
@@ -50,10 +50,12 @@ test('the webhooks need their token, bound the body, and fail closed', async (t)
   let principal = 'user/system:admin'
   let isDown = false
   let warnings = 0
-  const client = {
-    tokens: { whoAmI: async () => ({ principal, scope: 'k8s:*' }) },
-    iam: { authorize: async () => (isDown ? assert.fail('down') : { allowed: true }) },
-  } as unknown as PlasmaClient
+  const client = connect({ endpoints: ['127.0.0.1:1'] })
+  t.after(() => client.close())
+  const identity = { scope: 'k8s:*', method: 'token', expiresMs: 0n, issuer: '' }
+  const allowed = { allowed: true, reason: '', matchedBinding: '', matchedRole: '', revision: 1n }
+  client.tokens.whoAmI = async () => ({ ...identity, principal })
+  client.iam.authorize = async () => (isDown ? assert.fail('down') : allowed)
   const webhooks = await serveWebhooks(client, 'a/b/c', pki.leaves.serving, {
     ...NOOP_LOG,
     warn: () => void warnings++,

@@ -8,10 +8,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { CommandError, type SmokeContext } from 'plasma-cluster/cli'
+import { connect, type PlasmaClient } from 'plasma-cluster/client'
 import { fencingOf, runAgentFrom } from '../../../apps/vmc/agent/main.ts'
 import { processPrefix } from '../../../apps/vmc/qemu/hypervisor.ts'
 import { checks, missing } from '../../../apps/vmc/smoke.ts'
+import { CallFailed } from '../../../src/client/failure.ts'
 import { until } from '../../support/cluster.ts'
+import { unused } from '../../support/unused.ts'
 
 const skip = process.platform !== 'linux'
 
@@ -54,10 +57,14 @@ test('a fence command ends with the agent, and does not succeed', { skip }, asyn
 })
 
 /** A cluster that completes the setup, and then no longer responds. */
-const client = {
-  iam: { create: async () => {}, record: async () => {}, write: async () => {} },
-  tokens: { createCredential: async () => ({ secret: 'secret' }) },
-  actor: () => ({ create: () => new Promise(() => {}) }),
+function silentCluster(t: TestContext): PlasmaClient {
+  const client = connect({ endpoints: ['127.0.0.1:1'] })
+  t.after(() => client.close())
+  client.iam.write = async () => []
+  client.iam.record = () => Promise.reject(new CallFailed('a:1', 5, 'not found', 'refused'))
+  client.tokens.createCredential = async () => ({ id: 'id', secret: 'secret' })
+  client.actors.call = () => new Promise(() => {})
+  return client
 }
 
 test('the smoke check ends its guest without a cluster', { skip: missing() }, async (t) => {
@@ -67,8 +74,18 @@ test('the smoke check ends its guest without a cluster', { skip: missing() }, as
   t.after(() => (process.env.TMPDIR = TMPDIR))
   const cleanups: Parameters<SmokeContext['defer']>[0][] = []
   const defer = cleanups.unshift.bind(cleanups)
-  const context = { client, endpoints: ['127.0.0.1:1'], name: 'smoke', defer }
-  void checks[0]!.run(context as unknown as SmokeContext)
+  void checks[0]!.run({
+    client: silentCluster(t),
+    endpoints: ['127.0.0.1:1'],
+    credentials: undefined,
+    token: undefined,
+    get flare() {
+      return unused()
+    },
+    name: 'smoke',
+    connectAs: unused,
+    defer,
+  })
   const identities = () => fs.globSync(join(root, '*/data/identity'))
   await until(30_000, String, () => identities().length > 0)
   const name = processPrefix(fs.readFileSync(identities()[0]!, 'utf8').slice(0, 32))

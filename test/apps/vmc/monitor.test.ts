@@ -1,26 +1,36 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as tick } from 'node:timers/promises'
-import type { Environment } from '../../../apps/vmc/agent/environment.ts'
+import { connect } from 'plasma-cluster/client'
+import type { host } from '../../../apps/vmc/actors/host.ts'
+import type { scheduler } from '../../../apps/vmc/actors/scheduler.ts'
 import { monitorHosts } from '../../../apps/vmc/agent/monitor.ts'
+import type { Calls } from '../../../src/actors/durable/definition.ts'
+import { unused } from '../../support/unused.ts'
 
 /** Returns the steps of one round of the monitor, in which h2 is down. */
 async function stepsOfFence(powerOff: () => Promise<void>): Promise<string[]> {
   const steps: string[] = []
   const stop = new AbortController()
-  const calls = {
+  const calls: Pick<Calls<typeof scheduler>, 'observe'> &
+    Pick<Calls<typeof host>, 'beginFence' | 'confirmFence'> = {
     observe: async () => [{ name: 'h2', downMs: 1000 }],
     async beginFence() {
       await Promise.resolve()
       steps.push('begun')
       return ['run']
     },
-    confirmFence: async () => steps.push('confirmed'),
+    confirmFence: async () => void steps.push('confirmed'),
   }
+  const { actors } = connect({ endpoints: ['127.0.0.1:1'] })
+  actors.call = (_kind, _key, handler, input) => Reflect.get(calls, handler)(input)
   await monitorHosts({
     name: 'h1',
+    machine: '',
     leaseMs: 1000,
-    actors: { actor: () => calls },
+    stopMs: 0,
+    actors,
+    hypervisor: { adopt: unused, start: unused, hasDisk: unused, eraseDisk: unused },
     registry: { renew: async () => ({ revision: 1, hosts: [] }) },
     fencing: {
       afterMs: 1000,
@@ -32,7 +42,8 @@ async function stepsOfFence(powerOff: () => Promise<void>): Promise<string[]> {
     log: { info() {}, warn() {} },
     signal: stop.signal,
     sleep: () => tick().then(() => stop.abort()),
-  } as unknown as Environment)
+    nowMs: unused,
+  })
   return steps
 }
 

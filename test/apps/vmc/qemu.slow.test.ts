@@ -243,7 +243,8 @@ describe('QEMU', { skip, concurrency: 3, timeout: 120_000 }, () => {
       await expectFailure(start({ image }), /has no image/)
     }
     await expectFailure(start({ runId: '../disks' }), /run ID/)
-    await expectFailure(start({ cpus: '1,maxcpus=2' as never }), /CPUs/)
+    // @ts-expect-error: not a number
+    await expectFailure(start({ cpus: '1,maxcpus=2' }), /CPUs/)
     await expectFailure(start({ memoryMiB: Number.NaN }), /memory/)
     fs.renameSync(join(host.images, 'tiny.raw'), join(host.images, '-a,file=b.raw'))
     await boot(hypervisor, launchOf('local', { image: '-a,file=b' }))

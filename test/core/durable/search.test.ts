@@ -78,7 +78,7 @@ test('the pages have the selected entries that are shown, in order', () => {
           ({ key, value }) => isShown(key) && !compare(value.slice(0, leading.length), leading),
         )
         .map(({ value }) => typeof value[leading.length])
-      return bound !== undefined && types.length > 0 && !types.includes(typeof bound as never)
+      return bound !== undefined && types.length > 0 && !types.includes(typeof bound)
     }
     const mayFail =
       isMistyped([], equals[0]) || [prefix, from?.[0], to?.[0]].some((b) => isMistyped(equals, b))

@@ -38,8 +38,10 @@ import { Reclaimer } from '../../../src/storage/reclaimer.ts'
 import { sealRecord } from '../../../src/storage/record.ts'
 import { batchOf, decodeBlock, opsOf, RecordEncoder } from '../../../src/storage/segments/format.ts'
 import { recordRangeOp, ringRecord } from '../../../src/storage/shard-store.ts'
-import type { SizedStore, StoreOp } from '../../../src/storage/store.ts'
+import type { StoreOp } from '../../../src/storage/store.ts'
 import { decodePointer, encodePointer } from '../../../src/storage/values/pointer.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
+import { unused } from '../../support/unused.ts'
 import { valueFor } from '../describe.ts'
 import { Section } from '../section.ts'
 import { configuration, entries, group, key, keys, rowOf, value } from './values.ts'
@@ -156,7 +158,7 @@ disk.sample(
 )
 disk.output('shard row: batch ring', () => ringRecord(0x0102, 11))
 disk.output('shard row: deleted ranges', () => {
-  const reclaimer = new Reclaimer({ get: () => undefined } as unknown as SizedStore, 0x0102, 1)
+  const reclaimer = new Reclaimer(Object.assign(new MemoryStore(), { sizeOf: unused }), 0x0102, 1)
   reclaimer.count({ type: 'delete', key, frees: 7 })
   return reclaimer.saveOps()
 })

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
-import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import * as flare from '../../../src/actors/flaredb/system-records.ts'
 import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
 import * as iam from '../../../src/actors/iam/rows.ts'
@@ -206,8 +205,8 @@ row('durable actor: built indexes', durableKeys.builtRow('start'), builtRecord)
 row('durable actor: shared indexes', durableKeys.splitRow('start'), splitRecord)
 records.output('durable actor: entry of an index', () => {
   // Only the text of the function counts.
-  const definition = { kind: 'kind', version: 2, indexes: { name: '() => 1' } }
-  const { ids, signature } = indexesOf(definition as unknown as DurableActor)
+  const name = Object.assign(() => 1, { toString: () => '() => 1' })
+  const { ids, signature } = indexesOf({ kind: 'kind', version: 2, indexes: { name } })
   const indexed = { signature, entries: [ids.name + encodeValue(['é', -1.5])] }
   const rows: string[] = []
   const entryRows = { prefix: entriesPrefix('start', 12), storesRemovals: true }

@@ -17,7 +17,7 @@ test('finds the options that Plasma 0.2.0 rejects', () => {
   })
   const converted = defineDurableActor({ ...base, results: {} })
   assert.deepEqual(
-    [order, note, trip, streaming, converted].map((each) => additionInKind(each as never)),
+    [order, note, trip, streaming, converted].map((each) => additionInKind(each)),
     [
       undefined,
       'the option onConnect of note',

@@ -9,7 +9,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { nodeName } from '../../../src/base/ids.ts'
+import { RECOVERING_STATUS } from '../../../src/actors/chainfire/group/protocol.ts'
+import type { MemberReport } from '../../../src/api/membership/cluster-report.ts'
+import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { Authority, type CertificateWithKey } from '../../../src/cli/init/certificates.ts'
 import { initCluster } from '../../../src/cli/init/command.ts'
 import { joinedFiles, writeJoinedFiles } from '../../../src/cli/join/files.ts'
@@ -156,10 +158,20 @@ it('progress is the received share of a snapshot, and then the applied share of 
     droppedFrames: 0,
   }
   const shareAt = (appliedIndex: number) => {
-    const members = [
-      { name: 'a', groups: [{ group: 'chainfire', commitIndex: 10, appliedIndex: 10 }] },
-      { name: 'b', groups: [{ group: 'chainfire', commitIndex: appliedIndex, appliedIndex }] },
-    ] as never
+    const memberAt = (name: string, index: number): MemberReport => ({
+      name: nodeName(name),
+      role: 'voter',
+      state: 'active',
+      groups: [
+        {
+          ...RECOVERING_STATUS,
+          group: groupId('chainfire'),
+          commitIndex: index,
+          appliedIndex: index,
+        },
+      ],
+    })
+    const members = [memberAt('a', 10), memberAt('b', appliedIndex)]
     return progressOf({ node: 'b', links: [link] }, { members }, 1000).share
   }
   assert.deepEqual([0, 5, 10].map(shareAt), [0.25, 0.5, 0.99])

@@ -7,10 +7,9 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import type { AccessControl } from '../../../src/node/access-control.ts'
-import type { NodeConfig } from '../../../src/node/config/schema.ts'
 import { openDataDirectory, releaseDataDirectory } from '../../../src/node/disk/data-directory.ts'
 import { applyPendingRecovery, requestRecovery } from '../../../src/node/offline/recovery.ts'
-import { testSpec } from '../../support/node-spec.ts'
+import { testConfig, testSpec } from '../../support/node-spec.ts'
 
 const NODE_UID = 12_345
 
@@ -23,11 +22,11 @@ describe('a recovery request', () => {
 
   it("is owned by the node's user even if root wrote it", (test) => {
     if (process.getuid?.() !== 0) return test.skip('only root can change the owner of a file')
-    const cluster = { name: 'test', secret: 'a secret of this test' }
-    openDataDirectory({ path: data, clusterName: cluster.name, node: 'n1' })
+    const config = testConfig({ access: 'iam', data })
+    openDataDirectory({ path: data, clusterName: config.cluster.name, node: 'n1' })
     releaseDataDirectory(data)
     chownSync(join(data, 'FORMAT'), NODE_UID, NODE_UID)
-    requestRecovery({ access: 'iam', cluster, data, node: 'n1' } as unknown as NodeConfig, 'lost')
+    requestRecovery(config, 'lost')
     const { uid, gid, mode } = statSync(join(data, 'recovery'))
     assert.deepEqual([uid, gid, mode & 0o777], [NODE_UID, NODE_UID, 0o600])
     rmSync(join(data, 'recovery'))

@@ -13,6 +13,7 @@ import { ResponseWriter } from '../../../src/rpc/json/response-writer.ts'
 import { MAX_DEPTH, MAX_VALUES, RequestBody } from '../../../src/rpc/request-body.ts'
 import type { TransportStream } from '../../../src/rpc/transport.ts'
 import { frame } from '../../support/raw-grpc.ts'
+import { UNUSED_STREAM } from '../../support/unused.ts'
 
 const methodOf = (service: string, name: string) =>
   describeMethod(`etcdserverpb.${service}/${name}`)
@@ -131,14 +132,15 @@ test('the large responses of a thread take turns, and convert a bounded amount i
   const budget = conversionBudget()
   let turnBytes = 0
   let ended = 0
-  const http = {
+  const http: TransportStream = {
+    ...UNUSED_STREAM,
     sendHeaders() {},
-    sendData({ length }: Uint8Array) {
+    sendData({ length }) {
       turnBytes += length
       return true
     },
     sendTrailers: () => ended++,
-  } as unknown as TransportStream
+  }
   for (let i = 0; i < 3; i++) {
     const writer = new ResponseWriter(http, method, budget, () => writer.end(undefined))
     assert.equal(writer.write(bytes), false)

@@ -62,8 +62,8 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
     faults: true,
     restart: { delayMs: 1, maxDelayMs: 10, intensity: 3, periodMs: 60_000 },
     onEvent: (shard, event) => events.push({ shard, event }),
-    // A real node would exit here.
-    fatal: (reason) => fatalErrors.push(reason) as never,
+    // @ts-expect-error: a real node would exit here
+    fatal: (reason) => fatalErrors.push(reason),
     ...options,
   })
   return running

@@ -17,10 +17,12 @@ interface KindIndexes {
   readonly signature: string
 }
 
-const known = new WeakMap<DurableActor, KindIndexes>()
+type Indexed = Pick<DurableActor, 'kind' | 'version' | 'iam' | 'indexes'>
+
+const known = new WeakMap<Indexed, KindIndexes>()
 const digest = (text: string): string => sha256OfText(text).slice(0, 8)
 
-export function indexesOf(definition: DurableActor): KindIndexes {
+export function indexesOf(definition: Indexed): KindIndexes {
   const cached = known.get(definition)
   if (cached !== undefined) return cached
   const { kind, version, iam, indexes = {} } = definition

@@ -40,9 +40,14 @@ const MAX_READY_WHEN_FULL = 16
 
 export interface ExecutorOptions {
   readonly context: Context
-  readonly region: RegionClient
-  readonly environment: HostEnvironment
-  readonly scheduler: Scheduler
+  readonly region: Pick<RegionClient, 'from' | 'get' | 'scan' | 'confirm' | 'write'>
+  readonly environment: Pick<HostEnvironment, 'limits' | 'run' | 'endBatch'> & {
+    readonly reports: Pick<HostEnvironment['reports'], 'endQueries'>
+  }
+  readonly scheduler: Pick<
+    Scheduler,
+    'jobBytes' | 'addJob' | 'removeJob' | 'wake' | 'remove' | 'fits' | 'charge' | 'yieldTurn'
+  >
   readonly cache: ActorCache
   /** The version of the header row, or 0 if there is none. */
   readonly headerVersion: Timestamp

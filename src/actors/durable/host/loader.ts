@@ -25,7 +25,7 @@ export interface Load {
  * those that it has served, perhaps only in part. Nothing may be committed meanwhile.
  */
 export function loadRows(
-  region: RegionClient,
+  region: Pick<RegionClient, 'get' | 'scan'>,
   { pageRows }: DurableLimits,
   wanted: { readonly actors: Iterable<ActiveActor>; readonly jobs: Iterable<QueuedJob> },
   done: (load: Load, error: RegionWriteError | undefined) => void,

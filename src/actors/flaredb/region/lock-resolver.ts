@@ -35,14 +35,18 @@ const MAX_KEYS_PER_COMMAND = 64
 
 export class LockResolver {
   readonly #replica: Replica
-  readonly #leadership: Leadership
-  readonly #commands: Commands
+  readonly #leadership: Pick<Leadership, 'evaluator' | 'oracleMs'>
+  readonly #commands: Pick<Commands, 'submitInternal'>
   /** The transaction being resolved. Replies about any other are ignored. */
   #current: ExpiredTxn | undefined
   #cursor: Bytes = EMPTY
   #nextScanMs = 0
 
-  constructor(replica: Replica, leadership: Leadership, commands: Commands) {
+  constructor(
+    replica: Replica,
+    leadership: Pick<Leadership, 'evaluator' | 'oracleMs'>,
+    commands: Pick<Commands, 'submitInternal'>,
+  ) {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands

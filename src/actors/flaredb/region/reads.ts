@@ -39,6 +39,8 @@ export type ReadCaller = Caller<QueryResult, RegionError>
 
 type VersionQuery = DataQuery | Extract<RegionQuery, { op: 'changes' }>
 
+type Serving = Pick<Leadership, 'evaluator' | 'oracleMs' | 'checkServing'>
+
 interface Request {
   readonly query: RegionQuery
   readonly epoch: RegionEpoch
@@ -59,11 +61,11 @@ const BUSY_RETRY_MS = 50
 
 export class Reads {
   readonly #replica: Replica
-  readonly #leadership: Leadership
-  readonly #commands: Commands
+  readonly #leadership: Serving
+  readonly #commands: Pick<Commands, 'evaluate'>
   readonly #scans = new ChurnMap<Scan, true>()
 
-  constructor(replica: Replica, leadership: Leadership, commands: Commands) {
+  constructor(replica: Replica, leadership: Serving, commands: Pick<Commands, 'evaluate'>) {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands

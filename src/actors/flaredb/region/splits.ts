@@ -43,7 +43,7 @@ const partsFor = (fillRatio: number): number =>
 
 export class Splits {
   readonly #replica: Replica
-  readonly #leadership: Leadership
+  readonly #leadership: Pick<Leadership, 'evaluator' | 'proposeAdmin'>
   readonly #groups: KeyGroups | undefined
   /** The split being prepared. Pages and replies for any other are ignored. */
   #attempt: Attempt | undefined
@@ -51,7 +51,11 @@ export class Splits {
   /** The share of the threshold that the divisible rows lacked at the last scan, and the lowest fill ratio since. */
   #shortfall = { lacking: 0, lowestRatio: 0 }
 
-  constructor(replica: Replica, leadership: Leadership, groups?: KeyGroups) {
+  constructor(
+    replica: Replica,
+    leadership: Pick<Leadership, 'evaluator' | 'proposeAdmin'>,
+    groups?: KeyGroups,
+  ) {
     this.#groups = groups
     this.#replica = replica
     this.#leadership = leadership

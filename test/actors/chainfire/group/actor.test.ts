@@ -4,12 +4,13 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { type GroupProtocol, groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
+import { groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
 import type { Outcome } from '../../../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import type { CommandResult, PutResponse } from '../../../../src/core/chainfire/kv/types.ts'
-import { type ActorDefinition, handleAll, type MessageOf } from '../../../../src/runtime/index.ts'
+import { type ActorDefinition, handleAll } from '../../../../src/runtime/index.ts'
 import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'
+import { isMessage } from '../../../support/messages.ts'
 import { bytes, put, range, text } from '../../../support/requests.ts'
 import { read, unwrap, write } from './helpers.ts'
 
@@ -220,9 +221,10 @@ const measureForwards =
     create(context) {
       let inFlight = 0
       const ask = (...[to, message, options, onResult]: Parameters<typeof context.ask>) => {
-        const forward = message as unknown as MessageOf<GroupProtocol>
-        const size =
-          forward.kind === 'forward' ? sum(forward.entries.map((data) => data.length)) : 0
+        const sent: { kind: string } = message
+        const size = isMessage(sent, groupActor.protocol, 'forward')
+          ? sum(sent.entries.map((data) => data.length))
+          : 0
         inFlight += size
         peak.bytes = Math.max(peak.bytes, inFlight)
         context.ask(to, message, options, (result) => {

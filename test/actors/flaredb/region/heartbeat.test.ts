@@ -3,30 +3,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Heartbeat } from '../../../../src/actors/flaredb/region/heartbeat.ts'
-import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
+import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { mutation, prewrite } from '../../../core/flaredb/region/commands.ts'
 import { bytesOf, RegionFixture } from '../../../core/flaredb/region/region-fixture.ts'
+import { isMessage } from '../../../support/messages.ts'
+import { ScriptedReplica } from '../../../support/scripted-replica.ts'
 
 function createLeader() {
   const fixture = new RegionFixture()
-  const reported: (Timestamp | undefined)[] = []
-  const context = {
-    nowMs: 0,
-    send: (_to: unknown, { oldestLock }: { oldestLock?: Timestamp }) => reported.push(oldestLock),
-  }
-  const replica = {
-    context,
-    raftPeer: { leader: 1 },
-    isLeader: true,
-    get term() {
-      return fixture.replica.appliedTerm
-    },
-    state: fixture.replica,
-    size: { rows: 0, bytes: 0 },
-    load: { reads: 0, writes: 0 },
-  }
-  const heartbeat = new Heartbeat(replica as unknown as Replica)
+  const replica = new ScriptedReplica(fixture.replica)
+  const { context } = replica
+  const heartbeat = new Heartbeat(replica)
   const lock = (key: string, startTs: Timestamp) =>
     fixture.result(prewrite(startTs, key, [mutation(key, 'x')]))
   /** Returns the oldest locks that are reported during ten seconds without requests. */
@@ -35,7 +23,10 @@ function createLeader() {
       context.nowMs += 100
       heartbeat.advance()
     }
-    return reported.splice(0)
+    return context.sent.splice(0).map(({ message }) => {
+      assert.ok(isMessage(message, storeActor.protocol, 'report'))
+      return message.oldestLock
+    })
   }
   return { fixture, lock, idle }
 }

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
-import { regionId, timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { namespaceId, regionId, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { DriverMergeCluster, LEFT, MergeCluster } from '../../../support/merge-cluster.ts'
 import {
   FIRST,
@@ -81,12 +81,12 @@ test('a merged region splits again, and its parts merge again', async () => {
   const cluster = await MergeCluster.withTwoRegions()
   await cluster.merge()
   const { peers } = cluster.descriptorOf(FIRST, await cluster.waitForServing())
-  const children = [{ region: 3, peers: peers.map(({ peer }) => peer + 30) }]
-  const order = { type: 'split', keys: [bytes('f')], children } as never
+  const children = [{ region: regionId(3), peers: peers.map(({ peer }) => peerId(peer + 30)) }]
+  const order = { type: 'split', keys: [bytes('f')], children } as const
   assert.equal(await cluster.sendStep(order, FIRST), undefined)
-  await cluster.waitForServing(3 as never)
+  await cluster.waitForServing(regionId(3))
   await cluster.world.advance(500)
-  await cluster.merge(3 as never, FIRST)
+  await cluster.merge(regionId(3), FIRST)
   await assertMergedServes(cluster)
   await assertPeersAgree(cluster)
 })
@@ -98,8 +98,11 @@ test('a sealed source rejects reads and writes as retryable, and rejects operato
   const write = { op: 'write', ops: [put('a', '2')], idempotencyKeys: [] } as const
   assert.equal(rejectionOf(await cluster.tryWrite(leader, write, LEFT))?.reason, 'not-ready')
   assert.equal(rejectionOf(await cluster.tryRead(leader, scanAll, LEFT))?.reason, 'not-ready')
-  const transfer = { type: 'transfer', to: cluster.descriptorOf(LEFT, leader).peers[0]?.peer }
-  assert.match(`${await cluster.sendStepToLeader(transfer as never, LEFT)}`, /sealed/)
+  const transfer = {
+    type: 'transfer',
+    to: cluster.descriptorOf(LEFT, leader).peers[0]!.peer,
+  } as const
+  assert.match(`${await cluster.sendStepToLeader(transfer, LEFT)}`, /sealed/)
   assert.deepEqual(await cluster.keys(FIRST), ['m', 'z'], 'the target serves as before')
 })
 
@@ -135,7 +138,7 @@ test('locks of the source block readers of the target', async () => {
       op: 'prewrite',
       startTs: timestamp(version),
       primary: bytes('a'),
-      primaryNamespace: 1 as never,
+      primaryNamespace: namespaceId(1),
       ttlMs: 60_000,
       mutations: [{ key: bytes('a'), action: 'put', value: bytes('2') }],
       onePhase: false,

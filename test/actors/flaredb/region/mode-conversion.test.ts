@@ -3,29 +3,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RowCleaner } from '../../../../src/actors/flaredb/region/mode-conversion.ts'
-import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
-import { NamespaceKeys } from '../../../../src/actors/flaredb/rows/keyspace.ts'
-import type { KeyRange, Page, StoreOp } from '../../../../src/storage/store.ts'
-import { bytesOf, descriptorOf } from '../../../core/flaredb/region/region-fixture.ts'
+import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
+import type { RegionDescriptor } from '../../../../src/core/flaredb/region/types.ts'
+import { bytesOf, descriptorOf, metaOf } from '../../../core/flaredb/region/region-fixture.ts'
+import { ScriptedReplica } from '../../../support/scripted-replica.ts'
+
+const MODE = { mode: 'eventual', epoch: 3, sealed: false } as const
+const stateOf = (descriptor: RegionDescriptor) =>
+  new RegionReplica({ ...metaOf(descriptor), mode: MODE }, [], [])
 
 function startCleaner() {
-  const descriptor = descriptorOf()
-  const scans: { readonly range: KeyRange; readonly onPage: (page: Page) => void }[] = []
-  const written: StoreOp[] = []
-  const replica = {
-    context: {
-      scan: (range: KeyRange, _limit: unknown, onPage: (page: Page) => void) =>
-        scans.push({ range, onPage }),
-      writeLazily: (ops: readonly StoreOp[]) => written.push(...ops),
-      whenAllDurable: (callback: () => void) => callback(),
-    },
-    state: { mode: { mode: 'eventual', epoch: 3, sealed: false } },
-    data: new NamespaceKeys(descriptor.namespace),
-    descriptor,
-    isEventual: true,
-    intact: true,
-  }
-  const cleaner = new RowCleaner(replica as unknown as Replica)
+  const replica = new ScriptedReplica(stateOf(descriptorOf()))
+  const { scans, written } = replica.context
+  replica.context.whenAllDurable = (callback) => callback()
+  const cleaner = new RowCleaner(replica)
   const deliver = (key: string) =>
     scans.shift()?.onPage({ rows: [[bytesOf(key), bytesOf('value')]], more: true })
   cleaner.start()
@@ -34,7 +25,7 @@ function startCleaner() {
 
 test("after a split, the cleaner leaves the children's rows alone", () => {
   const { cleaner, replica, scans, written, deliver } = startCleaner()
-  replica.descriptor = descriptorOf({ from: bytesOf('m') })
+  replica.state = stateOf(descriptorOf({ from: bytesOf('m') }))
   cleaner.onSplit()
   deliver('of a child')
   assert.deepEqual(written, [])
@@ -48,7 +39,7 @@ test('the cleaner does not delete rows while a snapshot is being installed', () 
   const { cleaner, replica, written, deliver } = startCleaner()
   deliver('old')
   // The snapshot may be from a later period in strong mode, so its versions are live.
-  replica.intact = false
+  replica.isInstalling = true
   deliver('installed')
   assert.deepEqual(written, [{ type: 'delete', key: bytesOf('old'), frees: 8 }])
   assert.equal(cleaner.clean, false)

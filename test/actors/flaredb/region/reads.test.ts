@@ -2,17 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Commands } from '../../../../src/actors/flaredb/region/commands.ts'
-import type { Leadership } from '../../../../src/actors/flaredb/region/leadership.ts'
+import type { RegionLoad } from '../../../../src/actors/flaredb/region/load.ts'
 import { type ReadCaller, Reads } from '../../../../src/actors/flaredb/region/reads.ts'
-import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
-import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-peer/read-index.ts'
-import type { Bytes } from '../../../../src/base/bytes.ts'
+import { ReadIndexQueue } from '../../../../src/actors/raft-peer/read-index.ts'
 import { VersionCache } from '../../../../src/core/flaredb/region/evaluate/version-cache.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { NO_TS, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { QueryResult, RegionQuery } from '../../../../src/core/flaredb/region/types.ts'
-import type { KeyRange, Page, PageLimit } from '../../../../src/storage/store.ts'
 import {
   commit,
   del,
@@ -25,6 +21,8 @@ import {
   write,
 } from '../../../core/flaredb/region/commands.ts'
 import { RegionFixture, textOf } from '../../../core/flaredb/region/region-fixture.ts'
+import { ScriptedReplica } from '../../../support/scripted-replica.ts'
+import { UNUSED_CALLER } from '../../../support/unused.ts'
 
 /** The read path of a fake leader. The test confirms read indexes and applies entries. */
 class ReadHarness {
@@ -35,7 +33,7 @@ class ReadHarness {
   /** The number of background scans. */
   pages = 0
   readonly sampled: string[] = []
-  readonly load = { reads: 0, sampleKey: (key: Bytes) => this.sampled.push(textOf(key)) }
+  readonly load: RegionLoad
   readonly #reads: Reads
   readonly #queue = new ReadIndexQueue()
   readonly #scans: (() => void)[] = []
@@ -46,52 +44,36 @@ class ReadHarness {
     setUp?.(fixture)
     fixture.changeLeader(0)
     const lastIndex = () => fixture.replica.appliedIndex + fixture.proposals.length - this.unflushed
-    const log = Object.defineProperty({}, 'lastIndex', { get: lastIndex })
-    const replica = {
-      context: {
-        nowMs: 0,
-        read: (key: Bytes) => fixture.disk.read(key),
-        scan: (range: KeyRange, limit: PageLimit, onPage: (page: Page) => void) => {
-          const all = fixture.disk.range(range)
-          const page = { rows: all.slice(0, limit.rows), more: all.length > limit.rows }
-          this.#scans.push(() => onPage(page))
-        },
-      },
-      raftPeer: {
-        pendingReads: 0,
-        leaseRead: (read: PendingRead) => this.#queue.add(read),
-        awaitApplied: (index: number, read: PendingRead) => this.#queue.addAt(index, read),
-      },
-      options: { limits: { maxWaiting: 10, requestTimeoutMs: 1000 } },
-      flare: { region: { pageRows: 1000 } },
-      raft: { core: { log } },
-      load: this.load,
-      state: fixture.replica,
-      descriptor: fixture.replica.descriptor,
-      data: fixture.disk.keys,
-      checkMode() {},
-      checkEpoch() {},
-    } as unknown as Replica
+    const replica = new ScriptedReplica(fixture.replica, { region: { pageRows: 1000 } })
+    const { context, raftPeer, raft, load } = replica
+    Object.defineProperty(raft.core.log, 'lastIndex', { get: lastIndex })
+    context.read = (key) => fixture.disk.read(key)
+    context.scan = (range, limit, onPage) => {
+      const all = fixture.disk.range(range)
+      const page = { rows: all.slice(0, limit.rows), more: all.length > limit.rows }
+      this.#scans.push(() => onPage(page))
+    }
+    raftPeer.leaseRead = (read) => this.#queue.add(read)
+    raftPeer.awaitApplied = (index, read) => this.#queue.addAt(index, read)
+    load.sampleKey = (key) => this.sampled.push(textOf(key))
+    this.load = load
     const leadership = {
       evaluator: fixture.evaluator,
-      checkServing() {},
+      checkServing: () => undefined,
       get oracleMs() {
         return physicalMs(fixture.oracle.next())
       },
-    } as unknown as Leadership
+    }
     const evaluate = () => {
       this.unflushed = 0
     }
-    this.#reads = new Reads(replica, leadership, { evaluate } as unknown as Commands)
+    this.#reads = new Reads(replica, leadership, { evaluate })
   }
 
   ask(query: RegionQuery): void {
     const { epoch } = this.fixture.replica.descriptor
-    const caller = {
-      replyNow: (result: QueryResult) => this.results.push(result),
-      rejectNow: assert.fail,
-    }
-    this.#reads.onRead({ epoch, query }, caller as unknown as ReadCaller)
+    const caller: ReadCaller = { ...UNUSED_CALLER, replyNow: (result) => this.results.push(result) }
+    this.#reads.onRead({ epoch, query }, caller)
   }
 
   /** Confirms the read index of all reads so far. */

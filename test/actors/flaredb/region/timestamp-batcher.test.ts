@@ -2,19 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { TimestampBatcher } from '../../../../src/actors/flaredb/region/timestamp-batcher.ts'
 import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { RegionFixture } from '../../../core/flaredb/region/region-fixture.ts'
+import { ScriptedReplica } from '../../../support/scripted-replica.ts'
 
 function setUp() {
   const requests: { readonly count: number; reply(first: Timestamp): void }[] = []
   const results: [number, Timestamp | undefined][] = []
-  const context = { nowMs: 1000, stopwatchUs: () => 0, meter: { observe() {} } }
-  const replica = {
-    context,
-    raftPeer: { scheduleFlush() {} },
-    requestTimestamps: (count: number, reply: () => void) => requests.push({ count, reply }),
-  } as unknown as Replica
+  const replica = new ScriptedReplica(new RegionFixture().replica)
+  const { context } = replica
+  context.nowMs = 1000
+  replica.requestTimestamps = (count, onResult) =>
+    requests.push({ count, reply: (first) => onResult(first, 0) })
   const batcher = new TimestampBatcher<number>(replica, (item, timestamp) =>
     results.push([item, timestamp]),
   )

@@ -2,20 +2,22 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { TimestampLease } from '../../../../src/actors/flaredb/region/timestamp-lease.ts'
 import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
-import { timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { RegionFixture } from '../../../core/flaredb/region/region-fixture.ts'
+import { ScriptedReplica } from '../../../support/scripted-replica.ts'
 
 /** Its first request, for two waiting commands, was sent at time 0 and answered at 100. */
 function createLease(leaseMs: number) {
-  const context = { nowMs: 0 }
-  const requests: ((first: bigint | undefined, leaseMs: number) => void)[] = []
-  const requestTimestamps = (_: number, reply: (typeof requests)[0]) => requests.push(reply)
-  const lease = new TimestampLease({ context, requestTimestamps } as unknown as Replica)
+  const replica = new ScriptedReplica(new RegionFixture().replica)
+  const { context } = replica
+  const requests: ((first: Timestamp | undefined, leaseMs: number) => void)[] = []
+  replica.requestTimestamps = (_, reply) => requests.push(reply)
+  const lease = new TimestampLease(replica)
   lease.renew(2, () => {})
   context.nowMs = 100
-  requests.shift()?.(10n, leaseMs)
+  requests.shift()?.(timestamp(10n), leaseMs)
   const takeAt = (nowMs: number, maxTs = NO_TS) => {
     context.nowMs = nowMs
     return lease.take(maxTs)
@@ -43,7 +45,7 @@ test('a lease that is in use is renewed in the background, one request at a time
   assert.deepEqual([takeAt(300), takeAt(310), requests.length], [13n, 14n, 1])
   requests.shift()?.(undefined, 0)
   assert.deepEqual([takeAt(400), requests.length], [15n, 1])
-  requests.shift()?.(9000n, 1000)
+  requests.shift()?.(timestamp(9000n), 1000)
   assert.equal(takeAt(1100), 9000n)
 })
 
@@ -61,8 +63,8 @@ test('after a cause without a clock, only a lease that is requested later counts
   lease.renew(0, () => {})
   lease.follow(undefined)
   lease.renew(0, () => {})
-  requests.shift()?.(5000n, 1000)
+  requests.shift()?.(timestamp(5000n), 1000)
   assert.equal(takeAt(100), undefined)
-  requests.shift()?.(9000n, 1000)
+  requests.shift()?.(timestamp(9000n), 1000)
   assert.equal(takeAt(100), 9000n)
 })

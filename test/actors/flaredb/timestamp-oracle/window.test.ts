@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import type { KvProtocol } from '../../../../src/actors/chainfire/group/protocol.ts'
+import { groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
 import { type RejectionReason, refused } from '../../../../src/actors/chainfire/schemas.ts'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import { textOf } from '../../../../src/actors/chainfire/system/requests.ts'
@@ -11,46 +12,33 @@ import { encodeEpoch, windowRecord } from '../../../../src/actors/flaredb/system
 import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle/window.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { NOOP_METER } from '../../../../src/base/ports.ts'
 import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
 import { TimestampAllocator } from '../../../../src/core/flaredb/oracle/allocator.ts'
-import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
+import type { ResultOf } from '../../../../src/runtime/index.ts'
+import { isMessage } from '../../../support/messages.ts'
 import { bytes } from '../../../support/requests.ts'
+import { ScriptedContext } from '../../../support/scripted-context.ts'
 
 const NOW_MS = 1_700_000_000_000
 const header = { revision: 9, term: 3 }
 
-type Request = MessageOf<KvProtocol, 'read-txn' | 'write'>
 type Result = ResultOf<KvProtocol, 'read-txn' | 'write'>
 
 /** A window of 1000 ms whose requests and retry timer the test completes. */
 class Fixture {
   readonly oracle = new TimestampAllocator(1000)
-  readonly requests: { request: Request; onResult: (result: Result) => void }[] = []
-  readonly timer = {
-    pending: false,
-    fire: () => {},
-    start() {
-      this.pending = true
-    },
-    cancel() {
-      this.pending = false
-    },
-  }
-  readonly context = {
-    self: oracleActor.ref(nodeName('n1'), SYSTEM),
-    wallMs: NOW_MS,
-    meter: NOOP_METER,
-    sendNow: () => {},
-    createTimer: (fire: () => void) => Object.assign(this.timer, { fire }),
-    ask: (_to: unknown, request: Request, _options: unknown, onResult: (result: Result) => void) =>
-      this.requests.push({ request, onResult }),
-  }
-  readonly window = new TimestampWindow(this.context as unknown as Context, this.oracle, {
+  readonly context = new ScriptedContext(oracleActor.ref(nodeName('n1'), SYSTEM))
+  readonly requests = this.context.requests
+  readonly window = new TimestampWindow(this.context, this.oracle, {
     workers: 0,
     timeoutMs: 1000,
     onProgress: () => {},
   })
+  readonly timer = this.context.timers[0]!
+
+  constructor() {
+    this.context.wallMs = NOW_MS
+  }
 
   complete(result: Result): void {
     const next = this.requests.shift()
@@ -61,14 +49,13 @@ class Fixture {
   /** Checks that the window is waiting for its retry timer, and fires it. */
   fireRetry(): void {
     assert.deepEqual([this.timer.pending, this.requests.length], [true, 0])
-    this.timer.pending = false
     this.timer.fire()
   }
 
   /** The comparisons and keys of the transaction in flight. */
   get transaction(): { compared: Record<string, unknown>; put: string[] } {
-    const request = this.requests[0]?.request
-    assert.ok(request?.kind === 'write')
+    const request = this.requests[0]?.message
+    assert.ok(request && isMessage(request, groupActor.protocol, 'write'))
     const command = decodeCommand(request.command)
     assert.ok(command.op === 'txn')
     const { compare, success } = command.request
@@ -164,7 +151,7 @@ test('after an extension with an unknown outcome, the window is read again', () 
   fixture.complete(rejected('timeout'))
   assert.equal(fixture.oracle.term, undefined)
   fixture.fireRetry()
-  assert.equal(fixture.requests[0]?.request.kind, 'read-txn')
+  assert.equal(fixture.requests[0]?.message.kind, 'read-txn')
 })
 
 test('a refused extension keeps the current window, and is retried after a delay', () => {

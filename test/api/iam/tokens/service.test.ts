@@ -1,8 +1,9 @@
 /** The token service on a three-node cluster: issuance, rotation, revocation and credentials. */
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync, type X509Certificate } from 'node:crypto'
+import type { X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
+import { exportJWK, generateKeyPair } from 'jose'
 import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
 import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
 import { failure, type Outcome } from '../../../../src/core/iam/outcome.ts'
@@ -334,8 +335,8 @@ describe('tokens', { timeout: 600_000 }, () => {
   })
 
   it('are issued for assertions signed by a registered key pair', async () => {
-    const { publicKey, privateKey } = generateKeyPairSync('ed25519')
-    const { x = '' } = publicKey.export({ format: 'jwk' })
+    const { publicKey, privateKey } = await generateKeyPair('EdDSA')
+    const { x = '' } = await exportJWK(publicKey)
     const nowMs = world.clock.wallMs()
     const registeredKey = { kid: 'ci-1', bytes: new Uint8Array(Buffer.from(x, 'base64url')) }
     const rest = { label: '', scope: '', createdMs: nowMs, expiresMs: 0, publicKey: registeredKey }
@@ -343,7 +344,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     const iat = Math.floor(nowMs / 1000)
     const subject = 'service-account/ci'
     const claims = { iss: subject, sub: subject, aud: ISSUER, iat, exp: iat + 60, jti: 'a1' }
-    const signer = { kid: 'ci-1', key: privateKey as never, algorithm: 'EdDSA' }
+    const signer = { kid: 'ci-1', key: privateKey, algorithm: 'EdDSA' }
     const authenticateWith = async (overrides: object) =>
       first.clients.byAssertion(await signJwt({ ...claims, ...overrides }, 'JWT', signer))
     assert.deepEqual(unwrap(await authenticateWith({})).principal, CI)

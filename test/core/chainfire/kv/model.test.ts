@@ -168,9 +168,7 @@ const request = fc
     minCreateRevision: fc.constantFrom(0, 0, 4),
     maxCreateRevision: fc.constantFrom(0, 0, 12),
   } as const)
-  .map(({ key: k, end: e, ...overrides }) =>
-    range(k, e, overrides as unknown as Partial<RangeRequest>),
-  )
+  .map(({ key: k, end: e, ...overrides }) => range(k, e, overrides))
 
 test('reads at every revision match the model', () => {
   fc.assert(

@@ -11,6 +11,7 @@ import {
   TimestampAllocator,
 } from '../../../../src/core/flaredb/oracle/allocator.ts'
 import { COUNTERS, composeTs, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { timestamp } from '../../../../src/core/flaredb/region/types.ts'
 
 const WINDOW = 300
 const START = 1_700_000_000_000
@@ -110,7 +111,7 @@ class Model {
       return
     }
     const last = first + BigInt(count) - 1n
-    assert.ok(physicalMs(last as never) < this.endMs, 'a timestamp is beyond the durable window')
+    assert.ok(physicalMs(timestamp(last)) < this.endMs, 'a timestamp is beyond the durable window')
     // A deposed leader fails its leadership check, so its timestamps are never returned.
     if (!confirmed) return
     assert.ok(first > this.highest, `${first} after ${this.highest}`)
@@ -149,7 +150,7 @@ test('allocation continues in order when the clock goes back by an hour', () => 
   for (let i = 0; i < 100; i++) {
     const after = oracle.allocate(10, START - 3_600_000) as bigint
     assert.ok(after > before)
-    assert.equal(physicalMs(after as never), START)
+    assert.equal(physicalMs(timestamp(after)), START)
   }
 })
 

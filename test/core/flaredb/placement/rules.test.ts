@@ -279,7 +279,7 @@ test('a store that lost its disk receives a new replica if no other store can', 
   const replacement = descriptor.peers.find(({ store }) => store === 'n3')
   assert.equal(replacement?.incarnation, 'n3-2')
   assert.equal(descriptor.peers.length, 3)
-  assert.ok(storeOf(cluster.state, replacement as never))
+  assert.ok(storeOf(cluster.state, replacement))
 })
 
 test('a draining store loses its leaders even if its replicas cannot be moved', () => {

@@ -72,7 +72,7 @@ describe('Latches', () => {
           const one = some[pick % Math.max(1, some.length)]
           if (one !== undefined) release(one)
         }
-        while (holding.size > 0) release([...holding][0] as never)
+        while (holding.size > 0) release([...holding][0]!)
         assert.equal(waiting.size, 0)
         assert.equal(latches.longestQueue(['a', 'b', 'c', 'd']), 0)
       }),

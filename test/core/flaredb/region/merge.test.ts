@@ -14,6 +14,7 @@ import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
 import type { MergeSourceState } from '../../../../src/core/flaredb/region/replica-state.ts'
 import { SessionTable } from '../../../../src/core/flaredb/region/sessions.ts'
 import {
+  namespaceId,
   type RegionDescriptor,
   regionId,
   timestamp,
@@ -91,7 +92,7 @@ describe('A sealed source', () => {
     const late: RegionEntry[] = [
       { type: 'driver', driverEpoch: 9 },
       { type: 'digest', version: 5, ts: timestamp(1n) },
-      { type: 'announce', epoch, driverEpoch: 9, peer: { ...peersOf(90)[0] } as never },
+      { type: 'announce', epoch, driverEpoch: 9, peer: peersOf(90)[0]! },
       { type: 'prepare-merge', epoch, driverEpoch: 9, target: RIGHT },
       {
         type: 'data',
@@ -153,7 +154,7 @@ describe('A merge target', () => {
     assert.ok(first)
     const table: readonly (readonly [Partial<RegionDescriptor>, RegExp])[] = [
       [{ to: bytesOf('k') }, /not adjacent/],
-      [{ namespace: 9 as never }, /different namespaces/],
+      [{ namespace: namespaceId(9) }, /different namespaces/],
       [{ peers: rest }, /different stores/],
       [{ peers: [{ ...first, incarnation: 'another' }, ...rest] }, /different stores/],
       [{ peers: [{ ...first, role: 'learner' }, ...rest] }, /learner/],

@@ -2,46 +2,55 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { driverActor } from '../../../../../src/actors/flaredb/placement-driver/protocol.ts'
 import { AntiEntropy } from '../../../../../src/actors/flaredb/region/eventual/anti-entropy.ts'
 import { Handoff } from '../../../../../src/actors/flaredb/region/eventual/handoff.ts'
-import type { PeerTracker } from '../../../../../src/actors/flaredb/region/eventual/peer-tracker.ts'
-import type { RowStore } from '../../../../../src/actors/flaredb/region/eventual/row-store.ts'
-import type { Replica } from '../../../../../src/actors/flaredb/region/replica.ts'
+import { PeerTracker } from '../../../../../src/actors/flaredb/region/eventual/peer-tracker.ts'
+import { RowStore } from '../../../../../src/actors/flaredb/region/eventual/row-store.ts'
+import { regionActor } from '../../../../../src/actors/flaredb/region/protocol.ts'
+import { peerId } from '../../../../../src/base/ids.ts'
 import { REPAIR_BACKOFF_MS } from '../../../../../src/core/flaredb/eventual/limits.ts'
-import type { Context } from '../../../../../src/runtime/index.ts'
-import { descriptorOf } from '../../../../core/flaredb/region/region-fixture.ts'
+import { UNSYNCED_STATE } from '../../../../../src/core/flaredb/eventual/types.ts'
+import { RegionReplica } from '../../../../../src/core/flaredb/region/replica.ts'
+import { descriptorOf, metaOf } from '../../../../core/flaredb/region/region-fixture.ts'
+import { EVENTUAL } from '../../../../support/eventual-cluster.ts'
+import { ScriptedReplica } from '../../../../support/scripted-replica.ts'
+
+/** The region's only peer is on n1, so the replica on n2 has one other. */
+function createReplica() {
+  const descriptor = descriptorOf({ peers: [{ ...descriptorOf().peers[0]!, peer: peerId(2) }] })
+  const state = new RegionReplica({ ...metaOf(descriptor), mode: EVENTUAL }, [], [])
+  const replica = new ScriptedReplica(state, { node: 'n2' })
+  const { context } = replica
+  const data = { size: UNSYNCED_STATE.size, lagMs: () => 0 }
+  const rows = new RowStore(replica, context, UNSYNCED_STATE, data)
+  return { descriptor, replica, context, rows }
+}
 
 test('an unwritable replica postpones a session that is due by the backoff', () => {
-  const delaysMs: number[] = []
-  const timer = { start: (afterMs: number) => delaysMs.push(afterMs) }
-  new AntiEntropy(
-    { writable: false } as Replica,
-    { nowMs: 1000, createTimer: () => timer } as unknown as Context,
-    {} as RowStore,
-    { nextToRepair: () => ({ nextRepairMs: 0 }) } as unknown as PeerTracker,
-  ).schedule()
-  assert.deepEqual(delaysMs, [REPAIR_BACKOFF_MS])
+  const { replica, context, rows } = createReplica()
+  const peers = new PeerTracker(replica, context, rows)
+  peers.refresh()
+  context.nowMs = peers.nextToRepair()!.nextRepairMs + 1000
+  replica.isInstalling = true
+  new AntiEntropy(replica, context, rows, peers).schedule()
+  assert.deepEqual(
+    context.timers.map(({ dueMs }) => dueMs),
+    [context.nowMs + REPAIR_BACKOFF_MS],
+  )
 })
 
 test('a handoff that is cancelled during a read releases the recent timestamps', () => {
-  let complete = (_: unknown): void => assert.fail('no operation is in flight')
-  const start = (...args: unknown[]) => {
-    complete = args.at(-1) as typeof complete
-  }
-  const context = { ask: start, scan: start, mark() {}, createTimer() {} } as unknown as Context
+  const { descriptor, replica, context, rows } = createReplica()
   let pins = 0
-  const rows = {
-    recent: { pin: () => pins++, release: () => pins-- },
-    keys: { range() {} },
-    summary() {},
-    observeClock() {},
-  } as unknown as RowStore
-  const descriptor = descriptorOf()
-  const replica = { descriptor, options: { node: 'n2' } } as Replica
+  rows.recent.pin = () => pins++
+  rows.recent.release = () => pins--
   const options = { ranges: [descriptor], deleteRows: false, onDone() {} }
   const handoff = new Handoff(replica, context, rows, options)
-  complete({ ok: true, value: { regions: [{ descriptor }] } })
-  complete({ ok: true, value: { synced: true } })
+  const routes = { regions: [{ descriptor, leader: undefined }] }
+  context.takeRequest(driverActor.protocol, 'scan-regions').onResult({ ok: true, value: routes })
+  const summary = { ...rows.summary(), synced: true }
+  context.takeRequest(regionActor.protocol, 'begin-repair').onResult({ ok: true, value: summary })
   assert.equal(pins, 1)
   handoff.cancel()
   assert.equal(pins, 0)
