@@ -4,6 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { inspect, promisify } from 'node:util'
+import type { GroupInspection } from '../../src/actors/chainfire/group/member.ts'
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
@@ -64,10 +65,13 @@ export interface ClusterOptions {
   readonly durable?: Partial<DurableLimits>
   readonly audit?: AuditOptions
   readonly log?: Log
-  /** Called at each start of a node. */
+  /** Called at each start of a node. With `deploy`, the node has a deployer. */
   readonly userActors?: (
     name: NodeName,
-  ) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode' | 'startAttempt' | 'telemetry'>
+  ) => Pick<
+    NodeActorDeps,
+    'durableActors' | 'runUserCode' | 'startAttempt' | 'telemetry' | 'deploy'
+  >
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */
@@ -123,6 +127,7 @@ export class InlineCluster {
     this.#stores.set(name, store)
     const incarnation = overrides.incarnation ?? this.#incarnations.get(name) ?? `${name}-first`
     const role = memberNamed(this.roster(name), name)?.role ?? 'store'
+    const userDeps = this.#options.userActors?.(name)
     const options: NodeActorOptions = {
       node: name,
       initialMembers: this.names,
@@ -136,6 +141,7 @@ export class InlineCluster {
       flare: this.#options.flare,
       durable: { ...DURABLE_LIMITS, ...this.#options.durable },
       ...(this.#options.audit && { audit: this.#options.audit }),
+      hasDeployer: userDeps?.deploy !== undefined,
       ...overrides,
     }
     const authMarker = new AuthMarker()
@@ -148,7 +154,7 @@ export class InlineCluster {
       versions: () => ({ release: 'test', ...VERSIONS, disk: VERSIONS.max }),
       raiseDiskVersion: () => {},
       saveRoster: (roster) => this.#rosters.set(name, roster),
-      ...this.#options.userActors?.(name),
+      ...userDeps,
     })
     const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))
     const program = { actors, ports: PORTS }
@@ -294,7 +300,9 @@ export class InlineCluster {
   /** Returns the Raft and KV state machines of the Chainfire member on a node. */
   group(name: NodeName): { readonly raft: RaftMachine; readonly kv: KvMachine } {
     const shard = this.node(name).shard(shardOfKey(CHAINFIRE, this.workers))
-    return shard.inspectActor(groupActor, CHAINFIRE) as never
+    const { raft, kv } = shard.inspectActor(groupActor, CHAINFIRE) as GroupInspection
+    assert.ok(raft && kv, `the member on ${name} has not recovered yet`)
+    return { raft, kv }
   }
 
   /** Advances virtual time until `call` resolves. */
