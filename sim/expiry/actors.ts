@@ -2,7 +2,7 @@
 
 import { defineDurableActor, handler, internalHandler, z } from '../../src/actors/index.ts'
 
-export const HISTORY_MS = 3_600_000
+const HISTORY_MS = 3_600_000
 /** Such a reply has a row of its own. */
 const LARGE_REPLY = 'x'.repeat(66_000)
 

@@ -12,7 +12,7 @@ import type { WorkloadContext } from '../user/types.ts'
 import type { Order, Receipt } from './actors.ts'
 import { LIFETIMES_MS, type Sighting, SLACK_MS, type Subject } from './checkers/lifetimes.ts'
 
-export const SUBJECTS = Object.keys(LIFETIMES_MS) as Subject[]
+const SUBJECTS = Object.keys(LIFETIMES_MS) as Subject[]
 /** More than an actor keeps in its record. */
 const SESSIONS = 8
 /** A long sleep ends some seconds late. */

@@ -11,7 +11,7 @@ import { modulesIn, ROOT, readSource } from './files.ts'
 import { describeFates, type MutateOptions, runMutations } from './mutate.ts'
 import { type Mutation, mutationsOf, sample } from './mutations.ts'
 import { lineOf } from './syntax.ts'
-import { quickTests, simulatorRuns, testFile } from './trials.ts'
+import { quickTests, simulatorRuns, type Trial, testFile } from './trials.ts'
 
 const SIMULATED = ['src/core', 'src/actors']
 const MUTATED = ['src', 'apps', 'sim/user']
@@ -22,6 +22,7 @@ interface Flags extends MutateOptions {
   readonly seeds: number
   readonly changed?: string
   readonly only?: readonly string[]
+  readonly tests?: readonly string[]
   readonly count: number
   readonly sample: number
 }
@@ -43,6 +44,12 @@ function mutationsIn(files: readonly string[], since: string | undefined): Mutat
     })
 }
 
+async function trialsFor(files: readonly string[], seeds: number): Promise<Trial[]> {
+  const { tests } = await selectTests(ROOT, files, quickTests())
+  const needsActors = files.every((file) => ONLY_FOR_ACTORS.test(file))
+  return [...tests.map(testFile), ...simulatorRuns(seeds, needsActors)]
+}
+
 async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
   const all = mutationsIn(modulesIn(paths.length > 0 ? paths : MUTATED), flags.changed)
   if (all.length === 0) program.error('those paths and lines have no code to change')
@@ -54,9 +61,7 @@ async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
 
   // All files are measured, so that another sample of them needs no new baseline.
   const files = [...new Set((flags.only ? chosen : all).map(({ file }) => file))]
-  const { tests } = await selectTests(ROOT, files, quickTests())
-  const needsActors = files.every((file) => ONLY_FOR_ACTORS.test(file))
-  const trials = [...tests.map(testFile), ...simulatorRuns(flags.seeds, needsActors)]
+  const trials = flags.tests?.map(testFile) ?? (await trialsFor(files, flags.seeds))
   const measured = await measure(trials, files, flags.jobs)
   console.log(describeFates(await runMutations(chosen, measured, flags)))
 }
@@ -82,6 +87,7 @@ subcommand('mutants', 'make small random changes, and list those that no test or
   .option('--count <count>', 'size of the sample', positive, 60)
   .option('--sample <seed>', 'seed of the sample', positive, 1)
   .option('--only <name...>', 'these mutants of an earlier sample')
+  .option('--tests <file...>', 'only these test files, and no seeds')
   .option('--seconds <count>', 'time for the tests and seeds of one mutant', positive, 120)
   .action(mutants)
 
