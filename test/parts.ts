@@ -32,7 +32,7 @@ const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
 /** In running order. */
 export const PARTS: readonly Part[] = [
   { name: 'units', files: '**', concurrency: 3, timeoutMinutes: 2, quick: true },
-  { name: 'sim', files: '{test/sim,examples}/**', concurrency: 2, timeoutMinutes: 4, quick: true },
+  { name: 'sim', files: 'test/sim/**', concurrency: 2, timeoutMinutes: 4, quick: true },
   {
     name: 'actors',
     files: 'test/{actors,workflows}/**',
@@ -42,7 +42,12 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2, quick: true },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
-  { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 10 },
+  {
+    name: 'slow-sim',
+    files: '{test/sim/**/*.slow.test.ts,examples/**}',
+    concurrency: 2,
+    timeoutMinutes: 10,
+  },
   // It uses all cores itself.
   { name: 'mutants', files: 'test/sim/mutants.slow.test.ts', concurrency: 1, timeoutMinutes: 25 },
   { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
@@ -56,3 +61,10 @@ export const PARTS: readonly Part[] = [
 export function partOf(file: string): Part | undefined {
   return PARTS.findLast(({ files }) => matchesGlob(file, files))
 }
+
+/** A core would be idle if one of these came last. */
+const LONGEST =
+  /\/(pack|shop|vmc|web-examples|turnover|runs\.slow|durable\.slow|costly-shapes)\.test/
+
+export const longestFirst = (files: readonly string[]): string[] =>
+  files.toSorted((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)))

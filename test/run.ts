@@ -10,7 +10,7 @@
  * affect. `--full` and words narrow that, and `--list` prints the files instead.
  */
 
-import { cpSync, existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from 'node:test'
 import { parseArgs } from 'node:util'
@@ -18,15 +18,8 @@ import { buildLibraries, buildProgram } from '../build.ts'
 import { runChecks } from './architecture/check.ts'
 import { changedSince, isCommit } from './changed/git.ts'
 import { selectTests } from './changed/select.ts'
-import { NODE_FLAGS, PARTS, type Part, partOf } from './parts.ts'
-import { BUILT, DEFAULT_SHARDS, DEFAULT_SHARDS_MARKER } from './support/program.ts'
-
-/** One run of a file, in its own process. */
-interface Job {
-  readonly file: string
-  /** For the nodes of a test that does not set `shards`. */
-  readonly shards: number
-}
+import { longestFirst, NODE_FLAGS, PARTS, type Part, partOf } from './parts.ts'
+import { BUILT } from './support/program.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const CACHE = join(ROOT, 'node_modules/.cache')
@@ -131,26 +124,21 @@ async function check(): Promise<void> {
   }
 }
 
-/** A file that has started a node with the default `shards` runs again with 2. */
 async function runPart(part: Part, files: readonly string[]): Promise<void> {
   if (part.needsBuild) process.env[BUILT] ??= await buildPackage()
-  const queue: Job[] = files.map((file) => ({ file, shards: 0 }))
-  const slow: [seconds: number, job: Job][] = []
+  const queue = longestFirst(files)
+  const slow: [seconds: number, file: string][] = []
   const runLane = async (lane: number): Promise<void> => {
-    const marker = join(CACHE, `default-shards-${process.pid}-${lane}`)
-    const env = { PLASMA_TEST_LANE: String(lane), [DEFAULT_SHARDS_MARKER]: marker }
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
+    for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
       const startMs = performance.now()
-      await runJob(job, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, env)
+      await runFile(file, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, lane)
       const seconds = secondsSince(startMs)
-      if (seconds >= SLOW_SECONDS) slow.push([seconds, job])
-      if (job.shards === 0 && existsSync(marker)) queue.unshift({ ...job, shards: 2 })
-      rmSync(marker, { force: true })
+      if (seconds >= SLOW_SECONDS) slow.push([seconds, file])
     }
   }
   await Promise.all(Array.from({ length: part.concurrency }, (_, lane) => runLane(lane)))
-  for (const [seconds, job] of slow.sort(([a], [b]) => b - a)) {
-    console.log(`${String(seconds).padStart(6)} s  ${job.file}${variantOf(job)}`)
+  for (const [seconds, file] of slow.sort(([a], [b]) => b - a)) {
+    console.log(`${String(seconds).padStart(6)} s  ${file}`)
   }
 }
 
@@ -169,14 +157,14 @@ async function buildPackage(): Promise<string> {
 }
 
 /** The process is killed if it exceeds the time limit. */
-function runJob(job: Job, timeoutMs: number, env: NodeJS.ProcessEnv): Promise<void> {
+function runFile(file: string, timeoutMs: number, lane: number): Promise<void> {
   const timeout = AbortSignal.timeout(timeoutMs)
   const stream = run({
-    files: [job.file],
+    files: [file],
     cwd: ROOT,
     signal: timeout,
     execArgv: NODE_FLAGS,
-    env: { ...process.env, ...env, [DEFAULT_SHARDS]: String(job.shards) },
+    env: { ...process.env, PLASMA_TEST_LANE: String(lane) },
   })
   let hasFailed = false
   stream.on('test:pass', (event) => {
@@ -191,8 +179,8 @@ function runJob(job: Job, timeoutMs: number, env: NodeJS.ProcessEnv): Promise<vo
       return
     }
     hasFailed = true
-    const location = `${event.file ?? job.file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
-    const title = `${location} ${event.name}${variantOf(job)}`
+    const location = `${event.file ?? file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
+    const title = `${location} ${event.name}`
     fail(title)
     const cause: unknown = error.cause ?? error
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
@@ -203,7 +191,7 @@ function runJob(job: Job, timeoutMs: number, env: NodeJS.ProcessEnv): Promise<vo
   return new Promise((resolve) => {
     const finish = (): void => {
       if (timeout.aborted && !hasFailed) {
-        fail(`${job.file}${variantOf(job)} did not finish within ${timeoutMs / 1000} s`)
+        fail(`${file} did not finish within ${timeoutMs / 1000} s`)
       }
       resolve()
     }
@@ -213,10 +201,6 @@ function runJob(job: Job, timeoutMs: number, env: NodeJS.ProcessEnv): Promise<vo
 
 function isSkipped({ skip, todo }: { skip?: string | boolean; todo?: string | boolean }): boolean {
   return skip !== undefined || todo !== undefined
-}
-
-function variantOf({ shards }: Job): string {
-  return shards === 0 ? '' : ` (${shards} shards)`
 }
 
 function secondsSince(startMs: number): number {

@@ -28,7 +28,7 @@ describe('a node that cannot start prints a one-line error', () => {
   after(() => cluster?.stop())
 
   const start = (...sets: readonly string[]): Promise<string> =>
-    startupError(cluster.node(0).file, defaultShards(), ...sets)
+    startupError(cluster.node(0).file, defaultShards(0), ...sets)
 
   it('for an unknown key, with its line and a suggestion', async () => {
     const file = join(cluster.directory, 'wrong.yml')

@@ -15,7 +15,7 @@ import type { Answers, Plan } from '../support/hostile/attack.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
-const SECONDS = 60
+const SECONDS = process.env.PLASMA_LONG ? 60 : 30
 /** The nodes and the attack share the cores of a noisy machine, so the test asserts no speed. */
 const TIMEOUT_MS = 30_000
 const NODES = [0, 1, 2]
@@ -95,7 +95,7 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   const plan: Plan = { addresses, seconds: SECONDS, accounts }
   const ended = new AbortController()
   const args = [`${HOSTILE}/attack.ts`, JSON.stringify(plan)]
-  const attack = runProgram(process.execPath, args, { timeoutMs: 2000 * SECONDS })
+  const attack = runProgram(process.execPath, args, { timeoutMs: 1000 * (SECONDS + 60) })
   const [{ stdout, stderr }, ...times] = await Promise.all([
     attack.finally(() => ended.abort()),
     ...operators.map(({ kv }) => keepAsking(ended.signal, () => kv.put('key', 'value'))),

@@ -198,7 +198,7 @@ export class TestCluster {
   launch(i: number, ...args: readonly string[]): Child {
     const node = this.node(i)
     // Always explicit, so that a test does not depend on the machine's core count.
-    const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
+    const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards(i)]
     const users = i in this.#usersPorts ? [`users.port=${this.#usersPorts[i]}`] : []
     const sets = [...shards, ...users, ...this.#sets]
     const argv = [this.program, ...nodeArguments(node.file, sets), ...args]
