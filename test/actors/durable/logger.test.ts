@@ -233,3 +233,44 @@ test("the simulator's report shows a run's lines", async (t) => {
   })
   await assert.rejects(failing, /logs 'failing'/)
 })
+
+function lineOf(message: unknown, fields?: object): LogLine | undefined {
+  let line: LogLine | undefined
+  const log = createLogger('info', (written) => {
+    line = written
+  })
+  // @ts-expect-error: JavaScript can pass any message
+  log.info(message, fields)
+  return line
+}
+
+test('a value that JSON lacks is logged as text, and objects end at the sixth level', () => {
+  const shared = { a: 1 }
+  const cases: [unknown, unknown][] = [
+    [
+      [null, false, 1.5, Number.NaN, 1n, '1'],
+      [null, false, 1.5, 'NaN', '1', '1'],
+    ],
+    [
+      [lineOf, new Date(0), new URL('http://a/')],
+      ['[function]', '1970-01-01T00:00:00.000Z', 'http://a/'],
+    ],
+    [
+      [new Set([1]), new Map([[1, 2]]), shared, shared],
+      [[1], [[1, 2]], shared, shared],
+    ],
+    [[[[[[[1, [2]]]]]]], [[[[[[1, '…']]]]]]],
+  ]
+  for (const [value, copy] of cases) assert.equal(lineOf(value)?.text, JSON.stringify(copy))
+})
+
+test('a text ends at 2000 characters, and a line at 4096 with 8 for each value', () => {
+  const long = 'x'.repeat(3000)
+  const cut = (length: number) => `${'x'.repeat(length - 1)}…`
+  assert.deepEqual(lineOf(long, [long, long, long]), {
+    level: 'info',
+    text: cut(2000),
+    fields: [cut(2000), cut(96 - 4 * 8), '…'],
+    length: 4096,
+  })
+})

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_TRACE_BYTES } from '../../../src/base/tracer.ts'
-import { Batch, type LoadedActor } from '../../../src/core/durable/batch.ts'
-import { wakeRow } from '../../../src/core/durable/keys.ts'
+import { Batch, dataBytes, type LoadedActor } from '../../../src/core/durable/batch.ts'
+import { CONNECTIONS } from '../../../src/core/durable/connections.ts'
+import { presenceRow, wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
 import {
@@ -10,6 +11,7 @@ import {
   actorRecord,
   NEW_RECORD,
   overflowRecord,
+  recordBytes,
 } from '../../../src/core/durable/record.ts'
 import { addResult, evict } from '../../../src/core/durable/sessions.ts'
 import { MAX_TRACED } from '../../../src/core/durable/traces.ts'
@@ -122,4 +124,140 @@ test('an index entry moves only to an earlier time or when it is used up, and ne
     [wakeRow('', 70, 'a/k'), true],
   ])
   assert.deepEqual(entries(50, { isStalled: true }), moved(1060))
+})
+
+/** The bytes that the batch can still take. It uses them up. */
+function spaceIn(batch: Batch, actor = loaded('a/other')): number {
+  let [low, high] = [0, 1 << 18]
+  const zeros = new Uint8Array(high)
+  while (low < high) {
+    const middle = (low + high) >> 1
+    batch.write('', zeros.subarray(0, middle))
+    if (batch.hasSpaceFor(actor)) low = middle + 1
+    else high = middle
+  }
+  return low + 48
+}
+
+test('a batch counts the last version of each record and row, and its broadcasts', () => {
+  const actor = loaded('a/k')
+  const record = { ...NEW_RECORD, state: 'x'.repeat(100) }
+  const used = (change: (batch: Batch) => void, by?: LoadedActor) => {
+    const batch = new Batch('start')
+    actor.record = NEW_RECORD
+    change(batch)
+    return 176 * 1024 - spaceIn(batch, by)
+  }
+  const twice = (batch: Batch) => {
+    batch.setRecord(actor, { ...record, state: 'x'.repeat(5000) })
+    batch.setRecord(actor, record)
+  }
+  const withoutState = recordBytes(record) + 3 * (48 + 'a/k'.length) + 2 * 'start'.length
+  assert.equal(
+    used((batch) => batch.setRecord(actor, NEW_RECORD)),
+    0,
+  )
+  assert.equal(used(twice), withoutState + 300)
+  assert.equal(used(twice, actor), 0, 'a new record replaces the old one')
+  const parsed = { ...actor, record: NEW_RECORD, state: { bytes: 7, takeText: () => undefined } }
+  assert.equal(
+    used((batch) => batch.setRecord(parsed, record)),
+    withoutState + 7,
+  )
+  const rewrite = (batch: Batch) => {
+    for (const size of [100, 10]) batch.write('row', new Uint8Array(size))
+    batch.write('gone', undefined)
+  }
+  assert.equal(used(rewrite), 48 + 13 + 48 + 4)
+  assert.equal(
+    used((batch) => batch.holdBroadcasts([{ to: undefined, data: 'abc' }])),
+    48 + 3,
+  )
+})
+
+test('a batch knows the first record of each actor, who has emitted, and the lifetimes of rows', () => {
+  const [quiet, emitter] = [loaded('a/1'), loaded('a/2')]
+  const batch = new Batch('')
+  for (const tasks of [1, 2]) batch.setRecord(quiet, { ...NEW_RECORD, tasks })
+  batch.setRecord(emitter, { ...NEW_RECORD, lastEvent: 1 })
+  for (const row of 'ab') batch.write(row, undefined, 5)
+  batch.write('a', undefined)
+  assert.deepEqual(
+    [batch.before.get(quiet), [...batch.emitters], [...batch.ttlsMs]],
+    [NEW_RECORD, [emitter], [['b', 5]]],
+  )
+})
+
+test('a batch writes only the changes of the presence index and of the entries', () => {
+  const withEntries = (count: number, ...entries: string[]): ActorRecord => ({
+    ...NEW_RECORD,
+    collections: [{ name: CONNECTIONS, id: 1, count }],
+    indexed: { signature: '', entries },
+  })
+  const written = (before: ActorRecord, after: ActorRecord, storesRemovals = false) => {
+    const batch = new Batch('', { prefix: '#', storesRemovals })
+    if (before === after) batch.writeAllEntries(loaded('a/k', before))
+    else batch.setRecord(loaded('a/k', before), after)
+    const writes = [...batch.finish(0, 1000)].filter(([row]) => row !== 'a/k')
+    return writes.map(([row, value]) => [row, value?.length, batch.ttlsMs.get(row) ?? []].flat())
+  }
+  const [one, presence] = [withEntries(1, 'x', 'y'), presenceRow('', 'a/k')]
+  assert.deepEqual(written(NEW_RECORD, withEntries(1)), [[presence, 0]])
+  assert.deepEqual(written(withEntries(1), withEntries(0)), [[presence, undefined]])
+  assert.deepEqual(written(one, withEntries(2, 'y', 'z')), [
+    ['#x\0k', undefined],
+    ['#z\0k', 0],
+  ])
+  assert.deepEqual(written(one, withEntries(1, 'y'), true), [['#x\0k', 1, 2 * limits.SPLIT_ROW_MS]])
+  assert.deepEqual(written(one, one), [
+    ['#x\0k', 0],
+    ['#y\0k', 0],
+  ])
+})
+
+test('an actor is woken for its earliest work, and retries slow down as that gets older', () => {
+  const sentAgo = (...ages: number[]) =>
+    ages.reduce(
+      (record, ms) => enqueue(record, [newSend({ kind: 'a', key: 'b' }, 'h', '')], NOW - ms),
+      NEW_RECORD,
+    )
+  const timers = (dueMs: number) => [{ name: 't', id: '', dueMs, repeat: '', attempts: 0 }]
+  const cases: [Partial<ActorRecord>, delayMs: number | undefined][] = [
+    [{}, undefined],
+    [sentAgo(20_000, 0), 1000],
+    [sentAgo(20_000), 5000],
+    [sentAgo(50_000), 10_000],
+    [{ overflowTo: 1 }, 1000],
+    [{ sweepFrom: '' }, 1000],
+    [{ history: { swept: 1, first: 2, half: 2, next: 2, bytes: 0 } }, 1000],
+    [{ timers: timers(NOW + 7), evictMs: NOW + 8 }, 7],
+    [{ timers: timers(NOW - 8000) }, 2000],
+    [{ timers: timers(NOW) }, 1000],
+    [{ queues: [{ name: '', count: 1, firstMs: 0, firstId: 0, wakeMs: NOW + 3 }] }, 3],
+    [{ evictMs: NOW + 8 }, 8],
+  ]
+  const batch = new Batch('')
+  const actors = cases.map(([part], index) =>
+    loaded(`a/${index}`, { ...NEW_RECORD, ...part, wakeMs: 1 }),
+  )
+  for (const actor of actors) batch.wake(actor, 1, true)
+  batch.finish(NOW, 1000)
+  assert.deepEqual(
+    actors.map(({ record: { wakeMs } }) => wakeMs && wakeMs - NOW),
+    cases.map(([, delayMs]) => delayMs),
+  )
+  assert.equal(batch.firstWakeRow, wakeRow('', NOW + 3, 'a/10'))
+})
+
+test('an entry that the actor has replaced is only deleted, and one that is right is not written again', () => {
+  const actor = loaded('a/k', { ...NEW_RECORD, wakeMs: 70 })
+  const batch = new Batch('')
+  batch.wake(actor, 50, false)
+  batch.setRecord(actor, { ...actor.record, evictMs: 70 })
+  assert.deepEqual([...batch.finish(60, 1000).keys()], [wakeRow('', 50, 'a/k'), 'a/k'])
+})
+
+test("an actor's data is its state, its rows and its dead letters", () => {
+  const collections = [2, 3].map((count) => ({ name: '', id: count, count }))
+  assert.equal(dataBytes({ ...NEW_RECORD, state: '{}', collections, deadLetters: 1 }), 2 + 6 * 48)
 })

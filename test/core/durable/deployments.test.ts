@@ -88,3 +88,27 @@ test('uploads that are not deployed are few', () => {
   assert.deepEqual(hashesOf(withoutGarbage(record).bundles), [...'a3456'])
   assert.deepEqual(hashesOf(withoutGarbage(record, 0).bundles), ['a'])
 })
+
+test('a cluster takes 256 different kinds, and only a bundle that is stored', () => {
+  const kinds = Array.from({ length: 256 }, (_, i) => kind(1, 1, { kind: `k${i}` }))
+  const record = deploy(NO_DEPLOYMENTS, 'a', kinds)
+  assert.throws(() => deploy(record, 'b', [kind(1)], { removeKinds: true }), /at most 256/)
+  const next = { hash: 'b', kinds, after: 1, file: '', author: '', atMs: 0, removeKinds: false }
+  assert.equal(addDeployment(record, next).ok, false)
+})
+
+test('the latest bundle with the most reverse migrations serves only the versions that they reach', () => {
+  const record = deploy(deploy(NO_DEPLOYMENTS, 'a', [kind(3, 2)]), 'b', [kind(3, 2)])
+  const needed = [kind(1), kind(2), kind(2, 2, { kind: 'stock' })].map((each) =>
+    hashesOf(newerBundles(record, [each])),
+  )
+  assert.deepEqual(needed, [[], ['b'], []])
+})
+
+test('a rollback does not lower the version that had the iam option', () => {
+  const iam = { read: 'shop:order:get', actions: {} }
+  const record = deploy(deploy(NO_DEPLOYMENTS, 'a', [kind(2, 1, { iam })]), 'b', [
+    kind(1, 1, { iam }),
+  ])
+  assert.throws(() => deploy(record, 'c', [kind(2)]), /above 2/)
+})

@@ -95,3 +95,79 @@ test('the pages have the selected entries that are shown, in order', () => {
   })
   fc.assert(property, { numRuns: 500 })
 })
+
+const REQUEST = { kind: 'k', index: 'i', options: '', limit: 0, countOnly: false }
+
+/** The first page of a search of one region, or why there is none. `values` must be sorted. */
+function firstPage(values: readonly Parts[], options: object, more = {}) {
+  const search = Search.of({ ...REQUEST, options: JSON.stringify(options), ...more }, { i: 'id' })
+  if (!search.ok) return { error: search.problem.text }
+  const all = values.map((value) => `${encodeValue(value)}\0k`)
+  for (let reads = 1; ; reads++) {
+    const { range, reverse, wanted } = search.value
+    const rows = all.filter((position) => position >= range.from && position < range.to)
+    const positions = (reverse ? rows.reverse() : rows).slice(0, wanted)
+    const readTo = rows.length > wanted ? `${positions.at(-1)}${reverse ? '' : '\0'}` : undefined
+    const page = search.value.add([{ positions, readTo }], () => true)
+    if (page !== undefined)
+      return page.ok ? { ...page.value, reads, error: '' } : { error: page.problem.text }
+  }
+}
+
+test('a page has 100 entries by default and 1000 at most, and takes one read', () => {
+  const values = Array.from({ length: 1002 }, (_, i) => [i])
+  for (const [limit, count] of [
+    [0, 100],
+    [500, 500],
+    [5000, 1000],
+  ] as const)
+    assert.partialDeepStrictEqual(firstPage(values, { from: 0 }, { limit }), {
+      count,
+      more: true,
+      reads: 1,
+    })
+  const entries = '[{"key":"k","value":1001}]'
+  assert.partialDeepStrictEqual(firstPage(values, {}, { countOnly: true }), {
+    count: 1002,
+    more: false,
+    reads: 2,
+    entries,
+  })
+})
+
+test('a search names the kind or the index that does not exist', () => {
+  const texts = [undefined, {}, { a: '1', b: '2' }].map((ids) => {
+    const search = Search.of({ ...REQUEST, index: 'valueOf' }, ids)
+    return !search.ok && search.problem.code === 'not-found' && search.problem.text
+  })
+  assert.deepEqual(texts, [
+    'there is no actor kind k',
+    'k has no index valueOf; it has: none',
+    'k has no index valueOf; it has: a, b',
+  ])
+})
+
+test('an invalid option, or a bound of a type that no entry has, is an error with its remedy', () => {
+  const cases: [Parts[], object, RegExp][] = [
+    [[], { limit: 1 }, /no option limit/],
+    [[], { prefix: 1 }, /prefix must be a string/],
+    [[], { reverse: 1 }, /reverse must be true or false/],
+    [[], { after: null }, /after must be an entry/],
+    [[], { after: { key: 1, value: 1 } }, /after must be an entry/],
+    [[], { equals: true }, /invalid: a value must be/],
+    [[['a', 1]], { equals: 1 }, /equals applies to a part such as "a"; pass a string/],
+    [[['a', 'b']], { from: 1 }, /pass a string/],
+    [[['a', 1]], { to: 1 }, /name that part first: equals=a/],
+    [[['a', 1]], { equals: ['a', 'b'] }, /such as 1; pass a number$/],
+    [[['a', 1]], { equals: 'a', prefix: 'b' }, /no prefix/],
+    [[[1e12 - 1]], { from: 'a' }, /pass a number$/],
+    [[[1e12]], { equals: 'a' }, /pass a number$/],
+    [[[1e12]], { from: 'a' }, /Unix ms/],
+    [[[1], ['a']], { equals: 'b' }, /^$/],
+    [[[1], ['a']], { equals: 2 }, /^$/],
+    [[['a']], { equals: 'a', from: 1 }, /^$/],
+    [[[1]], { from: 'a', after: { key: 'k', value: 1 } }, /^$/],
+  ]
+  for (const [values, options, error] of cases)
+    assert.match(firstPage(values, options).error, error)
+})

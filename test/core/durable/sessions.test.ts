@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { DURABLE_LIMITS, MAX_SESSION_RESULTS } from '../../../src/core/durable/limits.ts'
+import {
+  DURABLE_LIMITS,
+  MAX_RESULTS,
+  MAX_SESSION_RESULTS,
+} from '../../../src/core/durable/limits.ts'
 import { NEW_RECORD, type SessionTable, sumBytes } from '../../../src/core/durable/record.ts'
-import { addResult, evict, lookUpResult } from '../../../src/core/durable/sessions.ts'
+import { addResult, evict, lookUpResult, resultBytes } from '../../../src/core/durable/sessions.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const keyOf = (session: number, sequence: number, ackedBelow = 0) => ({
@@ -47,4 +51,47 @@ test('a dropped reply does not expire a delayed call, but a full window does', (
   table = addResult(table, keyOf(1, 1000), resultOf('1'), limits)
   assert.equal(table.sessions[0]?.results.length, MAX_SESSION_RESULTS)
   assert.equal(lookUpResult(table, keyOf(1, 2)), 'expired')
+})
+
+test('the oldest replies are dropped first: of the session, and then of all', () => {
+  const limits = { ...DURABLE_LIMITS, sessionBytes: 4 }
+  const kept = (spareBytes: number, ...calls: (readonly [session: number, reply: string])[]) => {
+    let table: SessionTable = NEW_RECORD
+    for (const [i, [session, reply]] of calls.entries())
+      table = addResult(table, keyOf(session, i), resultOf(reply), limits, spareBytes)
+    return calls
+      .map(([session], i) => Number(lookUpResult(table, keyOf(session, i)) !== 'expired'))
+      .join('')
+  }
+  assert.equal(kept(0, [1, 'é'], [1, 'ab']), '11')
+  assert.equal(kept(9, [2, 'a'], [1, ''], [1, 'a'], [1, 'abc'], [1, 'a']), '11011')
+  assert.equal(kept(1, [1, 'a'], [2, 'abcd']), '11')
+  assert.equal(kept(1, [1, 'a'], [1, 'a'], [2, 'abcd']), '011')
+  assert.equal(
+    resultBytes({ type: 'threw', name: 'a', message: 'é', code: 'abc', data: 'abcd' }),
+    10,
+  )
+})
+
+test('an acknowledgement frees the results below it, and is not taken back', () => {
+  let table: SessionTable = NEW_RECORD
+  for (const key of [keyOf(1, 1), keyOf(1, 2), keyOf(1, 4, 2), keyOf(1, 3)])
+    table = addResult(table, key, resultOf(''), DURABLE_LIMITS)
+  assert.deepEqual(
+    [1, 2].map((sequence) => lookUpResult(table, keyOf(1, sequence))),
+    ['expired', resultOf('')],
+  )
+})
+
+test('sessions are evicted until the results of all fit', () => {
+  const sessionOf = (length: number, index: number) => ({
+    id: timestamp(BigInt(9 - index)),
+    ackedBelow: 0,
+    results: Array(length).fill({ sequence: 0, result: undefined, bytes: 0 }),
+  })
+  const { sessions, evicted } = evict(
+    { ...NEW_RECORD, sessions: [1, 1, 1, MAX_RESULTS - 1].map(sessionOf) },
+    9,
+  )
+  assert.deepEqual([sessions.length, evicted], [2, 9n])
 })

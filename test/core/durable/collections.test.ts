@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { dropCollections, sweep } from '../../../src/core/durable/collections.ts'
+import { deferredKey, deferredValue, lastReply } from '../../../src/core/durable/deferred.ts'
+import { endLife } from '../../../src/core/durable/deletion.ts'
+import {
+  collectionRange,
+  deadLetterRow,
+  eventRow,
+  taskRow,
+} from '../../../src/core/durable/keys.ts'
+import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
+import { assertHas, LIVE, OTHER, ROW, TestHost } from './test-host.ts'
+
+const rowOf = (id: number, key: string | number) =>
+  collectionRange(ROW, id).from + encodeRowKey(key)
+
+test("a sweep deletes the dropped collections and a former life's dead letters, and nothing else", () => {
+  const tables = fc.array(fc.tuple(fc.nat(3), fc.boolean()), { minLength: 1, maxLength: 5 })
+  const property = fc.property(
+    tables,
+    fc.boolean(),
+    fc.boolean(),
+    (all, isReversed, hasDeadLetters) => {
+      const host = new TestHost()
+      const collections = all.map(([count], i) => ({ name: `c${i}`, id: i + 1, count }))
+      if (isReversed) collections.reverse()
+      let record: ActorRecord = {
+        ...LIVE,
+        collections,
+        lastCollectionId: all.length,
+        lastSequence: 2,
+      }
+      const kept = [deadLetterRow(ROW, 3), eventRow(ROW, 1), taskRow(ROW, 1)]
+      const garbage = hasDeadLetters ? [deadLetterRow(ROW, 1), deadLetterRow(ROW, 2)] : []
+      for (const { name, id, count } of collections) {
+        const isDropped = all[id - 1]?.[1]
+        if (isDropped) record = { ...record, ...dropCollections(ROW, record, name) }
+        for (let key = 0; key < count; key++) (isDropped ? garbage : kept).push(rowOf(id, key))
+      }
+      record = endLife({ ...record, deadLetters: hasDeadLetters ? 2 : 0 }, host)
+      assert.equal(record.sweepFrom === undefined, garbage.length === 0)
+      assert.equal(record.collections.length, all.filter(([, isDropped]) => !isDropped).length)
+      for (const row of [...kept, ...garbage]) host.stored.set(row, EMPTY)
+      host.loadRows()
+      for (let steps = 0; steps < 30; steps++) {
+        record = { ...record, sweepFrom: sweep(ROW, record, host.rows, 2) }
+        assert.ok([...host.rows.changes()].length <= 2)
+        host.keepRows()
+      }
+      assert.deepEqual([[...host.stored.keys()], record.sweepFrom], [kept, undefined])
+    },
+  )
+  fc.assert(property, { numRuns: 60 })
+})
+
+test('a sweep waits for its first row, but not for a full page', () => {
+  const host = new TestHost()
+  const { from } = collectionRange(ROW, 1)
+  const record = { ...LIVE, lastCollectionId: 1, sweepFrom: from }
+  host.forgetRows()
+  assert.deepEqual([sweep(ROW, record, host.rows, 5), host.rows.hasMissed], [from, true])
+  host.forgetRows()
+  host.rows.load(rowOf(1, 1), EMPTY)
+  host.rows.markComplete({ from, to: rowOf(1, 2) })
+  assert.deepEqual([sweep(ROW, record, host.rows, 5), host.rows.hasMissed], [rowOf(1, 1), false])
+})
+
+test('a deferred request that is swept fails, and no row of a user looks like one', () => {
+  const requester = { ...OTHER, id: 7, number: 1 }
+  const row = rowOf(1, deferredKey(requester))
+  const [reply] = lastReply(ROW, row, deferredValue(requester))
+  assertHas(reply, { to: OTHER, handler: '', task: 7 })
+  assertHas(JSON.parse(reply?.input ?? '').error, { code: 'deleted', isUndetermined: true })
+  assert.deepEqual(lastReply(ROW, row, rowRecord.encode({ version: 1, json: '{}' })), [])
+  assert.deepEqual(lastReply('a/$deferred', deadLetterRow('a/$deferred', 1), EMPTY), [])
+})
+
+test("a row's key has up to 512 bytes as encoded, and only parts that sort", () => {
+  assert.equal(encodeRowKey('x'.repeat(510)).length, 512)
+  assert.throws(() => encodeRowKey('x'.repeat(511)), /RangeError.*513 bytes/)
+  assert.equal(encodeRowKey(-0), encodeRowKey(0))
+  for (const key of ['\ud800', Number.NaN, Infinity, null, [[1]], [true]]) {
+    // @ts-expect-error: invalid keys
+    assert.throws(() => encodeRowKey(key), TypeError)
+  }
+})

@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  addAttempt,
+  addEntry,
+  eraseHistory,
+  hasDroppedEntries,
+  hasEntries,
+  sweepHistory,
+} from '../../../src/core/durable/history.ts'
+import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
+import { numberOf } from '../../../src/core/durable/keys.ts'
+import { LIVE, TestHost, taskOf } from './test-host.ts'
+
+const ENTRY = { type: 'attempt', atMs: 1, effect: 'e', task: 1, attempt: 1 } as const
+
+test('a full history drops its older half, and a sweep deletes those rows in steps', () => {
+  const host = new TestHost()
+  addEntry(LIVE, ENTRY, HISTORY_DEFAULTS, host)
+  const [size = 0] = Array.from(host.stored, ([row, value]) => row.length + value.length)
+  const kept = { ...HISTORY_DEFAULTS, keepBytes: 4 * size, keepMs: 7 }
+  let record = LIVE
+  const firsts = Array.from({ length: 7 }, () => {
+    record = addEntry(record, ENTRY, kept, host)
+    return record.history?.first
+  })
+  assert.deepEqual([firsts, new Set(host.ttlsMs.values())], [[1, 1, 1, 1, 3, 3, 5], new Set([7])])
+  const sweep = () => {
+    record = sweepHistory(record, 3, host)
+    return [
+      [...host.stored.keys()].map(numberOf).join(''),
+      hasDroppedEntries(record),
+      hasEntries(record),
+    ]
+  }
+  assert.deepEqual(
+    [sweep(), sweep()],
+    [
+      ['4567', true, true],
+      ['567', false, true],
+    ],
+  )
+  record = eraseHistory(record)
+  assert.deepEqual(sweep(), ['', false, false])
+  for (let i = 0; i < 4; i++) record = addEntry(record, ENTRY, kept, host)
+  assert.equal(record.history?.first, 8)
+  assert.deepEqual(
+    [eraseHistory(LIVE), hasEntries(LIVE), hasDroppedEntries(LIVE)],
+    [LIVE, false, false],
+  )
+})
+
+test('a history of problems has the attempts that fail, are repeated or take a second', () => {
+  const host = new TestHost()
+  const isKept = (more: object) =>
+    hasEntries(
+      addAttempt(LIVE, 'a', taskOf(1), { attempt: 1, atMs: 1, durationMs: 999, ...more }, host),
+    )
+  const attempts = [{}, { error: 'failed' }, { attempt: 2 }, { durationMs: 1000 }]
+  assert.deepEqual(attempts.map(isKept), [false, false, false, false])
+  host.history = { ...HISTORY_DEFAULTS, only: 'problems' }
+  assert.deepEqual(attempts.map(isKept), [false, true, true, true])
+  host.history = HISTORY_DEFAULTS
+  assert.equal(isKept({}), true)
+})

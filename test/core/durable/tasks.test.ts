@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { queueRow } from '../../../src/core/durable/keys.ts'
+import type { Task } from '../../../src/core/durable/record.ts'
+import {
+  addDeadLetter,
+  addTask,
+  errorOf,
+  failedAttempts,
+  outcomeOf,
+  removeTask,
+  resultOf,
+  retryDelayMs,
+  takeDeadLetter,
+} from '../../../src/core/durable/tasks.ts'
+import { assertHas, deletedAt, LIVE, OTHER, ROW, TestHost, THREW, taskOf } from './test-host.ts'
+
+const text = fc.constantFrom('', 'x', 'xyz')
+const fields = fc.record({
+  type: fc.constantFrom<Task['type']>('effect', 'effect', 'request', 'message'),
+  handler: fc.constantFrom('one', 'two'),
+  dueMs: fc.option(fc.nat(4), { nil: undefined }),
+  input: text,
+  data: text,
+  trace: fc.constantFrom(undefined, 'trace'),
+})
+
+test("the record's counters and queues agree with the rows, and leave out a former life", () => {
+  const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 8 }), fields, fc.boolean()), {
+    minLength: 15,
+    maxLength: 25,
+  })
+  const property = fc.property(steps, (all) => {
+    const host = new TestHost()
+    let record = deletedAt(LIVE, 2)
+    let highest = 0
+    for (const [id, more, isDead] of all) {
+      const old = host.tasks().find((task) => task.id === id)
+      const taken = takeDeadLetter(record, host.rows, id)
+      if (old) record = removeTask(record, host.rows, old)
+      else if (taken) record = taken.record
+      else
+        record = (isDead && id > 2 ? addDeadLetter : addTask)(record, host.rows, taskOf(id, more))
+      host.keepRows()
+      highest = Math.max(highest, id)
+      const [tasks, dead] = [host.tasks(), host.deadLetters()]
+      const counted = tasks.filter((task) => task.id > 2)
+      const sizes = [...counted, ...dead].map(
+        ({ input, data, trace = '' }) => 256 + (input + data + trace).length,
+      )
+      const taskBytes = sizes.reduce((a, b) => a + b, 0)
+      assertHas(record, {
+        tasks: counted.length,
+        deadLetters: dead.length,
+        taskBytes,
+        lastSequence: highest,
+      })
+      assert.ok(dead.every(({ dueMs }) => dueMs === undefined))
+      const due = tasks.filter(({ dueMs }) => dueMs !== undefined)
+      const queues = Map.groupBy(due, ({ type, handler }) => (type === 'effect' ? handler : ''))
+      assert.deepEqual([host.valuesOf('q').length, record.queues.length], [due.length, queues.size])
+      for (const { name, count, firstMs, firstId, wakeMs } of record.queues) {
+        const members = queues.get(name) ?? []
+        assert.equal(count, members.length)
+        assert.ok(
+          firstId === 0 || members.some((task) => task.id === firstId && task.dueMs === firstMs),
+        )
+        for (const { id, dueMs = 0 } of members)
+          assert.ok(
+            dueMs >= Math.max(firstMs, wakeMs) && host.stored.has(queueRow(ROW, name, dueMs, id)),
+          )
+      }
+    }
+  })
+  fc.assert(property, { numRuns: 40 })
+})
+
+test('of two tasks with one due time the older stays first, and a former dead letter is gone', () => {
+  const { rows } = new TestHost()
+  assert.equal(addTask(addTask(LIVE, rows, taskOf(1)), rows, taskOf(2)).queues[0]?.firstId, 1)
+  assert.equal(
+    takeDeadLetter(deletedAt(addDeadLetter(LIVE, rows, taskOf(3)), 3), rows, 3),
+    undefined,
+  )
+})
+
+test('only an effect that fails unexpectedly is undetermined', () => {
+  const error = { reason: 'threw', message: 'failed', isUndetermined: false }
+  const cases: [Parameters<typeof outcomeOf>, object][] = [
+    [[THREW, 'request'], error],
+    [[THREW, 'effect'], { ...error, isUndetermined: true }],
+    [[{ ...THREW, code: 'no', data: '[1]' }, 'effect'], { ...error, code: 'no', data: [1] }],
+    [
+      [{ type: 'invalid-output', message: 'failed' }, 'effect'],
+      { ...error, reason: 'invalid-output', isUndetermined: true },
+    ],
+  ]
+  for (const [given, expected] of cases) {
+    assert.deepEqual(JSON.parse(outcomeOf(...given)), { ok: false, error: expected })
+    assert.equal(errorOf(outcomeOf(...given)), 'failed')
+  }
+  assert.equal(errorOf(outcomeOf({ type: 'returned', reply: '' }, 'effect')), undefined)
+})
+
+test('a result has the ID, the data and the retries of its task, and starts without attempts', () => {
+  const result = (more: Partial<Task>) => resultOf(taskOf(7, more), '{"ok":true}', 5)
+  assert.deepEqual(JSON.parse(result({ attempts: 1 }).input), { id: 7, ok: true })
+  const retried = result({ attempts: 2, data: '"d"', peer: OTHER })
+  assert.deepEqual(JSON.parse(retried.input), { id: 7, ok: true, data: 'd', retries: 1 })
+  assertHas(retried, { type: 'result', attempts: 0, data: '', peer: OTHER, createdMs: 5, dueMs: 5 })
+})
+
+test('lost attempts do not count as failed, unless the task is from an old cluster', () => {
+  assert.equal(failedAttempts(taskOf(1, { attempts: 5, failed: { count: 0, last: 0 } })), 0)
+  assert.equal(failedAttempts(taskOf(1, { attempts: 5 })), 4)
+})
+
+test('the delay doubles up to its limit, loses up to half by chance, and ends with the attempts', () => {
+  const delays = (random: (bound: number) => number) =>
+    [1, 2, 3, 4, 5].map((made) =>
+      retryDelayMs({ attempts: 5, backoffMs: 10, maxBackoffMs: 51 }, made, random),
+    )
+  assert.deepEqual(
+    delays(() => 0),
+    [10, 20, 40, 51, undefined],
+  )
+  assert.deepEqual(
+    delays((bound) => bound - 1),
+    [5, 10, 20, 26, undefined],
+  )
+})
