@@ -60,6 +60,7 @@ test('hooks are synchronous functions, and a kind with iam has no connections', 
   checkActor([
     [{ broadcasts: { a: schema }, iam }, /no action for connections/],
     [{ timers: { ring: asynchronous } }, /timers.ring is async/],
+    // @ts-expect-error: an async handler
     [{ handlers: { ping: handler(schema, asynchronous) } }, /handlers.ping is async/],
     [{ handlers: { ping: { input: schema } } }, /has no input schema/],
   ])

@@ -134,6 +134,13 @@ test('a queue asks for the rows of its due tasks together, and a single task nee
   assert.equal(actor.record, before)
 })
 
+test('one scan finds the tasks of a job, and the one that follows them', () => {
+  const actor = new Actor(Array.from({ length: 20 }, (_, i) => taskOf(i + 1)))
+  actor.forgetRows()
+  actor.advance()
+  assert.equal(actor.rows.takeMisses()?.scans[0]?.limit, 17)
+})
+
 test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 s', () => {
   for (const [waitedMs, delayMs] of [
     [0, 1000],

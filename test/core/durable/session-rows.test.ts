@@ -62,24 +62,29 @@ test('a result is kept for a round, a call never runs twice, and no row stays fo
     fc.constantFrom(0, 0, 1, 400, 999),
   )
   const steps = fc.array(step, { minLength: 15, maxLength: 30 })
-  const property = fc.property(steps, fc.constantFrom(1, 30), (calls, bytes) => {
-    const actor = new Actor(bytes)
-    const appliedMs = new Map<string, number>()
-    for (const [session, sequence, ms] of calls) {
-      actor.wait(ms)
-      const reply = `${session}.${sequence}`
-      const known = actor.lookUp(session, sequence)
-      const atMs = appliedMs.get(reply)
-      if (known === 'expired') assert.ok(actor.nowMs - (atMs ?? NOW) >= ROUND_MS)
-      else assert.deepEqual(known, atMs === undefined ? 'new' : { type: 'returned', reply })
-      if (known !== 'new') continue
-      actor.call(session, reply, sequence)
-      appliedMs.set(reply, actor.nowMs)
-    }
-    actor.wait(2 * ROUND_MS)
-    assert.deepEqual([actor.inRows(), expiryMsOf(actor.record)], [[], Infinity])
-    assert.equal(actor.lookUp(8), 'new')
-  })
+  const property = fc.property(
+    steps,
+    fc.constantFrom(1, 30),
+    fc.constantFrom(1, 2),
+    (calls, bytes, pageRows) => {
+      const actor = new Actor(bytes, pageRows)
+      const appliedMs = new Map<string, number>()
+      for (const [session, sequence, ms] of calls) {
+        actor.wait(ms)
+        const reply = `${session}.${sequence}`
+        const known = actor.lookUp(session, sequence)
+        const atMs = appliedMs.get(reply)
+        if (known === 'expired') assert.ok(actor.nowMs - (atMs ?? NOW) >= ROUND_MS)
+        else assert.deepEqual(known, atMs === undefined ? 'new' : { type: 'returned', reply })
+        if (known !== 'new') continue
+        actor.call(session, reply, sequence)
+        appliedMs.set(reply, actor.nowMs)
+      }
+      actor.wait(2 * ROUND_MS)
+      assert.deepEqual([actor.inRows(), expiryMsOf(actor.record)], [[], Infinity])
+      assert.equal(actor.lookUp(8), 'new')
+    },
+  )
   fc.assert(property, { numRuns: 50 })
 })
 
