@@ -18,9 +18,14 @@ export class Changes {
   /** For each part that a decision has read, a step since which it has not changed. */
   readonly #unchangedSince = new Map<string, number>()
   #resetAt = 0
+  /** Since the last handler, parts that decisions have read were dropped, so the next may change one unnoticed. */
+  #hasForgotten = false
 
   basisOf(reads: readonly string[]): Basis {
-    if (this.#unchangedSince.size > MAX_PARTS) this.#unchangedSince.clear()
+    if (this.#unchangedSince.size > MAX_PARTS) {
+      this.#unchangedSince.clear()
+      this.#hasForgotten = true
+    }
     for (const part of reads)
       if (!this.#unchangedSince.has(part)) this.#unchangedSince.set(part, this.step)
     return { reads, step: this.step }
@@ -37,7 +42,9 @@ export class Changes {
     if (parts === undefined) this.#resetAt = this.step
     const read = parts?.filter((part) => this.#unchangedSince.has(part))
     for (const part of read ?? []) this.#unchangedSince.set(part, this.step)
-    return read?.length !== 0
+    const mayBeRead = this.#hasForgotten || read?.length !== 0
+    this.#hasForgotten = false
+    return mayBeRead
   }
 }
 
