@@ -38,7 +38,7 @@ interface Lease {
 
 export interface LeasesOptions {
   readonly context: Context
-  readonly region: RegionClient
+  readonly region: Pick<RegionClient, 'from' | 'scan'>
   readonly limits: DurableLimits
   readonly audiences: Audiences
   readonly pushBudget: Budget

@@ -1,0 +1,209 @@
+/** The attachments of a host without a region. A test chooses which jobs share a batch, and whether that commits. */
+
+import assert from 'node:assert/strict'
+import { Audiences } from '../../src/actors/durable/audience/audiences.ts'
+import { Budget } from '../../src/actors/durable/audience/budget.ts'
+import type { Member } from '../../src/actors/durable/audience/member.ts'
+import { Outlet } from '../../src/actors/durable/audience/outlet.ts'
+import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
+import { Claims } from '../../src/actors/durable/effects/claims.ts'
+import { EffectRunner } from '../../src/actors/durable/effects/effect-runner.ts'
+import { ActiveActor, type Job } from '../../src/actors/durable/host/active-actor.ts'
+import { HostEnvironment } from '../../src/actors/durable/host/environment.ts'
+import { UserUsage } from '../../src/actors/durable/host/user-usage.ts'
+import { hostActor } from '../../src/actors/durable/protocol.ts'
+import type { DurableActor } from '../../src/actors/index.ts'
+import type { Bytes, KeyText } from '../../src/base/bytes.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import type { AttachmentRequest, Push } from '../../src/core/durable/attachments.ts'
+import { Batch } from '../../src/core/durable/batch.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
+import { actorRecord, NEW_RECORD } from '../../src/core/durable/record.ts'
+import { run } from '../../src/core/durable/run.ts'
+import type { RegionWriteError } from '../../src/core/flaredb/region/types.ts'
+import { codeOf } from './one-handler.ts'
+import { room } from './room-actors.ts'
+import { ScriptedContext } from './scripted-context.ts'
+import { unused } from './unused.ts'
+
+export const ROOM = { kind: 'room', key: 'ada' }
+export const ROUTER = 1n
+
+interface AudienceHostOptions {
+  /** Replace those of `room`. */
+  readonly changes?: Partial<DurableActor>
+  readonly code?: Partial<UserCode>
+  readonly limits?: Partial<DurableLimits>
+  readonly memberBytes?: number
+  readonly pushBytes?: number
+}
+
+/** Without a user, it is a principal's. */
+export const requestOf = (
+  type: AttachmentRequest['type'],
+  user?: string,
+  others?: Partial<AttachmentRequest>,
+): AttachmentRequest => ({
+  actor: ROOM,
+  type,
+  name: { watch: 'view', stream: 'speak', connect: '', subscribe: '' }[type],
+  input: '',
+  ...(user === undefined ? { principal: 'ops' } : { user: { id: user, claims: '{}' } }),
+  ...others,
+})
+
+/** One line for each receiver, such as `1 ended denied` or `2 broadcast "hello"`. */
+export const describePushes = (pushes: readonly Push[]): string[] =>
+  pushes.flatMap(({ type, to, data }) => {
+    const value = JSON.parse(data)
+    const shown = { value, broadcast: value?.data, chunks: value?.chunks }
+    const isOutcome = type === 'ended' || type === 'refused'
+    const text = isOutcome ? (value.code ?? value.name) : JSON.stringify(shown[type])
+    return to.map((number) => `${number} ${type} ${text}`)
+  })
+
+export class AudienceHost {
+  readonly context = new ScriptedContext(hostActor.ref(nodeName('n1'), '1'))
+  readonly limits: DurableLimits
+  readonly memberBudget: Budget
+  readonly pushBudget: Budget
+  readonly environment: HostEnvironment
+  readonly audiences: Audiences
+  readonly outlet: Outlet<Member>
+  /** Those that wait, oldest first. */
+  readonly jobs: Job[] = []
+  readonly stored = new Map<KeyText, Bytes>()
+  /** How often a job has missed rows. */
+  loads = 0
+  /** While it is false, each job should end as soon as it can. */
+  hasTime = true
+  readonly #actors = new Map<KeyText, ActiveActor>()
+
+  constructor(options: AudienceHostOptions = {}) {
+    const { context, submit } = this
+    const limits = { ...DURABLE_LIMITS, ...options.limits }
+    const code = { ...codeOf({ ...room, ...options.changes }), ...options.code }
+    const effects = new EffectRunner(context, limits, undefined, () => ({ send: unused }))
+    const shared = {
+      code,
+      limits,
+      usage: new UserUsage(context, limits),
+      scheduler: { fits: () => this.hasTime, countHandler() {} },
+      hasClusterVersion: () => true,
+      codeAgeMs: () => 0,
+    }
+    this.limits = limits
+    this.memberBudget = new Budget(options.memberBytes ?? limits.attachmentBytes)
+    this.pushBudget = new Budget(options.pushBytes ?? limits.attachmentBytes)
+    this.environment = new HostEnvironment(context, shared, new Claims(effects, unused))
+    const { environment, memberBudget, pushBudget } = this
+    this.audiences = new Audiences({ context, environment, code, memberBudget, pushBudget, submit })
+    this.outlet = this.newOutlet(1)
+  }
+
+  readonly submit = (job: Job): void => void this.jobs.push(job)
+
+  newOutlet(lease: number): Outlet<Member> {
+    return new Outlet(lease, this.pushBudget, () => {})
+  }
+
+  attach(id: number, request: AttachmentRequest, outlet = this.outlet): void {
+    this.audiences.change(ROUTER, outlet, { change: 'attach', id, request })
+  }
+
+  detach(id: number, outlet = this.outlet): void {
+    this.audiences.change(ROUTER, outlet, { change: 'detach', id })
+  }
+
+  broadcast(id: number, name: string, data: string): void {
+    this.audiences.change(ROUTER, this.outlet, { change: 'broadcast', id, name, data })
+  }
+
+  /** Attaches these with the IDs from 1, and discards what they get at first. */
+  join(...requests: AttachmentRequest[]): void {
+    for (const [index, request] of requests.entries()) this.attach(index + 1, request)
+    assert.doesNotMatch(this.settle().join(), /ended/)
+  }
+
+  /** Queues a principal's call. */
+  call(handler: string, value?: unknown): void {
+    const input = JSON.stringify(value) ?? ''
+    const invocation = { ...ROOM, handler, input, source: 'call', caller: {} } as const
+    this.submit({
+      actor: 'room/ada',
+      bytes: 0,
+      run: (batch, actor) =>
+        batch.setRecord(actor, run(actor.record, invocation, this.environment).record),
+      done() {},
+    })
+  }
+
+  /** The actor in memory. */
+  actor(row = 'room/ada'): ActiveActor {
+    const actor = this.#actors.get(row) ?? new ActiveActor(row)
+    const stored = this.stored.get(row)
+    if (!actor.isLoaded) actor.record = stored ? actorRecord.decode(stored) : NEW_RECORD
+    this.#actors.set(row, actor)
+    return actor
+  }
+
+  /** Runs the jobs that wait as one batch, which fails with the error. */
+  runBatch(error?: RegionWriteError, jobs = this.jobs.splice(0)): void {
+    const batch = new Batch('')
+    const actors = new Set(jobs.map((job) => this.#run(job, batch)))
+    const writes = batch.finish(0, this.limits.retryMs)
+    for (const [row, value] of error === undefined ? writes : []) {
+      if (value === undefined) this.stored.delete(row)
+      else this.stored.set(row, value)
+    }
+    this.environment.endBatch(error === undefined)
+    for (const actor of actors) {
+      actor.usedRows?.endBatch(error === undefined)
+      if (error !== undefined) actor.unload()
+    }
+    for (const job of jobs) job.done(error)
+    if (error === undefined) this.audiences.onCommitted(batch)
+  }
+
+  /** Runs the oldest job alone. */
+  runJob(error?: RegionWriteError): void {
+    this.runBatch(error, [this.jobs.shift() ?? assert.fail('no job waits')])
+  }
+
+  /** Runs each job alone until none is left, and takes the pushes. */
+  settle(outlet = this.outlet): string[] {
+    while (this.jobs.length > 0) this.runJob()
+    return describePushes(outlet.take())
+  }
+
+  get timers() {
+    return this.context.timers.filter(({ pending }) => pending)
+  }
+
+  /** Fires the timers that are due within this time. */
+  advance(ms: number): void {
+    const endMs = this.context.nowMs + ms
+    for (;;) {
+      const [next] = this.timers.sort((a, b) => Number(a.dueMs) - Number(b.dueMs))
+      if (next === undefined || Number(next.dueMs) > endMs) break
+      next.fire()
+    }
+    this.context.nowMs = endMs
+  }
+
+  #run(job: Job, batch: Batch): ActiveActor {
+    const actor = this.actor(job.actor ?? '')
+    const queued = { actor, replay: undefined }
+    for (; ; this.loads++) {
+      this.environment.run(queued, batch, job.run)
+      const misses = actor.usedRows?.takeMisses()
+      if (misses === undefined) return actor
+      for (const row of misses.rows) actor.rows.load(row, this.stored.get(row))
+      for (const scan of misses.scans) {
+        for (const [row, value] of this.stored)
+          if (row >= scan.from && row < scan.to) actor.rows.load(row, value)
+        actor.rows.markComplete(scan)
+      }
+    }
+  }
+}
