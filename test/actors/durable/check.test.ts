@@ -78,12 +78,16 @@ const timer = (name: string) => ({ name, id: '', dueMs: 0, repeat: '', attempts:
 const LINES = { collections: [{ name: 'lines', id: 2, count: 1 }] }
 const DELETED = { formerLife: { lastSequence: 1, overflowTo: 1, lastEvent: 0 } }
 
-function check(rows: readonly Row[], actor = define(), current?: DurableActor, to = 'a0') {
+function pageOf(from: string, to: string, ...rows: Row[]) {
   const { parts } = packRows(
     rows.map(([key, value]) => ({ key: keyBytes(key), value, version: NO_TS, expiryMs: 0 })),
   )
+  return { from, to, rows: Buffer.concat(parts) }
+}
+
+function check(rows: readonly Row[], actor = define(), current?: DurableActor, to = 'a0') {
   const code = { kinds: new Map([['a', actor]]), current: new Map(current && [['a', current]]) }
-  const page = { from: 'a/', to, rows: Buffer.concat(parts) }
+  const page = pageOf('a/', to, ...rows)
   return checkRows({ ...code, hasTime: () => true }, { page, context: [] })
 }
 
@@ -205,4 +209,61 @@ test('an index must work for each actor, and give the same values unless it is b
   assert.equal(problems(indexedBy(indexing(0)), indexing(1)), differs)
   const throwing = define({ indexes: { n: () => assert.fail('a bug') } })
   assert.equal(problems([record()], throwing), 'indexes of k: the index n has failed: a bug')
+})
+
+const codeOf = (actor = define()) => ({ kinds: new Map([['a', actor]]), hasTime: () => true })
+
+test('a check counts actors and rows, and checks one row even if its time is up', () => {
+  const rows = [record(LINES), line(1, '1'), line(2, '1'), record({ state: '' }, 'l')]
+  const input = { page: pageOf('a/', 'a0', ...rows), context: [] }
+  const all = checkRows(codeOf(), input)
+  assert.deepEqual([all.actors, all.rows, all.stoppedAt], [1, 1, undefined])
+  const first = checkRows({ ...codeOf(), hasTime: () => false }, input)
+  assert.deepEqual([first.actors, first.rows, first.stoppedAt], [1, 0, rows[1]?.[0]])
+})
+
+test("a page that begins among an actor's rows checks them with that actor's record only", () => {
+  const row = line(2, '""')
+  const subjects = (page: ReturnType<typeof pageOf>, ...context: (typeof page)[]) =>
+    checkRows(codeOf(), { page, context }).findings.map(({ subject }) => subject)
+  const context = pageOf('a/k', 'a/k\0', record(LINES))
+  assert.deepEqual(subjects(pageOf(row[0], 'a0', row), context), ['rows of lines'])
+  assert.deepEqual(subjects(pageOf('a/', 'a0', record(LINES, 'j'), row)), [])
+})
+
+test("a kind's own check asks for a bounded number of rows, and keeps its memory meanwhile", () => {
+  type Lines = { get(key: string): unknown; range(options: object): unknown }
+  type Context = { collections: { lines: Lines }; memory: { value?: number } }
+  const seen: unknown[] = []
+  const check = (_: unknown, { collections: { lines }, memory }: Context) => {
+    seen.push(memory.value)
+    if (seen.length > 1) memory.value = seen.length
+    for (let i = 0; i < 70; i++) {
+      lines.get(`${i}`)
+      lines.range({ limit: 2, from: `${i}` })
+    }
+  }
+  const code = { ...codeOf(define({ check })), memories: new Map() }
+  const outputs = ['a/k', 'a/k', 'a/k', 'a/'].map((from) =>
+    checkRows(code, { page: pageOf(from, 'a/k\0', record(LINES)), context: [] }),
+  )
+  assert.deepEqual(seen, [undefined, undefined, 2, undefined])
+  assert.deepEqual(
+    outputs.map(({ keepsPosition }) => keepsPosition),
+    [false, true, true, true],
+  )
+  assert.deepEqual(
+    outputs[0]?.misses.map(({ limit }) => limit),
+    [...Array(60).fill(1), ...Array(4).fill(2)],
+  )
+})
+
+test("a kind's own check fails for a row that does not fit, even if it catches the exception", () => {
+  type Context = { collections: { lines: Map<string, number> } }
+  const check = (_: unknown, { collections }: Context) =>
+    assert.throws(() => collections.lines.get('x'))
+  assert.match(
+    problems([record(LINES), line(2, '""')], define({ check })),
+    /^check of k: the row "x"/,
+  )
 })
