@@ -202,6 +202,7 @@ const PACKAGES = {
     'sim/engine/faults',
     'src/actors/index.ts',
     'src/actors/durable',
+    'src/api/deploy/service.ts',
     'src/cli/service/environment.ts',
     'bench/actors.ts',
   ],

@@ -63,8 +63,7 @@ export function partOf(file: string): Part | undefined {
 }
 
 /** A core would be idle if one of these came last. */
-const LONGEST =
-  /\/(pack|shop|vmc|web-examples|turnover|runs\.slow|durable\.slow|costly-shapes)\.test/
+const LONGEST = /\/(pack|web-examples|runs\.slow|durable\.slow|costly-shapes)\.test/
 
 export const longestFirst = (files: readonly string[]): string[] =>
   files.toSorted((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)))

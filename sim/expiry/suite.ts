@@ -3,7 +3,11 @@
  * lifetimes, because the clocks are set ahead while all clients sleep. Faults strike at those moments.
  */
 
+import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
+import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
+import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
+import { parseRow } from '../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS } from '../../src/core/durable/limits.ts'
 import { expiryMsOf } from '../../src/core/durable/session-rows.ts'
 import { type ActorDefinition, userShards } from '../../src/runtime/index.ts'
@@ -23,6 +27,8 @@ const NEAR = 'expiry.near'
 /** A wrong clock may change when something expires. */
 const FAULTS = [...NODE_FAULTS.filter((kind) => kind !== 'clock'), 'lose-calls'] as const
 const THINK_TIME_US = 30_000
+/** After so many rounds of sweeps, each with time to finish, no session has a row. */
+const [MAX_ROUNDS, ROUND_MS] = [3, DURABLE_LIMITS.resultsMs + 5000]
 
 export function generateExpirySchedule(seed: number, operations = 6): Schedule {
   const shape = { name: 'expiry', nodes: 3, clients: 3, operations, faults: FAULTS, intensity: 3 }
@@ -41,6 +47,8 @@ export function generateExpirySchedule(seed: number, operations = 6): Schedule {
 
 export class ExpirySuite extends UserSuite<undefined> {
   readonly #plan: Plan
+  /** The latest version of each row of a session. */
+  readonly #sessionRows = new Map<KeyText, { commitTs: bigint; exists: boolean }>()
 
   constructor(sim: Simulation) {
     const plan: Plan = {
@@ -52,8 +60,15 @@ export class ExpirySuite extends UserSuite<undefined> {
       onNear: () => sim.world.mark(NEAR, 'n1'),
       onSeen: (subject, stage) => sim.world.mark(`expiry.${subject}.${stage}`, 'n1'),
     }
-    super(sim, { actors: [till, register], workload: (context) => workload(context, plan) })
+    super(sim, {
+      actors: [till, register],
+      workload: (context) => workload(context, plan),
+      check: async ({ sleep }) => {
+        for (let round = 0; round < MAX_ROUNDS; round++) await sleep(ROUND_MS)
+      },
+    })
     this.#plan = plan
+    this.committed.onWrite = (key, value) => this.#noteRow(key, value)
   }
 
   /** With small pages, a sweep takes several commits. */
@@ -65,6 +80,16 @@ export class ExpirySuite extends UserSuite<undefined> {
   override checkHistory(): Violation[] {
     if (this.sim.violations.length > 0) return []
     const { timesMs = {} } = Object(this.committed.get('register/all')?.state)
-    return checkLifetimes(this.#plan.sightings, timesMs)
+    const left = [...this.#sessionRows.values()].filter(({ exists }) => exists).length
+    const unswept = { invariant: 'expiry.unswept', message: `${left} rows of sessions are left` }
+    return [...checkLifetimes(this.#plan.sightings, timesMs), ...(left > 0 ? [unswept] : [])]
+  }
+
+  #noteRow(stored: Bytes, value: Bytes): void {
+    const { key, commitTs } = versionOf(stored)
+    const known = this.#sessionRows.get(keyText(key))
+    if (parseRow(key).type !== 'session' || (known && known.commitTs > commitTs)) return
+    const exists = readVersionRow([stored, value]).kind === 'put'
+    this.#sessionRows.set(keyText(key), { commitTs, exists })
   }
 }

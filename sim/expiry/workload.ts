@@ -36,6 +36,7 @@ interface Sale {
   readonly key: string
   readonly order: Order
   readonly options: { readonly callId: string } | { readonly idempotencyKey: string }
+  readonly sentMs: number
   /** The first that has arrived. */
   receipt?: Receipt
 }
@@ -59,7 +60,7 @@ function salesOf({ random, nowMs }: Context, subject: Subject, name: string): Sa
     const session = composeTs(nowMs() - SLACK_MS, random.below(2 ** 18))
     const options =
       subject === 'key' ? { idempotencyKey: id } : { callId: `${session.toString(16)}-1` }
-    return { subject, key, order, options }
+    return { subject, key, order, options, sentMs: nowMs() }
   })
 }
 
@@ -80,7 +81,7 @@ class Visit {
     const startMs = nowMs()
     for (const sale of this.#sales) await this.#see(sale, () => this.#call(sale))
     const soldMs = this.#sales[0]?.receipt?.atMs ?? startMs
-    await this.#sleepUntil(startMs + leastMs - 2 * SLACK_MS)
+    await this.#sleepUntil(startMs + leastMs - SLACK_MS - 2 * LEAD_MS)
     await this.#lookAtAll()
     if (subject !== 'session' && subject !== 'deleted') await this.#lookAround(soldMs + mostMs)
     else await this.#followSweeps()
@@ -145,6 +146,7 @@ class Visit {
         subject,
         id: order.id,
         renewedBy,
+        sentMs: sale.sentMs,
         fromMs,
         toMs: nowMs(),
         foundMs,

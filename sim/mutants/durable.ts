@@ -300,6 +300,15 @@ export const EXPIRY = [
     edit('core/durable/session-rows.ts', 'round < sessionRows.round', 'round <= sessionRows.round'),
   ),
   mutant(
+    'actor-sweep-leaves-rows',
+    'the rows of sessions are deleted',
+    edit(
+      'core/durable/session-rows.ts',
+      'rows.set(sessionRow(rows.actor, session.id), undefined)',
+      '',
+    ),
+  ),
+  mutant(
     'actor-deletion-forgets-sessions',
     "a call is applied once after its actor's deletion has expired",
     edit('core/durable/session-rows.ts', '...evict(record, 0), ', 'sessions: [], '),

@@ -78,6 +78,8 @@ export class RecordingClient extends ActorClient {
   readonly #results = new Set<{ readonly actor: string }>()
   /** Those that faults do not explain. */
   readonly #failures: { readonly promise: Awaited<unknown>; readonly error: unknown }[] = []
+  /** The sleeps that may not have been awaited. */
+  readonly #newSleeps = new Set<Awaited<void>>()
   /** As in `add on cart/ada`. */
   readonly #calls = new Set<{ readonly name: string }>()
   #sleeps = 0
@@ -126,6 +128,24 @@ export class RecordingClient extends ActorClient {
   get ignoredErrors(): unknown[] {
     if (this.#hasCrashed) return []
     return this.#failures.filter(({ promise }) => !promise.isAwaited).map(({ error }) => error)
+  }
+
+  /** Whether it has called `sleep`, and gone on at once. */
+  get hasIgnoredSleep(): boolean {
+    return !this.#hasCrashed && [...this.#newSleeps].some(({ isAwaited }) => !isAwaited)
+  }
+
+  /** Whether only the start of another operation, or the end of the workload, would end the current one. */
+  get isInOperation(): boolean {
+    return this.#setup.operations.isOpen
+  }
+
+  /** Returns the promise that a user's code gets for a sleep. */
+  handOutSleep(sleep: Promise<void>): Promise<void> {
+    for (const each of this.#newSleeps) if (each.isAwaited) this.#newSleeps.delete(each)
+    const promise = Awaited.of(sleep)
+    this.#newSleeps.add(promise)
+    return promise
   }
 
   /** Describes the replies and results that have yet to come. */

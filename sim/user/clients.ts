@@ -53,7 +53,7 @@ export class Clients {
       onCrash: () => tasks.abandon(workloadOf(name)),
     })
     this.#clients.push({ name, client, operations })
-    const sleep = (us: number): Promise<void> => client.sleep(us)
+    const sleep = (us: number): Promise<void> => client.handOutSleep(client.sleep(us))
     const services = simulatedServices(calendar.nowMs, () => operations.current.random, sleep)
     const browser: ClientContext['browser'] = (user) => {
       const id = childId(operations.current.id, 'browser', operations.current.browsers++)
@@ -91,10 +91,12 @@ export class Clients {
     return this.#clients.find(({ name }) => task === name || task === workloadOf(name))?.client
   }
 
-  /** Fails the run if a call has failed, and no code has looked at its outcome. */
-  reportIgnoredErrors(): void {
+  /** Fails the run if a call has failed or a sleep has begun, and no code has waited for it. */
+  reportIgnored(): void {
     for (const { client } of this.#clients) {
-      const step = { invariant: 'ignored-error', name: 'a call that was not awaited' }
+      const step = { invariant: 'not-awaited', name: 'a call that was not awaited' }
+      if (client.hasIgnoredSleep)
+        this.#options.tasks.report({ ...step, name: 'a sleep()' }, 'was not awaited')
       for (const error of client.ignoredErrors) this.#options.tasks.reportThrown(step, error)
     }
   }

@@ -45,6 +45,8 @@ const FUNCTIONS: Rule = [
 ]
 const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a path']
 
+const ALLOWED = ['dead-letters', 'exceptions', 'invalid-calls']
+
 const RULES: Readonly<Record<keyof Options, Rule>> = {
   name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],
   actors: [(value) => Array.isArray(value) && value.length > 0, 'a list of actor definitions'],
@@ -56,9 +58,8 @@ const RULES: Readonly<Record<keyof Options, Rule>> = {
     '{ from: [the old durable actors] }',
   ],
   allow: [
-    (value) =>
-      Array.isArray(value) && value.every((each) => ['dead-letters', 'exceptions'].includes(each)),
-    "a list with 'dead-letters', 'exceptions' or both",
+    (value) => Array.isArray(value) && value.every((each) => ALLOWED.includes(each)),
+    `a list with some of ${ALLOWED.join(', ')}`,
   ],
   nodes: integer(1, 7),
   clients: integer(1, 64),

@@ -1,5 +1,6 @@
 /** A unit test of actors: one run on the model, with one client and no faults. */
 
+import { must } from '../../src/base/assert.ts'
 import { runSuite } from '../engine/run.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { Phase } from '../engine/suite.ts'
@@ -67,18 +68,18 @@ class ScenarioSuite extends UserSuite<undefined> {
   /** There is only one run, so it can afford a frequent timer during a long sleep. */
   protected override readonly eventLimit = { events: 200_000, advice: 'sleep for less' }
   protected override readonly expiresRuns = true
+  protected override readonly hasOperations = false
 
   contextOf({ cluster, browser, random, nowMs, sleep }: ClientContext): ScenarioContext {
     const { states, rows } = this.checks.view(undefined, new Set())
-    const sleepAndCatchUp = async (ms: number): Promise<void> => {
-      await sleep(ms)
-      await catchUp(this.sim.world.scheduler, sleep)
-    }
+    const client = must(this.clients.of(WORKLOAD), 'the scenario has a client')
+    const sleepAndCatchUp = (ms: number): Promise<void> =>
+      client.handOutSleep(sleep(ms).then(() => catchUp(this.sim.world.scheduler, sleep)))
     return { cluster, browser, random, nowMs, states, rows, sleep: sleepAndCatchUp }
   }
 
   onReturned(): void {
-    this.clients.reportIgnoredErrors()
+    this.clients.reportIgnored()
     this.requireAwaited({ invariant: 'workload', name: WORKLOAD })
   }
 

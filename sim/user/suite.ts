@@ -71,6 +71,8 @@ export class UserSuite<Shared> implements Suite {
   }
   /** Faults and the end of a run skip any amount of time, but its checks must see every run of a workflow. */
   protected readonly expiresRuns: boolean = false
+  /** Whether the user's code calls `running()`. */
+  protected readonly hasOperations: boolean = true
   protected readonly committed: CommittedStates = new CommittedStates({
     onRecord: (...commit) => {
       this.#runs.onRecord(...commit)
@@ -324,7 +326,7 @@ export class UserSuite<Shared> implements Suite {
         this.#checkInvariants([])
         const result = await this.#options.check?.(checkContext)
         if (result === false) this.#tasks.report(step, 'returned false')
-        this.clients.reportIgnoredErrors()
+        this.clients.reportIgnored()
         this.requireAwaited(step)
       })
       yield this.returned()
@@ -338,7 +340,10 @@ export class UserSuite<Shared> implements Suite {
   protected requireAwaited(step: UserStep): void {
     const [pending] = this.clients.of(step.name)?.pending() ?? []
     if (pending === undefined) return
-    this.#tasks.report(step, `returned before ${pending} had come; await the call`)
+    this.#tasks.report(
+      step,
+      `returned before ${pending} had come; await it, or end the wait with its signal`,
+    )
   }
 
   protected beforeSettling(): Phase[] {
@@ -415,7 +420,9 @@ export class UserSuite<Shared> implements Suite {
         // The pending work of an export is a test even without calls.
         ...((!this.#options.from || ofWorkload.length > 0) &&
           workloadTotals(ofWorkload, isWrite, lateFaults.length)),
-        ...(this.#isCustom && acceptedTotals(ofWorkload)),
+        ...(this.#isCustom &&
+          !this.#options.allow?.includes('invalid-calls') &&
+          acceptedTotals(ofWorkload)),
         ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.checks.reached),
       },
       ...(this.#isCustom && {
@@ -592,7 +599,11 @@ export class UserSuite<Shared> implements Suite {
     const waits = client?.waits() ?? []
     if (client === undefined || waits.length === 0) return ''
     const states = this.checks.describe(this.#upgrade.merged, client.awaitedActors)
-    return `\n  It waits for ${waits.join(', or ')}.${states}`
+    const mayListen = client.isInOperation && client.pending().length === 0 && this.hasOperations
+    const advice = mayListen
+      ? '\n  To listen for ever, first call running() until it returns false.'
+      : ''
+    return `\n  It waits for ${waits.join(', or ')}.${states}${advice}`
   }
 
   #checkInvariants(changed: readonly string[]): void {

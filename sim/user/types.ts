@@ -111,8 +111,8 @@ export interface SimulationOptions<Shared = unknown> {
   readonly from?: string
   /** The code that runs `setup`. Each run replaces it with `actors` at some time, and may run both side by side. */
   readonly upgrade?: { readonly from: readonly DurableActor[] }
-  /** What does not fail a run: dead letters, or a handler's exceptions other than `ApplicationError`. */
-  readonly allow?: readonly ('dead-letters' | 'exceptions')[]
+  /** What does not fail a run: dead letters, a handler's exceptions other than `ApplicationError`, or that all calls of a handler are invalid. */
+  readonly allow?: readonly ('dead-letters' | 'exceptions' | 'invalid-calls')[]
   /** At the cluster level, from 1 to 7. Default: 3. */
   readonly nodes?: number
   /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
@@ -132,7 +132,7 @@ export interface SimulationOptions<Shared = unknown> {
   readonly stageLimitMs?: number
   /** Runs once, before the generated faults. It returns the value of `shared`. */
   setup?(context: ClientContext): Shared | Promise<Shared>
-  /** Runs once per client, during the faults. The run fails if it throws, or if it never ends an operation. */
+  /** Runs once per client, during the faults. The run fails if it throws, or waits for ever while `running()` was last true. */
   workload(context: WorkloadContext<NoInfer<Shared>>): Promise<unknown>
   /**
    * By name, what runs instead of each effect's `run`, once `setup` has returned. A fake throws to fail its attempt,

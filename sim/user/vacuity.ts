@@ -100,7 +100,7 @@ export class Vacuity {
     }
     const [wrong] = Object.entries(this.#accepted.counts()).find(([, count]) => count === 0) ?? []
     if (wrong !== undefined && this.#runs > 1)
-      return `every call of ${wrong} was invalid or not found; await the calls and rethrow their errors to see why`
+      return `every call of ${wrong} was invalid or not found; rethrow their errors to see why, or set allow: ['invalid-calls']`
     if (this.#hasTimelyFaults) return undefined
     return 'a step in faults fires after the workloads have returned; move it, or raise operations'
   }

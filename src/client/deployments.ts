@@ -37,6 +37,8 @@ export interface DeployResult {
   readonly isUnchanged: boolean
   /** Each node is `running`, `down` or `failed`. The last two keep trying by themselves. */
   readonly nodes: readonly NodeProgress[]
+  /** The version of zod with which the code runs, such as `4.6`. A node of 0.3.0 leaves it empty. */
+  readonly zod: string
   /** Undefined if there was no check. */
   readonly check: CheckReport | undefined
 }
@@ -106,12 +108,12 @@ export class Deployments {
     const nodes = new Map<string, NodeProgress>()
     let report: CheckReport | undefined
     try {
-      for await (const { progress, deployment, isUnchanged, check } of responsesOf(
+      for await (const { progress, deployment, isUnchanged, check, zod } of responsesOf(
         stream,
         IDLE_MS,
       )) {
         if (deployment)
-          return { deployment, isUnchanged, nodes: [...nodes.values()], check: report }
+          return { deployment, isUnchanged, nodes: [...nodes.values()], check: report, zod }
         report = check ?? report
         if (check) options.onCheck?.(check)
         if (progress === undefined || nodes.get(progress.node)?.state === progress.state) continue

@@ -273,6 +273,24 @@ export default defineDurableActor({ kind: 'caller', state: z.object({}), handler
     assert.deepEqual([code, stderr], [0, ''])
   })
 
+  it('warns if a project has another zod than the nodes', async () => {
+    const zod = join(directory, 'newer/node_modules/zod')
+    mkdirSync(zod, { recursive: true })
+    writeFileSync(join(zod, 'package.json'), '{ "version": "4.99.1" }')
+    writeFileSync(join(directory, 'newer/caller.mjs'), "export { default } from '../caller.mjs'")
+    const { client } = readReady(directory)
+    const { code, stderr } = await plasma(
+      'deploy',
+      'newer/caller.mjs',
+      '--check',
+      'only',
+      '-e',
+      client,
+    )
+    assert.match(stderr, /with zod 4\.2, but the project has 4\.99.* npm install zod@4\.2\n/)
+    assert.equal(code, 0)
+  })
+
   it('provides type declarations for the clients and workflows', async () => {
     const program = `import { connect } from 'plasma-cluster/chainfire'
 import { connect as connectFlare } from 'plasma-cluster/flare'

@@ -2,12 +2,12 @@
 
 import { availableParallelism } from 'node:os'
 import { Command, InvalidArgumentError } from 'commander'
-import { changedLines, changedSince } from '../changed/git.ts'
+import { changedLines, changedSince, isCommit } from '../changed/git.ts'
 import { selectTests } from '../changed/select.ts'
 import { MAX_LANES } from '../parts.ts'
 import { measure } from './baseline.ts'
 import { printCoverage } from './coverage.ts'
-import { modulesIn, ROOT, readSource } from './files.ts'
+import { filesIn, modulesIn, ROOT, readSource } from './files.ts'
 import { describeFates, type MutateOptions, runMutations } from './mutate.ts'
 import { type Mutation, mutationsOf, sample } from './mutations.ts'
 import { lineOf } from './syntax.ts'
@@ -50,7 +50,22 @@ async function trialsFor(files: readonly string[], seeds: number): Promise<Trial
   return [...tests.map(testFile), ...simulatorRuns(seeds, needsActors)]
 }
 
+function checkArguments(paths: readonly string[], { tests = [], changed }: Flags): void {
+  const modules = modulesIn(['src', 'apps', 'sim'])
+  for (const path of paths.filter(
+    (each) => !modulesIn([each]).some((file) => modules.includes(file)),
+  ))
+    program.error(`${path} has no source; give a path relative to the repository`)
+  for (const test of tests.filter(
+    (each) => !each.endsWith('.test.ts') || filesIn(each)[0] !== each,
+  ))
+    program.error(`${test} is no test file; give a path relative to the repository`)
+  if (changed !== undefined && !isCommit(ROOT, changed))
+    program.error(`there is no commit ${changed}`)
+}
+
 async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
+  checkArguments(paths, flags)
   const all = mutationsIn(modulesIn(paths.length > 0 ? paths : MUTATED), flags.changed)
   if (all.length === 0) program.error('those paths and lines have no code to change')
   const named = (name: string): Mutation =>
@@ -63,6 +78,7 @@ async function mutants(paths: readonly string[], flags: Flags): Promise<void> {
   const files = [...new Set((flags.only ? chosen : all).map(({ file }) => file))]
   const trials = flags.tests?.map(testFile) ?? (await trialsFor(files, flags.seeds))
   const measured = await measure(trials, files, flags.jobs)
+  if (measured.length === 0) program.error('no test passes without a mutant')
   console.log(describeFates(await runMutations(chosen, measured, flags)))
 }
 
@@ -92,5 +108,5 @@ subcommand('mutants', 'make small random changes, and list those that no test or
   .action(mutants)
 
 // Tests run in process groups of their own, which are killed on exit.
-process.on('SIGINT', () => process.exit(130))
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130))
 await program.parseAsync()

@@ -79,7 +79,11 @@ function preceding({ start }: Place, blocks: readonly Place[]): number[] {
   if (block === undefined) return []
   const base = block.node.span.start - block.start
   const statements = block.node.stmts as readonly SyntaxNode[]
-  return statements.map(({ span }) => span.start - base).filter((each) => each <= start)
+  // The count of a declared function is that of its calls.
+  return statements
+    .filter(({ type }) => type !== 'FunctionDeclaration')
+    .map(({ span }) => span.start - base)
+    .filter((each) => each <= start)
 }
 
 function changesAt(place: Place, text: string): Change[] {

@@ -3,4 +3,5 @@
 import { readFileSync } from 'node:fs'
 import { replaceSources } from '../../sim/mutants/sources.ts'
 
-replaceSources(JSON.parse(readFileSync(`${process.env.PLASMA_TEST_SOURCES}`, 'utf8')))
+const file = process.env.PLASMA_TEST_SOURCES
+if (file !== undefined) replaceSources(JSON.parse(readFileSync(file, 'utf8')))

@@ -14,7 +14,7 @@ import { blocksOf } from '../../sim/mutants/sources.ts'
 import type { SimulatorThread, ThreadOptions, ThreadResult } from '../../sim/mutants/thread.ts'
 import { SUITES, scheduleForSeed } from '../../sim/suites.ts'
 import { NODE_FLAGS, partOf } from '../parts.ts'
-import { digestOf, filesIn, ROOT, readSource } from './files.ts'
+import { digestOf, filesIn, modulesIn, ROOT, readSource } from './files.ts'
 
 /** Where trials run one after another, all with the same sources. */
 export interface Lane {
@@ -78,15 +78,19 @@ export const quickTests = (): string[] =>
     return part?.quick === true && part.needsBuild !== true
   })
 
+/** Any of them may change what a test executes. */
+const HELPERS = digestOf(...modulesIn(['test']))
+
 export const testFile = (file: string): Trial => ({
   name: file,
-  version: digestOf(file),
+  version: digestOf(file) + HELPERS,
   run: (lane, limitSeconds) => runTestFile(file, lane, limitSeconds),
 })
 
 async function runTestFile(file: string, lane: Lane, limitSeconds: number): Promise<Outcome> {
   const { sources, coverage = [] } = lane.options
   const directory = mkdtempDisposableSync(join(tmpdir(), 'plasma-trial-'))
+  process.on('exit', directory.remove)
   const [counts, replaced] = [join(directory.path, 'counts'), join(directory.path, 'sources.json')]
   mkdirSync(counts)
   writeFileSync(replaced, JSON.stringify(sources ?? {}))
@@ -96,6 +100,8 @@ async function runTestFile(file: string, lane: Lane, limitSeconds: number): Prom
     TMPDIR: directory.path,
     PLASMA_TEST_LANE: `${lane.number}`,
     PLASMA_TEST_SOURCES: replaced,
+    // Also for the processes that the test starts.
+    NODE_OPTIONS: `--import=${import.meta.resolve('./replace-sources.ts')}`,
     // It would make the test report to a parent, in a binary format.
     NODE_TEST_CONTEXT: undefined,
     // V8 does not count the blocks of code that comes from the cache.
@@ -107,14 +113,14 @@ async function runTestFile(file: string, lane: Lane, limitSeconds: number): Prom
   const results = readdirSync(counts).flatMap(
     (name) => JSON.parse(readFileSync(join(counts, name), 'utf8')).result,
   )
+  process.off('exit', directory.remove)
   directory.remove()
   return { failure, blocks: blocksOf(results, coverage) }
 }
 
 /** Ends the process and all its children as soon as a test fails. */
 async function firstFailure(file: string, env: NodeJS.ProcessEnv, limitSeconds: number) {
-  const hook = `--import=${import.meta.resolve('./replace-sources.ts')}`
-  const flags = [...NODE_FLAGS, hook, '--max-old-space-size=2048', '--test-reporter=tap']
+  const flags = [...NODE_FLAGS, '--max-old-space-size=2048', '--test-reporter=tap']
   const child = spawn(process.execPath, [...flags, file], {
     cwd: ROOT,
     env,
@@ -129,10 +135,10 @@ async function firstFailure(file: string, env: NodeJS.ProcessEnv, limitSeconds: 
   }
   createInterface({ input: child.stdout }).on('line', (line) => {
     const name = /^ *not ok \d+ - (.*)/.exec(line)?.[1]
-    if (name !== undefined) fail(name)
+    if (name !== undefined && !/# TODO\b/.test(name)) fail(name)
   })
   const timer = setTimeout(fail, 1000 * limitSeconds, `no result after ${limitSeconds} s`)
-  process.on('exit', kill)
+  process.prependListener('exit', kill)
   const [code, signal] = await once(child, 'close')
   process.off('exit', kill)
   clearTimeout(timer)

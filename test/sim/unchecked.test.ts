@@ -125,6 +125,14 @@ for (const [name, place] of Object.entries(PLACES)) {
       }
     })
 
+    it('fails if it does not await a sleep', async () => {
+      const steps: Steps = async ({ cluster, sleep }) => {
+        void sleep(1000)
+        await cluster.actor(bell, 'a').wind()
+      }
+      await assert.rejects(place(steps), /a sleep\(\) was not awaited/)
+    })
+
     it('may wait for the outcome of a call later', async () => {
       await place(async ({ cluster, sleep }) => {
         const refused = cluster.actor(bell, 'a').refuse()
@@ -142,6 +150,8 @@ it('a workload that waits for a result fails also outside an operation', async (
 })
 
 it('a workload may listen for ever outside its operations', async () => {
+  const within = inOperation(({ cluster }) => cluster.subscribe(bell, 'a').next())
+  await assert.rejects(run({ workload: within }), /first call running\(\) until it returns false/)
   await run({
     async workload({ cluster, running }) {
       while (running()) await cluster.actor(bell, 'a').wind()
@@ -172,7 +182,7 @@ it('the last step fails if it returns before the outcome of a call', async () =>
       .actor(bell, 'a')
       .wind()
       .then(() => assert.fail())
-  const expected = /returned before the reply to wind on bell\/a had come; await the call/
+  const expected = /returned before the reply to wind on bell\/a had come; await it/
   await assert.rejects(scenario({ actors }, steps), expected)
   await assert.rejects(run({ check: steps }), expected)
 })
@@ -192,6 +202,7 @@ it('a simulation fails if a workload hides that it calls a handler wrongly', asy
     await cluster.call('bell', 'a', 'set', 'soon').catch(() => {})
   })
   await assert.rejects(run({ workload }), /every call of bell\.set was invalid or not found/)
+  await run({ workload, allow: ['invalid-calls'] })
 })
 
 it('a sometimes condition must hold also if there is one seed', async () => {

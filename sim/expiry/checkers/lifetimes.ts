@@ -27,6 +27,8 @@ export interface Sighting {
   readonly id: string
   /** The calls from the last of which its lifetime counts. */
   readonly renewedBy: readonly string[]
+  /** Of the first attempt of the call. */
+  readonly sentMs: number
   readonly fromMs: number
   readonly toMs: number
   /** The time of the call as the client was told it. Undefined if it was told that this has expired. */
@@ -47,7 +49,7 @@ export function checkLifetimes(
 }
 
 function judge(
-  { subject, fromMs, toMs, foundMs }: Sighting,
+  { subject, sentMs, fromMs, toMs, foundMs }: Sighting,
   appliedMs: readonly number[],
   renewedMs: number,
 ): [rule: string, problem: string] | undefined {
@@ -58,8 +60,10 @@ function judge(
   if (appliedMs.some((atMs, i) => i > 0 && atMs - Number(appliedMs[i - 1]) < restMs))
     return ['once', `was applied at ${appliedMs.join(' and at ')}`]
   if (foundMs === undefined) {
-    const isEarly = firstMs !== undefined && toMs < firstMs + leastMs - SLACK_MS
-    return isEarly ? ['early', `was gone after ${toMs - firstMs} ms`] : undefined
+    // A call that was lost may be refused later, but not at once.
+    const sinceMs = firstMs ?? sentMs - SLACK_MS
+    const isEarly = toMs < sinceMs + leastMs - SLACK_MS
+    return isEarly ? ['early', `was gone after ${toMs - sinceMs} ms`] : undefined
   }
   if (!appliedMs.includes(foundMs)) return ['lost', `was not applied at ${foundMs}, as was said`]
   const isLate = fromMs > Math.max(foundMs, renewedMs) + mostMs + SLACK_MS

@@ -1,5 +1,6 @@
 /** `plasma.v1.Deployments`. The node that gets a request coordinates it, and keeps nothing that a crash could lose. */
 
+import { z } from 'zod'
 import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
 import { VERSION_0_3 } from '../../base/versions.ts'
@@ -42,7 +43,9 @@ const NO_RESPONSE = {
   deployment: undefined,
   isUnchanged: false,
   check: undefined,
+  zod: '',
 }
+const ZOD = `${z.core.version.major}.${z.core.version.minor}`
 const CHECKS = ['', 'quick', 'all', 'only', 'skip']
 
 const statusOf = ({ reason, text }: Problem): Status =>
@@ -125,7 +128,7 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   )
   if (!record.ok) return record
   await following
-  call.send({ ...NO_RESPONSE, deployment: record.value.history.at(-1), isUnchanged })
+  call.send({ ...NO_RESPONSE, deployment: record.value.history.at(-1), isUnchanged, zod: ZOD })
   return record
 }
 

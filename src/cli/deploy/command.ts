@@ -1,5 +1,6 @@
 /** `plasma deploy`: deploys durable actors to a running cluster, lists the deployments, and rolls back. */
 
+import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { createLogUpdate } from 'log-update'
 import {
@@ -15,6 +16,7 @@ import { useLocalNode } from '../local-node.ts'
 import { EXIT, escapeText, formatSize, type Output, printNotice } from '../output.ts'
 import { type ClusterFlags, connectOptionsOf, withClusterFlags, withSession } from '../session.ts'
 import { bundleActors } from './bundle.ts'
+import { zodOfProject } from './shared-zod.ts'
 import { describeWarning } from './warnings.ts'
 
 interface Flags extends ClusterFlags {
@@ -47,10 +49,11 @@ export function defineCommand(deploy: Command): void {
         // Before the deployment, because they may explain its failure.
         for (const warning of warnings)
           console.error(`plasma: warning: ${describeWarning(warning)}`)
-        await run(out, flags, async (options) => ({
-          ...(await client.deployments.deploy(bundle, options)),
-          warnings,
-        }))
+        await run(out, flags, async (options) => {
+          const result = await client.deployments.deploy(bundle, options)
+          warnOfOtherZod(zodOfProject(resolve(file)), result.zod)
+          return { ...result, warnings }
+        })
       }, uploadOptionsOf),
     )
   deploy
@@ -141,4 +144,12 @@ function report(out: Output, result: DeployResult, isOnlyCheck: boolean): void {
     console.error(`plasma: ${node} does not run it: ${escapeText(error)}`)
     process.exitCode = EXIT.unavailable
   }
+}
+
+function warnOfOtherZod(ofProject: string | undefined, ofNode: string): void {
+  if (!ofNode || !ofProject?.startsWith('4.') || ofProject === ofNode) return
+  console.error(
+    `plasma: warning: the nodes run this code with zod ${ofNode}, but the project has ${ofProject}, ` +
+      `so its schemas may accept other values than in its tests; run npm install zod@${ofNode}`,
+  )
 }

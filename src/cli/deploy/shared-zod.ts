@@ -20,7 +20,7 @@ export const sharedZod = (entry: string): Plugin => ({
   name: SHARED_ZOD,
   setup(build) {
     const own = manifestSeenFrom(entry)
-    if (own === undefined || !JSON.parse(readFileSync(own, 'utf8')).version.startsWith('4.')) return
+    if (!zodOfProject(entry)?.startsWith('4.')) return
     build.onResolve({ filter: /^zod\b/ }, ({ path, resolveDir }) => {
       const isOwn = path in MODULES && manifestSeenFrom(join(resolveDir, 'importer')) === own
       return isOwn ? { path, namespace: SHARED_ZOD } : undefined
@@ -30,6 +30,12 @@ export const sharedZod = (entry: string): Plugin => ({
     }))
   },
 })
+
+/** The version with which the project's tests run, such as `4.6`. */
+export function zodOfProject(entry: string): string | undefined {
+  const manifest = manifestSeenFrom(entry)
+  return manifest && /^\d+\.\d+/.exec(JSON.parse(readFileSync(manifest, 'utf8')).version)?.[0]
+}
 
 function manifestSeenFrom(file: string): string | undefined {
   try {

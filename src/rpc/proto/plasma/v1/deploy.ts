@@ -42,7 +42,11 @@ export interface DeployResponse {
     | undefined;
   /** The bundle was current already. */
   readonly isUnchanged: boolean;
-  readonly check: CheckReport | undefined;
+  readonly check:
+    | CheckReport
+    | undefined;
+  /** With the deployment: the version of zod on the node that answers, such as "4.6". */
+  readonly zod: string;
 }
 
 /** What the check has covered and found so far. */
@@ -317,7 +321,7 @@ export const DeployRequest: MessageFns<DeployRequest> = {
 };
 
 function createBaseDeployResponse(): DeployResponse {
-  return { progress: undefined, deployment: undefined, isUnchanged: false, check: undefined };
+  return { progress: undefined, deployment: undefined, isUnchanged: false, check: undefined, zod: "" };
 }
 
 export const DeployResponse: MessageFns<DeployResponse> = {
@@ -333,6 +337,9 @@ export const DeployResponse: MessageFns<DeployResponse> = {
     }
     if (message.check !== undefined) {
       CheckReport.encode(message.check, writer.uint32(34).fork()).join();
+    }
+    if (message.zod !== "") {
+      writer.uint32(42).string(message.zod);
     }
     return writer;
   },
@@ -380,6 +387,14 @@ export const DeployResponse: MessageFns<DeployResponse> = {
             }
 
             message.check = CheckReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.zod = reader.string();
             continue;
           }
         }
