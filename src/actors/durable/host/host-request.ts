@@ -40,9 +40,11 @@ export interface RequestOptions<Result> {
   readonly withdraws?: boolean
 }
 
+type JobQueue = Pick<Executor, 'hasSpaceFor' | 'submit' | 'withdraw'>
+
 export class HostRequest<Result> {
   readonly #context: Context
-  readonly #executor: Executor
+  readonly #executor: JobQueue
   readonly #usage: UserUsage
   readonly #options: RequestOptions<Result>
   readonly #results: (Result | undefined)[]
@@ -55,7 +57,7 @@ export class HostRequest<Result> {
 
   constructor(
     context: Context,
-    executor: Executor,
+    executor: JobQueue,
     usage: UserUsage,
     options: RequestOptions<Result>,
   ) {

@@ -1,0 +1,454 @@
+/** A thread's hosts over a region in memory, whose reads and commits fail when a test says so. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import { defineDurableHost } from '../../../src/actors/durable/host/actor.ts'
+import { BUSY, NOT_READY, UNDETERMINED } from '../../../src/actors/durable/host/region-client.ts'
+import { skipRows } from '../../../src/actors/durable/host/wake-index.ts'
+import type { HostProtocol } from '../../../src/actors/durable/protocol.ts'
+import { defineDurableActor, defineEffect, handler, z } from '../../../src/actors/index.ts'
+import type { NodeActorDeps } from '../../../src/actors/options.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import { VERSION_0_3, VERSIONS } from '../../../src/base/versions.ts'
+import type { RoutedCall } from '../../../src/core/durable/iam.ts'
+import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
+import { headerRow, parseRow, presenceRow, wakeRow } from '../../../src/core/durable/keys.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../../../src/core/durable/limits.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  NEW_RECORD,
+  numberRecord,
+} from '../../../src/core/durable/record.ts'
+import { initialRoster } from '../../../src/core/membership/roster.ts'
+import type { Actor } from '../../../src/runtime/index.ts'
+import { UNUSED_DEPS } from '../../support/node-deps.ts'
+import { unused } from '../../support/unused.ts'
+import {
+  callOf,
+  descriptorOf,
+  KIB,
+  MemoryRegion,
+  MIB,
+  NODE_OPTIONS,
+  recordingCaller,
+  TimedContext,
+  times,
+} from './scripted-host.ts'
+
+const pay = defineEffect({ name: 'pay', input: z.null(), output: z.string(), run: unused })
+
+type Indexes = Record<string, (state: { readonly n: number }) => number>
+
+const define = (indexes?: Indexes): DurableActor =>
+  defineDurableActor({
+    kind: 'k',
+    state: z.object({ n: z.number().default(0) }),
+    ...(indexes && { indexes }),
+    results: { paid: { of: pay, run() {} } },
+    timers: { ring: (state) => void state.n++ },
+    handlers: {
+      add: handler(z.any(), (state) => ++state.n),
+      arm: handler(z.number(), (_, ms, { setTimer }) => setTimer('ring', ms)),
+      large: handler(z.void(), () => 'x'.repeat(MIB - 2)),
+      buy: handler(z.void(), (_, __, { run }) => void run(pay, null, { onResult: 'paid' })),
+    },
+  })
+const PLAIN = define()
+const INDEXED = define({ n: ({ n }) => (n < 0 ? assert.fail('negative') : n) })
+
+interface Options extends Partial<NodeActorDeps> {
+  readonly limits?: Partial<DurableLimits>
+  readonly clusterVersion?: number
+  /** The region of an earlier thread. */
+  readonly after?: MemoryRegion
+}
+
+function setUp({ limits, clusterVersion = VERSIONS.max, after, ...deps }: Options = {}) {
+  const context = new TimedContext()
+  const region = new MemoryRegion(context)
+  for (const [row, { value }] of after?.rows ?? []) region.put(row, value)
+  const tokens: number[] = []
+  const actor = defineDurableHost(
+    { ...NODE_OPTIONS, durable: { ...DURABLE_LIMITS, ...limits } },
+    {
+      ...UNUSED_DEPS,
+      confirmedRoster: () => initialRoster('c', [], clusterVersion),
+      durableActors: [PLAIN],
+      startAttempt(_claim, _host, token) {
+        tokens.push(token)
+        return () => {}
+      },
+      ...deps,
+    },
+  ).create(context)
+  // A definition erases the protocol of the actors that it creates.
+  const { handlers }: Actor<HostProtocol> = actor as typeof actor & Actor<HostProtocol>
+  const { id } = descriptorOf()
+  /** Sends a request, and lets the thread do all that it can at once. */
+  const ask = (send: (caller: ReturnType<typeof recordingCaller>) => void): unknown[] => {
+    const caller = recordingCaller()
+    send(caller)
+    context.advance()
+    return caller.answers
+  }
+  const open = (descriptor = descriptorOf(), token = descriptor.epoch.version) =>
+    ask((caller) => handlers.open({ kind: 'open', descriptor, token }, caller))
+  const send = (...calls: RoutedCall[]) =>
+    ask((caller) => handlers['call-actors']({ kind: 'call-actors', region: id, calls }, caller))
+  const call = (row: string, name = 'add', input = '') => send(callOf(row, name, { input }))
+  const deliver = (name: string, input = '', to = 'a') => {
+    const messages = [{ sequence: 1, handler: name, input, task: 0 }]
+    const deliveries = [{ from: { kind: 'k', key: 's' }, to: { kind: 'k', key: to }, messages }]
+    return ask((caller) =>
+      handlers['deliver-messages']({ kind: 'deliver-messages', region: id, deliveries }, caller),
+    )
+  }
+  const seed = (row: string, n: unknown, rest?: Partial<ActorRecord>): void =>
+    region.put(
+      row,
+      actorRecord.encode({ ...NEW_RECORD, state: JSON.stringify({ n }), stateVersion: 1, ...rest }),
+    )
+  const recordOf = (row: string) => actorRecord.decode(region.rows.get(row)?.value ?? assert.fail())
+  const countOf = (row: string): unknown => JSON.parse(recordOf(row).state).n
+  const indexState = () => decodeIndexState('', (row) => region.rows.get(row)?.value)
+  /** Ends the faults, and checks that this is how long it takes until the host has recovered. */
+  const recoversAfter = (ms: number, isDone: () => boolean): void => {
+    region.faults = {}
+    context.advance(ms - 1)
+    assert.ok(!isDone(), 'it is too early')
+    context.advance(1)
+    assert.ok(isDone(), 'it is too late')
+  }
+  const rig = { context, region, actor, handlers, id, tokens, ask, open, send, call, deliver }
+  return { ...rig, seed, recordOf, countOf, indexState, recoversAfter }
+}
+
+const returned = (reply: string) => [[{ type: 'returned', reply }]]
+
+test('a new thread asks all shards for their regions, and serves one only while its host is open', () => {
+  const { context, region, actor, handlers, id, open, send, call } = setUp()
+  const reports = context.sent.filter(({ message }) => message.kind === 'report')
+  assert.deepEqual(
+    reports.map(({ to }) => to.key),
+    ['0', '1'],
+  )
+  const descriptor = descriptorOf(1, 'k/b', 'k/d')
+  assert.deepEqual(
+    [call('k/b'), open(descriptor), open(descriptor)],
+    [[NOT_READY], [true], [false]],
+  )
+  assert.deepEqual(call('k/b'), returned('1'))
+  const mixed = send(callOf('k/b', 'add'), callOf('k/d', 'add'))
+  assert.deepEqual(
+    [call('k/a'), mixed, send()],
+    times(3, () => [NOT_READY]),
+  )
+  assert.match(JSON.stringify(actor.inspect?.()), /"k\/b":{"state":{"n":1}.*"queuedJobs":0/)
+  region.faults = { commit: 'held' }
+  const [running, waiting] = [call('k/b'), call('k/b')]
+  handlers.close({ kind: 'close', region: id }, context.self)
+  assert.deepEqual([running, waiting, call('k/b')], [[UNDETERMINED], [NOT_READY], [NOT_READY]])
+  assert.deepEqual(actor.inspect?.(), { regions: {}, cacheBytes: 0 })
+})
+
+test('a host is opened again after 50 ms if it is stale or its header cannot be read, unless its region is gone', () => {
+  const { context, region, open, call, recoversAfter } = setUp()
+  const serves = () => call('k/a')[0] !== NOT_READY
+  region.faults = { get: BUSY }
+  open()
+  recoversAfter(50, serves)
+  region.faults = { commit: UNDETERMINED }
+  assert.deepEqual(call('k/a'), [UNDETERMINED])
+  recoversAfter(50, serves)
+  region.faults = { get: { reason: 'not-here' } }
+  open(descriptorOf(), 2)
+  region.faults = {}
+  context.advance(1000)
+  assert.deepEqual([serves(), open(descriptorOf(), 2)], [false, [true]])
+})
+
+test('a call that has not started, and a poll, are answered 500 ms before their request times out', () => {
+  const { context, region, handlers, id, ask, open, call } = setUp()
+  const waitMs = NODE_OPTIONS.limits.requestTimeoutMs - 500
+  const poll = {
+    kind: 'await-events',
+    region: id,
+    after: { host: 0, position: 0 },
+    waitMs: 60_000,
+  } as const
+  const awaitEvents = () => ask((caller) => handlers['await-events'](poll, caller))
+  open()
+  region.faults = { get: 'held' }
+  const [answers, notices] = [call('k/a'), awaitEvents()]
+  context.advance(waitMs - 1)
+  assert.deepEqual(answers, [])
+  context.advance(1)
+  region.faults = {}
+  assert.deepEqual([answers, call('k/a'), notices.length], [[[undefined]], returned('1'), 1])
+  const last = awaitEvents()
+  open(descriptorOf(), 2)
+  assert.deepEqual(last, [NOT_READY])
+})
+
+test("a call, a message and a report each count as 512 bytes and their text in their actor's queue", () => {
+  const text = JSON.stringify('x'.repeat(98))
+  type Rig = ReturnType<typeof setUp>
+  const reports = [{ actor: { kind: 'k', key: 'a' }, task: 1, attempt: 1, afterMs: 0, text }]
+  const report = ({ ask, handlers, id }: Rig) =>
+    ask((caller) =>
+      handlers['report-attempts']({ kind: 'report-attempts', region: id, reports }, caller),
+    )
+  for (const [bytes, send] of [
+    [612 + 'k/a'.length, ({ call }: Rig) => call('k/a', 'add', text)],
+    [612 + 'k/a\0ck/s'.length, ({ deliver }: Rig) => deliver('add', text)],
+    [612, report],
+  ] as const) {
+    for (const spare of [0, 1]) {
+      const rig = setUp({ limits: { actorQueueBytes: bytes + spare } })
+      rig.open()
+      rig.region.faults = { get: 'held' }
+      send(rig)
+      assert.equal(JSON.stringify(rig.call('k/a')).includes('overloaded'), spare === 0)
+    }
+  }
+})
+
+test('the calls whose replies would not fit in a response do not run', () => {
+  const { region, open, send } = setUp()
+  open()
+  const [outcomes] = send(...['a', 'b', 'c'].map((key) => callOf(`k/${key}`, 'large')))
+  assert.ok(Array.isArray(outcomes))
+  assert.equal(outcomes.filter(Boolean).length, 2)
+  assert.equal(region.keys('k/').filter((row) => row.length === 3).length, 2)
+})
+
+test('work without code waits until the shard has had its code for 30 s, and forever while a deployment cannot be loaded', () => {
+  for (const [hasFailed, codeAgeMs, deadLetters] of [
+    [false, 29_000, 1],
+    [false, 0, 0],
+    [true, 29_000, 0],
+  ] as const) {
+    const rig = setUp({ codeAgeMs, codeStatus: () => ({ running: 1, hasFailed }) })
+    const timers = [{ name: 'gone', id: '', dueMs: 1, repeat: '', attempts: 0 }]
+    rig.seed('k/a', 0, { timers, wakeMs: 1 })
+    rig.open()
+    assert.equal(rig.recordOf('k/a').deadLetters, 0)
+    rig.context.advance(11_000)
+    assert.equal(rig.recordOf('k/a').deadLetters, deadLetters)
+  }
+})
+
+test('a hand-over waits for the effects that are about to start, and then they report through the deployer', () => {
+  for (const [clusterVersion, outcome] of [
+    [VERSION_0_3, /"ok\\":true/],
+    [VERSION_0_3 - 1, /invalid-output/],
+  ] as const) {
+    const { context, region, handlers, tokens, ask, open, call } = setUp({ clusterVersion })
+    const handOver = () => ask((caller) => handlers['hand-over']({ kind: 'hand-over' }, caller))
+    open()
+    region.faults = { commit: 'held' }
+    call('k/a', 'buy')
+    assert.deepEqual(handOver(), [1])
+    region.faults = {}
+    assert.deepEqual([call('k/b', 'buy').length, tokens.length], [1, 1])
+    assert.deepEqual([handOver(), call('k/a')], [[0], [NOT_READY]])
+    const result = { type: 'returned', reply: `"${'x'.repeat(64 * KIB)}"` } as const
+    handlers['attempt-ended'](
+      { kind: 'attempt-ended', token: Number(tokens[0]), result },
+      context.self,
+    )
+    assert.equal(context.sent.at(-1)?.to.kind, 'deployer')
+    assert.match(JSON.stringify(context.sent.at(-1)?.message), outcome)
+  }
+})
+
+test('an effect that is suspended does not start', () => {
+  const suspensionOf: Options['suspensionOf'] = ({ handler }) =>
+    handler === 'pay' ? 'suspended' : undefined
+  const { context, tokens, open, call, recordOf } = setUp({ suspensionOf })
+  open()
+  call('k/a', 'buy')
+  context.advance(1000)
+  assert.deepEqual([tokens, recordOf('k/a').tasks], [[], 1])
+})
+
+test('a new host starts all effects that have found no place, however many pages they take', () => {
+  const first = setUp()
+  first.open()
+  first.ask((caller) => first.handlers.retire({ kind: 'retire' }, caller))
+  times(5, (n) => first.call(`k/${n}`, 'buy'))
+  const { tokens, open } = setUp({ after: first.region, limits: { pageRows: 2 } })
+  open()
+  assert.deepEqual([first.tokens.length, tokens.length], [0, 5])
+})
+
+test('timers run exactly when they are due, without a scan before, and within 5 s after the clock has jumped', () => {
+  const { context, region, open, call, countOf, recoversAfter } = setUp()
+  open()
+  call('k/a', 'arm', '60000')
+  call('k/b', 'arm', '7000')
+  call('k/c', 'arm', '8000')
+  region.queries.length = 0
+  recoversAfter(7000, () => region.queries.length > 0)
+  assert.equal(countOf('k/b'), 1)
+  recoversAfter(1000, () => countOf('k/c') === 1)
+  context.wallMs += 60_000
+  recoversAfter(5000, () => countOf('k/a') === 1)
+})
+
+test('a wake-up whose scan or commit fails is repeated after 200 ms', () => {
+  for (const faults of [{ scan: BUSY }, { commit: BUSY }]) {
+    const { context, region, open, call, countOf, recoversAfter } = setUp()
+    open()
+    call('k/a', 'arm', '10')
+    region.faults = faults
+    context.advance(10)
+    recoversAfter(200, () => countOf('k/a') === 1)
+  }
+})
+
+test('the pages of the wake-up index grow with the actors that are due, up to their limit', () => {
+  const { context, region, open, send, countOf } = setUp({ limits: { pageRows: 20 } })
+  open()
+  send(...times(40, (n) => callOf(`k/${n}`, 'arm', { input: '10' })))
+  region.queries.length = 0
+  context.advance(10)
+  assert.deepEqual(
+    region.queries.map((query) => 'limit' in query && query.limit),
+    [4, 12, 20, 20],
+  )
+  assert.ok(times(40, (n) => countOf(`k/${n}`)).every((n) => n === 1))
+})
+
+test('after a change of its range, a region has the entries of its own actors and no others, despite failures', () => {
+  for (const faults of [{ scan: BUSY }, { commit: BUSY }]) {
+    const { region, open, seed, recoversAfter } = setUp({ limits: { pageRows: 2 } })
+    const wakeMs = 9_000_000
+    seed('k/a', 0, { wakeMs })
+    seed('k/c', 0)
+    const kept = [headerRow(''), presenceRow('', 'k/c'), wakeRow('', wakeMs, 'k/c'), 'k/c\0t1']
+    const foreign = [
+      presenceRow('', 'k/z'),
+      wakeRow('', wakeMs, 'k/z'),
+      headerRow('k/b'),
+      wakeRow('k/b', wakeMs, 'k/c'),
+    ]
+    for (const row of [...kept, ...foreign]) region.put(row, numberRecord.encode(1))
+    region.faults = faults
+    open(descriptorOf(1, '', 'k/m', 2))
+    recoversAfter(
+      200,
+      () => numberRecord.decode(region.rows.get(headerRow(''))?.value ?? EMPTY) === 2,
+    )
+    assert.deepEqual(region.keys(), [...kept, 'k/a', 'k/c', wakeRow('', wakeMs, 'k/a')].sort())
+  }
+})
+
+test('one step of a rebuild writes 128 KiB of keys, and a region whose range is the same has none', () => {
+  const { region, open, seed, call } = setUp()
+  const keyLength = 512 - wakeRow('', 0, 'k/').length
+  times(300, (n) => seed(`k/${`${n}`.padEnd(keyLength, '.')}`, 0, { wakeMs: 9_000_000 }))
+  open()
+  call('k/a')
+  open(descriptorOf(), 2)
+  // Each commit also has the header.
+  assert.deepEqual(
+    region.commits.map(({ ops }) => ops.length - 1),
+    [0, 256, 44, 0, 1, 0],
+  )
+})
+
+test("a scan for records skips an actor's other rows and the region's own index entries", () => {
+  const skipped = ['k/a', 'k/a\0r1', 'k/b\0x1', 'k/c\0x1', 'k/b\0p1'].map((row) =>
+    skipRows(row, 'k/b'),
+  )
+  assert.deepEqual(skipped, ['k/a', 'k/a\0s', 'k/b\0y', 'k/c\0x1', 'k/b\0p1'])
+})
+
+/** Opens a host with an index on actors that have none, and holds its first scan for them. */
+function setUpBuild(values: readonly unknown[], options?: Options) {
+  const rig = setUp({ durableActors: [INDEXED], limits: { pageRows: 2 }, ...options })
+  rig.region.put(headerRow(''), numberRecord.encode(1))
+  for (const [n, value] of values.entries()) rig.seed(`k/${n}`, value)
+  rig.region.faults = { scan: 'held' }
+  rig.open()
+  const indexed = () =>
+    rig.region
+      .keys('\0x')
+      .map((row) => row.at(-1))
+      .join('')
+  return { ...rig, indexed, isBuilt: () => rig.indexState().built?.ids.length === 1 }
+}
+
+test('a step of a build whose scan or commit fails is repeated after 500 ms', () => {
+  for (const faults of [{ scan: BUSY }, { commit: BUSY }]) {
+    const { context, region, indexed, isBuilt, recoversAfter } = setUpBuild([5, 4, 3, 2, 1])
+    region.faults = faults
+    context.advance()
+    recoversAfter(500, isBuilt)
+    assert.equal(indexed(), '43210')
+    // New entries must wait while storage is short.
+    const adding = region.commits.filter(({ ops }) =>
+      ops.some(({ key }) => parseRow(key).type === 'entry'),
+    )
+    assert.deepEqual(
+      adding.map(({ freesSpace }) => freesSpace),
+      [false, false, false],
+    )
+  }
+})
+
+test('a build does not undo a call that was committed while its page was on the way', () => {
+  const { context, region, call, countOf, isBuilt } = setUpBuild([1], { limits: { cacheBytes: 0 } })
+  const replies: (() => void)[] = []
+  for (const request of context.requests) {
+    const { onResult } = request
+    request.onResult = (result) => replies.push(() => onResult(result))
+  }
+  region.faults = {}
+  context.advance()
+  call('k/0')
+  for (const reply of replies) reply()
+  context.advance()
+  assert.deepEqual([countOf('k/0'), isBuilt(), region.keys('\0x').length], [2, true, 1])
+})
+
+test('a build leaves out and counts the actors for which it fails, and logs the first', () => {
+  const suspensionOf: Options['suspensionOf'] = ({ key }) => (key === '3' ? 'suspended' : undefined)
+  const { context, region, indexed, isBuilt } = setUpBuild([-1, 'invalid', 1, 1], { suspensionOf })
+  region.faults = {}
+  context.advance()
+  assert.deepEqual([indexed(), isBuilt()], ['2', true])
+  assert.deepEqual(context.metrics['plasma_actor_reported_errors_total{kind="k"}'], [1, 1, 1])
+  assert.deepEqual(
+    context.log.records.map(({ msg }) => msg),
+    ['actor cannot be indexed'],
+  )
+})
+
+test('after a split, the left part shares its entries for a while, and then sweeps them page by page', () => {
+  const first = setUpBuild([0, 1, 2, 3, 4, 5])
+  first.region.faults = {}
+  first.context.advance(100)
+  const limits = { pageRows: 4, sharedEntriesMs: 3000 }
+  const { context, region, open, indexState, recoversAfter } = setUp({
+    after: first.region,
+    durableActors: [INDEXED],
+    limits,
+  })
+  const entries = () => region.keys('\0x').length
+  open(descriptorOf(1, '', 'k/1', 2))
+  context.advance(2999)
+  assert.deepEqual([entries(), indexState().split?.isLeft], [6, true])
+  region.faults = { scan: BUSY }
+  context.advance(1)
+  assert.deepEqual([entries(), indexState().split], [6, undefined])
+  recoversAfter(500, () => entries() === 3)
+  recoversAfter(1, () => entries() === 1)
+  recoversAfter(1, () => indexState().built?.isSwept === true)
+  const { length } = region.commits
+  context.advance(5000)
+  assert.equal(region.commits.length, length)
+})
