@@ -16,6 +16,8 @@ import { createFirstAdministrator, startIamCluster } from '../support/iam-cluste
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
 const SECONDS = process.env.PLASMA_LONG ? 60 : 30
+/** Large inputs share one budget, so on a slow machine an attack may wait long for its turn. */
+const MAX_SECONDS = 150
 /** The nodes and the attack share the cores of a noisy machine, so the test asserts no speed. */
 const TIMEOUT_MS = 30_000
 const NODES = [0, 1, 2]
@@ -92,10 +94,16 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   }
 
   const accounts = users.map((user) => ({ user, token: issuer.tokenOf(user) }))
-  const plan: Plan = { addresses, seconds: SECONDS, accounts }
+  const plan: Plan = {
+    addresses,
+    seconds: SECONDS,
+    maxSeconds: MAX_SECONDS,
+    expected: EXPECTED,
+    accounts,
+  }
   const ended = new AbortController()
   const args = [`${HOSTILE}/attack.ts`, JSON.stringify(plan)]
-  const attack = runProgram(process.execPath, args, { timeoutMs: 1000 * (SECONDS + 60) })
+  const attack = runProgram(process.execPath, args, { timeoutMs: 1000 * (MAX_SECONDS + 30) })
   const [{ stdout, stderr }, ...times] = await Promise.all([
     attack.finally(() => ended.abort()),
     ...operators.map(({ kv }) => keepAsking(ended.signal, () => kv.put('key', 'value'))),

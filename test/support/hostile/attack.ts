@@ -11,7 +11,11 @@ import { SHAPES } from './shapes.ts'
 
 export interface Plan {
   readonly addresses: readonly string[]
+  /** It goes on after these until it has got the expected answers, but at most for `maxSeconds`. */
   readonly seconds: number
+  readonly maxSeconds: number
+  /** By attack. */
+  readonly expected: Readonly<Record<string, readonly string[]>>
   /** Each attack takes its own. */
   readonly accounts: readonly { readonly user: string; readonly token: string }[]
 }
@@ -132,5 +136,10 @@ async function repeat(attack: () => Promise<void>): Promise<never> {
   for (;;) await Promise.all([attack(), sleep(100)])
 }
 
+const isComplete = (): boolean =>
+  Object.entries(plan.expected).every(([name, all]) => all.every((each) => answers[name]?.[each]))
+
 await sleep(1000 * plan.seconds)
+for (let seconds = plan.seconds; seconds < plan.maxSeconds && !isComplete(); seconds++)
+  await sleep(1000)
 process.stdout.write(JSON.stringify(answers), () => process.exit())
