@@ -52,14 +52,11 @@ async function trialsFor(files: readonly string[], seeds: number): Promise<Trial
 
 function checkArguments(paths: readonly string[], { tests = [], changed }: Flags): void {
   const modules = modulesIn(['src', 'apps', 'sim'])
-  for (const path of paths.filter(
-    (each) => !modulesIn([each]).some((file) => modules.includes(file)),
-  ))
-    program.error(`${path} has no source; give a path relative to the repository`)
-  for (const test of tests.filter(
-    (each) => !each.endsWith('.test.ts') || filesIn(each)[0] !== each,
-  ))
-    program.error(`${test} is no test file; give a path relative to the repository`)
+  const hasSource = (path: string) => modulesIn([path]).some((file) => modules.includes(file))
+  const isTest = (path: string) => path.endsWith('.test.ts') && filesIn(path)[0] === path
+  const advice = 'give a path relative to the repository'
+  for (const path of paths) if (!hasSource(path)) program.error(`${path} has no source; ${advice}`)
+  for (const path of tests) if (!isTest(path)) program.error(`${path} is no test file; ${advice}`)
   if (changed !== undefined && !isCommit(ROOT, changed))
     program.error(`there is no commit ${changed}`)
 }

@@ -135,6 +135,7 @@ async function firstFailure(file: string, env: NodeJS.ProcessEnv, limitSeconds: 
   }
   createInterface({ input: child.stdout }).on('line', (line) => {
     const name = /^ *not ok \d+ - (.*)/.exec(line)?.[1]
+    // In TAP, this directive marks a failure that is expected.
     if (name !== undefined && !/# TODO\b/.test(name)) fail(name)
   })
   const timer = setTimeout(fail, 1000 * limitSeconds, `no result after ${limitSeconds} s`)
