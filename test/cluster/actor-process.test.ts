@@ -149,11 +149,19 @@ test('a gradual leak replaces the process, and no call is blamed', async () => {
 
 test('a handler that waits for a core is not taken for a loop', async (t) => {
   const { pid } = await host()
-  const core = /^Cpus_allowed_list:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
-  execFileSync('taskset', ['-apc', `${core}`, `${pid}`])
-  const rival = spawn('taskset', ['-c', `${core}`, process.execPath, '-e', 'for (;;);'])
-  t.after(() => rival.kill())
-  await call('a', 'compute', 600)
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  const [, cores = '', core = ''] = /^Cpus_allowed_list:\s+((\d+).*)/m.exec(status) ?? []
+  // Linux may share a core equally among sessions, whatever their priorities.
+  const loop = ['-c', core, 'timeout', '20', 'sh', '-c', 'echo; while :; do :; done']
+  const rivals = Array.from({ length: 3 }, () => spawn('taskset', loop, { detached: true }))
+  t.after(() => {
+    for (const rival of rivals) rival.kill()
+    execFileSync('taskset', ['-apc', cores, `${pid}`])
+  })
+  await Promise.all(rivals.map(({ stdout }) => once(stdout, 'data')))
+  execFileSync('taskset', ['-apc', core, `${pid}`])
+  // By the clock, so that the call takes no longer on a busy machine.
+  await call('a', 'compute', 1600)
   assert.equal((await host()).pid, pid)
 })
 

@@ -49,9 +49,9 @@ export const faulty = defineDurableActor({
     later: handler(z.void(), (_, __, { setTimer }) => setTimer('ring', 0)),
     fetch: handler(z.string(), (_, url, { run }) => void run(work, url, { onResult: 'fetched' })),
     keep: handler(z.void(), () => void leaked.push(Buffer.alloc(2 ** 24, 1))),
-    compute: query(z.int(), (_, ms) => {
-      const endUs = process.threadCpuUsage().user + 1000 * ms
-      while (process.threadCpuUsage().user < endUs) '.'.repeat(10_000).split('')
+    compute: handler(z.int(), (_, ms) => {
+      const end = performance.now() + ms
+      while (performance.now() < end);
     }),
     results: query(z.void(), (state) => state.results),
     describe: query(z.void(), () => ({ pid: process.pid, environment: { ...process.env } })),
