@@ -6,7 +6,7 @@ import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts
 type Returned = Extract<InvocationResult, { type: 'returned' }>
 
 export const isWorkflow = (definition: DurableActor | undefined): boolean =>
-  definition !== undefined && 'isWorkflow' in definition
+  definition?.role === 'workflow'
 
 export const isContinuation = ({ source, handler }: Invocation): boolean =>
   source === 'timer' && handler === 'proceed'

@@ -19,6 +19,7 @@ export type {
   DurableCaller,
   EndUser,
   HandlerRole,
+  KindRole,
   Operation,
   ResultError,
   RetryOptions,

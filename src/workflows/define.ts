@@ -119,7 +119,8 @@ export function defineWorkflow<
     ...(iam && { iam: { ...iam, actions: { steps: iam.read, ...iam.actions } } }),
     ...(authorize && { authorize: forEndUsers(authorize as never) as never }),
   })
-  return { ...actor, isWorkflow: true } as never
+  // Not as an option, because a bundle calls the node's `defineDurableActor`, and that of 0.3.0 rejects it.
+  return { ...actor, role: 'workflow' } as never
 }
 
 /** Throws if the code could not take the first of the signals that have arrived early. */

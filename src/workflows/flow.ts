@@ -74,7 +74,8 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   readonly request = (name: string, actor: Receiver, key: string) =>
     this.#methods(name, actor, key, (method, input) => ({
       // The result of a run may take long, so a cancellation must not wait for it.
-      type: 'isWorkflow' in actor && method === 'result' ? 'result' : 'request',
+      type:
+        'role' in actor && actor.role === 'workflow' && method === 'result' ? 'result' : 'request',
       begin: (context, data) => ({
         task: invoke(context.request(actor, key, { onResult: ON_REPLY, data }), method, input),
       }),
@@ -138,7 +139,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   readonly limit = (name: string, limiter: Limiter, key: string, branch: Branch) => {
-    this.#require(limiter?.isLimiter === true, name, 'needs the result of defineLimiter')
+    this.#require(limiter?.role === 'limiter', name, 'needs the result of defineLimiter')
     const steps = this.#stepsOf(name, branch)
     const { kind } = limiter
     const begin: Command['begin'] = (context, data) => {
@@ -221,7 +222,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   #otherRun(name: string, workflow: Workflow, key: string): string {
-    this.#require(workflow?.isWorkflow === true, name, 'needs the result of defineWorkflow')
+    this.#require(workflow?.role === 'workflow', name, 'needs the result of defineWorkflow')
     const isSelf = workflow.kind === this.#workflow.kind && key === this.key
     this.#require(!isSelf, name, 'would wait for its own run; use another key')
     return `${workflow.kind}/${key}`

@@ -43,7 +43,7 @@ export type Limiter = DurableActor<
       'query'
     >
   }
-> & { readonly isLimiter: true }
+> & { readonly role: 'limiter' }
 
 /** The places that one handler gives out or probes. */
 const BATCH = 32
@@ -127,7 +127,8 @@ export function defineLimiter(options: LimiterOptions): Limiter {
       },
     },
   })
-  return { ...actor, isLimiter: true } as never
+  // Not as an option, as in `defineWorkflow`.
+  return { ...actor, role: 'limiter' } as never
 }
 
 /** Gives out the free places, and sets the timers for those that still wait. */

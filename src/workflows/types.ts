@@ -179,4 +179,4 @@ export type Workflow<
     result: Method<void, RunOutcome<Value>, 'internal'>
   } & { [Name in keyof S]: Method<z.input<S[Name]>, boolean> },
   { ended: z.ZodType<RunOutcome<Value>> }
-> & { readonly isWorkflow: true }
+> & { readonly role: 'workflow' }

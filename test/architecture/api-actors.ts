@@ -40,6 +40,7 @@ export const OMITTED = [
   'Handler',
   'HandlerRole',
   'Immutable',
+  'KindRole',
   'Messages',
   'None',
   'Requests',

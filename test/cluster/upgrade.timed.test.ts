@@ -19,6 +19,8 @@ const MAX_OUTAGE_MS = 5000
 /** More sessions than stay in an actor's record after the upgrade. `releases.test.ts` has a full table. */
 const VISITORS = 40
 const TOO_EARLY = /until the upgrade is finalized; run plasma upgrade finalize/
+const WITH_ROLE = `import { defineDurableActor, z } from 'plasma-cluster/actors'
+export const own = defineDurableActor({ kind: 'own', role: 'limiter', state: z.object({}), handlers: {} })`
 
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
@@ -120,6 +122,10 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await cluster.run(['deploy', 'rollback', '--endpoints', cluster.node(0).endpoint], old)
   await install(PLASMA, 2)
 
+  // Every node loads it now, but none would after a rollback.
+  const withRole = join(cluster.directory, 'role.js')
+  writeFileSync(withRole, WITH_ROLE)
+  await assert.rejects(cluster.run(['deploy', withRole]), TOO_EARLY)
   if (has0_3) await writeSince0_3()
   else {
     // After a rollback, the old release would run no actor at all.

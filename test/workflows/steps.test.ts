@@ -139,7 +139,7 @@ describe('a run', () => {
     const job = workflowOf(function* () {}, { iam: { read: 'shop:job:get', actions: {} } })
     const call = { actor: { kind: job.kind, key: 'a/b/c' }, handler: handlerOf(job, STEPS) }
     assert.equal(checkCallable(job, call), undefined)
-    assert.equal(handlerOf({ ...job, handlers: { steps: { role: 'query' } } }, STEPS), STEPS)
+    assert.equal(handlerOf({ ...job, role: undefined }, STEPS), STEPS)
   })
 
   it('lists its steps over many pages', () =>

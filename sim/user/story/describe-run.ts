@@ -26,7 +26,7 @@ export function describeRun(
   const entry = runEntry({ ...run, durationMs: 0, definition, omitsState: true }, result, [])
   const steps =
     isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
-  const isLimiter = definition !== undefined && 'isLimiter' in definition
+  const isLimiter = definition?.role === 'limiter'
   const work =
     result.type === 'rejected'
       ? [`cannot run: ${result.text}`]

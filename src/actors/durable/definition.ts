@@ -13,6 +13,7 @@ import type {
   Connection,
   EndUser,
   HandlerRole,
+  KindRole,
   Operation,
   RetryOptions,
 } from '../../core/durable/types.ts'
@@ -110,6 +111,8 @@ export interface DurableActorOptions<
 > {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
   readonly kind: string
+  /** For libraries: tells tools that the kind has the handlers of `defineWorkflow` or `defineLimiter`. */
+  readonly role?: KindRole
   /**
    * A JSON object. A new actor starts with the schema's defaults, so every field needs one. The schema is
    * checked after each handler. It must not transform values, and unknown fields are kept.
@@ -212,6 +215,7 @@ export interface DurableActor<
 > {
   readonly durable: true
   readonly kind: string
+  readonly role?: KindRole
   readonly state: z.ZodType<State>
   readonly collections: CollectionDefinitions
   readonly events: E

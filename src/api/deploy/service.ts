@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
-import { VERSION_0_3 } from '../../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
 import {
   addDeployment,
   CHUNK_BYTES,
@@ -175,6 +175,11 @@ async function loadAndCommit(
     )
   }
   const kinds: KindManifest[] = JSON.parse(manifest)
+  const withRole = kinds.find(({ role }) => role !== undefined)
+  if (withRole !== undefined && clusterVersion < VERSION_0_4) {
+    const text = `Plasma 0.3.0 cannot load the option role of ${withRole.kind}, so this code is refused ${UNTIL_FINALIZED}`
+    return failure('invalid', text)
+  }
   // The rules of the record need no data, and explain more than their symptoms would.
   const planned = addDeployment(before, { ...next, kinds, author: '', atMs: 0 })
   if (!planned.ok) return planned

@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import type { KindManifest } from '../../core/durable/deployments.ts'
+import { inferRole } from '../../core/durable/inferred-role.ts'
 import type { DeploymentStore } from '../deploy/store.ts'
 
 /** Never changes, so that a request is authorized and served by the same definitions. */
@@ -65,8 +66,11 @@ export class Catalog {
   }
 
   #with(deployed: readonly KindManifest[], number: number): KnownKinds {
+    const kinds = new Map<string, KindManifest>()
+    for (const each of [...deployed, ...this.#configured.values()])
+      kinds.set(each.kind, { ...each, role: each.role ?? inferRole(each) })
     return {
-      kinds: new Map([...deployed.map((each) => [each.kind, each] as const), ...this.#configured]),
+      kinds,
       deploymentOf: (kind) => (this.#configured.has(kind) ? 0 : number),
     }
   }

@@ -219,6 +219,7 @@ export function actorService(
         durable: true,
         handlers: callableHandlers(each),
         indexes: Object.keys(each.indexIds ?? {}),
+        role: each.role ?? '',
       }))
       return { kinds }
     },

@@ -17,7 +17,7 @@ import {
   timeOf,
   withActors,
 } from './session.ts'
-import { describeNote, isWorkflow } from './workflow.ts'
+import { describeNote } from './workflow.ts'
 
 const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
 const ISO_DATE = /^\d{4}-\d\d-\d\d/
@@ -106,7 +106,9 @@ function showValue(value: IndexEntry['value']): string {
 
 async function history(session: Session, kind: string, key: string) {
   const { actors, out } = session
-  const hasSteps = (await actors.kinds()).some((each) => each.kind === kind && isWorkflow(each))
+  const hasSteps = (await actors.kinds()).some(
+    (each) => each.kind === kind && each.role === 'workflow',
+  )
   const all: Shown[] = []
   for await (const entry of actors.history(kind, key)) all.push(entry)
   const actor = await actors.inspect(kind, key)

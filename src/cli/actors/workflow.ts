@@ -54,13 +54,10 @@ export function defineCommand(workflow: Command): void {
   add('list <kind>', 'List the runs of a workflow', list).addOption(only)
 }
 
-export const isWorkflow = ({ handlers }: { readonly handlers: readonly string[] }): boolean =>
-  HANDLERS.every((name) => handlers.includes(name))
-
 /** Throws if the kind is not a workflow. */
 async function signalsOf({ actors }: Session, kind: string): Promise<string[]> {
   const kinds = await actors.kinds()
-  const workflows = kinds.filter(isWorkflow)
+  const workflows = kinds.filter(({ role }) => role === 'workflow')
   const found = workflows.find((each) => each.kind === kind)
   if (found !== undefined) return found.handlers.filter((name) => !HANDLERS.includes(name))
   if (kinds.some((each) => each.kind === kind))

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
 import type { SearchRequest } from '../../core/durable/indexes.ts'
+import { inferListedRole } from '../../core/durable/inferred-role.ts'
 import type {
   ActorCall,
   InspectRequest,
@@ -24,6 +25,8 @@ export interface LoadedKind {
   readonly kind: string
   readonly handlers: readonly string[]
   readonly indexes: readonly string[]
+  /** `workflow`, `limiter`, or empty for any other kind. */
+  readonly role: string
 }
 
 export class Actors extends ActorClient {
@@ -141,7 +144,12 @@ class GrpcActorTransport implements ActorTransport {
   listKinds(timeoutMs: number) {
     return this.#attempt(methods.listKinds, {}, timeoutMs, ({ kinds }) =>
       // A node of version 0.2 also lists its node-local kinds.
-      kinds.filter(({ durable }) => durable).map(({ durable: _, ...kind }) => kind),
+      kinds
+        .filter(({ durable }) => durable)
+        .map(({ durable: _, ...kind }) => ({
+          ...kind,
+          role: kind.role ?? inferListedRole(kind.handlers),
+        })),
     )
   }
 

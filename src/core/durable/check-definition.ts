@@ -16,8 +16,9 @@ interface StateSchema {
   }
 }
 
-/** Since 0.3. */
+/** Newest first: `role` since 0.4, and the others since 0.3. */
 export const ADDED_OPTIONS = [
+  'role',
   'results',
   'check',
   'authorize',
@@ -83,6 +84,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkHistory(options.history) ??
     checkIndexes(options.indexes ?? {}) ??
     checkKind(options.kind) ??
+    checkRole(options.role) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
     checkByVersion('reverseMigrations', options.reverseMigrations, options.version as number) ??
@@ -113,6 +115,11 @@ function checkHooks(options: Options): string | undefined {
   }
   return undefined
 }
+
+const checkRole = (role: unknown): string | undefined =>
+  role === undefined || role === 'workflow' || role === 'limiter'
+    ? undefined
+    : "role must be 'workflow' or 'limiter'"
 
 function checkHistory(history: unknown): string | undefined {
   if (history === undefined || typeof history === 'boolean') return undefined

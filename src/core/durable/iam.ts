@@ -1,12 +1,20 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
 import type { ActorRecord } from './record.ts'
-import type { ActorCall, ActorIam, ActorProblem, ClientIdentity, HandlerRole } from './types.ts'
+import type {
+  ActorCall,
+  ActorIam,
+  ActorProblem,
+  ClientIdentity,
+  HandlerRole,
+  KindRole,
+} from './types.ts'
 
 /** The part of a definition that decides how its actors are authorized. */
 export interface KindAccess {
   readonly kind: string
   readonly version: number
+  readonly role?: KindRole | undefined
   readonly iam?: ActorIam | undefined
   readonly handlers: Readonly<Record<string, { readonly role: HandlerRole }>>
 }
@@ -83,9 +91,9 @@ export const roleOf = (definition: KindAccess | undefined, handler: string) =>
     ? definition.handlers[handler]?.role
     : undefined
 
-/** The handler that a client's call runs. Only a workflow has `as-child`. */
+/** The handler that a client's call runs. */
 export const handlerOf = (definition: KindAccess | undefined, name: string): string =>
-  name === STEPS && roleOf(definition, 'as-child') && roleOf(definition, 'steps') === 'query'
+  name === STEPS && definition?.role === 'workflow' && roleOf(definition, 'steps') === 'query'
     ? 'steps'
     : name
 

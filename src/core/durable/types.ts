@@ -216,6 +216,9 @@ export interface ActorIam<HandlerName extends string = string> {
 /** Who can run a handler. Actors can send to `call` and `internal`, and clients can call `call` and `query`. */
 export type HandlerRole = 'call' | 'query' | 'internal' | 'result'
 
+/** The library whose handlers a kind has. */
+export type KindRole = 'workflow' | 'limiter'
+
 export interface ActorPage {
   readonly keys: readonly string[]
   readonly more: boolean

@@ -8,7 +8,7 @@ import type { DurableActor } from '../../actors/durable/definition.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
-import { additionInKind, additionInSource } from '../deploy/additions.ts'
+import { addedRole, additionInKind, additionInSource } from '../deploy/additions.ts'
 import {
   addBundle,
   type Bundle,
@@ -60,7 +60,9 @@ export async function describeCode(code: Code): Promise<Description> {
     const addition = deployed.map(additionInKind).find(Boolean) ?? imported
     return {
       configured: JSON.stringify(configured.map(manifestOf)),
-      deployed: JSON.stringify(deployed.map((actor) => ({ ...manifestOf(actor), addition }))),
+      deployed: JSON.stringify(
+        deployed.map((actor) => ({ ...manifestOf(actor), role: addedRole(actor), addition })),
+      ),
     }
   } catch (error) {
     if (error instanceof ConfigError) return { problems: error.problems }

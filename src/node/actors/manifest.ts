@@ -7,9 +7,10 @@ import { describeKind } from '../../api/durable/http/openapi.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 
 export function manifestOf(actor: DurableActor): KindManifest {
-  const { kind, version, iam, handlers, collections } = actor
+  const { kind, role, version, iam, handlers, collections } = actor
   return {
     kind,
+    role,
     version,
     oldestVersion: oldestVersionOf(actor),
     iam,

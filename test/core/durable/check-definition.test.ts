@@ -96,6 +96,9 @@ test('the options of a history and of retries have bounds', () =>
     ...range('retry.maxBackoffMs', 30 * DAY_MS, (maxBackoffMs) => ({ retry: { maxBackoffMs } })),
   ]))
 
+test('a role names a library', () =>
+  checkActor([[{ role: 'workflow' }], [{ role: 'limiter' }], [{ role: 'query' }, /role must be/]]))
+
 test('a kind has up to 16 indexes, which are synchronous functions', () =>
   checkActor([
     [{ indexes: { ...many(15, run), [longest]: run } }],

@@ -80,12 +80,11 @@ test('only a higher version removes the option from a stored actor', () => {
 
 test("the permission to inspect runs only a workflow's query for its steps", () => {
   const [call, query] = [handlers.start, handlers.get]
-  const workflow = { 'as-child': call, steps: query }
-  const names = [workflow, { steps: query }, { ...workflow, steps: call }].map((each) =>
-    handlerOf({ ...open, handlers: each }, STEPS),
-  )
-  assert.deepEqual(
-    [...names, handlerOf({ ...open, handlers: workflow }, 'other')],
-    ['steps', STEPS, STEPS, 'other'],
-  )
+  const workflow = { ...open, role: 'workflow', handlers: { steps: query } } as const
+  const others = [
+    { ...workflow, role: undefined },
+    { ...workflow, handlers: { steps: call } },
+  ]
+  const names = [workflow, ...others].map((each) => handlerOf(each, STEPS))
+  assert.deepEqual([...names, handlerOf(workflow, 'other')], ['steps', STEPS, STEPS, 'other'])
 })

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defineDurableActor, defineEffect, resultHandler, z } from 'plasma-cluster/actors'
+import { defineLimiter } from 'plasma-cluster/workflows'
+import { Catalog } from '../../../src/api/durable/catalog.ts'
 import { bundleActors } from '../../../src/cli/deploy/bundle.ts'
-import { additionInKind, additionInSource } from '../../../src/node/deploy/additions.ts'
+import { callableHandlers } from '../../../src/core/durable/iam.ts'
+import { inferListedRole } from '../../../src/core/durable/inferred-role.ts'
+import { manifestOf } from '../../../src/node/actors/manifest.ts'
+import { addedRole, additionInKind, additionInSource } from '../../../src/node/deploy/additions.ts'
 import { sourceOf } from '../../../src/node/deploy/bundles.ts'
 import { actorFile } from '../../releases/services.ts'
 import { note, order, trip } from '../../releases/workflows.ts'
@@ -26,6 +31,23 @@ test('finds the options that Plasma 0.2.0 rejects', () => {
       'the option results of a',
     ],
   )
+})
+
+test('a manifest has a role only if Plasma 0.3.0 cannot load the kind, but the catalog has each', () => {
+  const limiter = defineLimiter({ kind: 'limiter', concurrency: 1 })
+  const own = defineDurableActor({ kind: 'a', role: 'limiter', state: z.object({}), handlers: {} })
+  const kinds = [order, trip, limiter, own]
+  assert.deepEqual(kinds.map(addedRole), [undefined, undefined, undefined, 'limiter'])
+  const catalog = new Catalog(kinds.map((each) => ({ ...manifestOf(each), role: addedRole(each) })))
+  assert.deepEqual(
+    kinds.map(({ kind }) => catalog.get(kind)?.role),
+    [undefined, 'workflow', 'limiter', 'limiter'],
+  )
+})
+
+test('finds the workflows among the kinds that a node of Plasma 0.3.0 lists', () => {
+  const roles = [order, trip].map((each) => inferListedRole(callableHandlers(each)))
+  assert.deepEqual(roles, ['', 'workflow'])
 })
 
 test('finds the imports that Plasma 0.2.0 lacks', async () => {

@@ -1,12 +1,6 @@
 /** The inspector's client of the actors' HTTP API. It sends the viewer's token, which lasts as long as the tab. */
 
-/** @typedef {{ kind: string, durable: boolean, handlers: string[], indexes?: string[] }} Kind */
-
-/** A workflow's other handlers are its signals. */
-export const RUN_HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps']
-
-/** To a node, a workflow is an actor like any other. @param {Kind} kind */
-export const isWorkflow = ({ handlers }) => RUN_HANDLERS.every((name) => handlers.includes(name))
+/** @typedef {{ kind: string, durable: boolean, handlers: string[], indexes?: string[], role?: string }} Kind */
 
 const TOKEN = 'plasma-token'
 const TIMEOUT_MS = 15_000

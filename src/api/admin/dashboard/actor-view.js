@@ -1,7 +1,7 @@
 /** One actor in the inspector. */
 
 import { html } from 'htm/preact'
-import { codeOf, get, isWorkflow, messageOf } from './actor-api.js'
+import { codeOf, get, messageOf } from './actor-api.js'
 import { Events } from './actor-events.js'
 import { CallForm, useCall } from './call-form.js'
 import { formatDate, indented, NO_VALUE } from './display.js'
@@ -32,7 +32,7 @@ async function readActor(kind, { key = '', collection, row, task, letter }) {
   const page = async (name, after = '') =>
     name ? (await get(path, { collection: name, after, limit: PAGE_ROWS })).page : undefined
   // A run's rows have the values that its history omits.
-  const shown = collection ?? (isWorkflow(kind) ? undefined : actor?.collections[0]?.name)
+  const shown = collection ?? (kind.role === 'workflow' ? undefined : actor?.collections[0]?.name)
   const [rows, tasks, letters] = await Promise.all([
     page(actor && shown, row),
     page(actor?.tasks && '$tasks', task),
@@ -50,7 +50,7 @@ export function ActorView({ kind, view }) {
   const read = value?.key === key ? value : undefined
   const actor = read?.actor
   const [call, reply] = useCall(id)
-  const run = isWorkflow(kind) && actor?.state?.startedMs !== undefined && actor.state
+  const run = kind.role === 'workflow' && actor?.state?.startedMs !== undefined && actor.state
   const journal = run && JSON.stringify([run.journal, run.status, actor?.collections])
   const state =
     actor &&

@@ -1,10 +1,12 @@
 /** The status of a workflow's run, and what an operator can do to it. */
 
 import { html } from 'htm/preact'
-import { RUN_HANDLERS } from './actor-api.js'
 import { CallForm } from './call-form.js'
 import { formatDate, formatSpan, indented } from './display.js'
 import { exception, Section } from './parts.js'
+
+/** A workflow's other handlers are its signals. */
+const RUN_HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps']
 
 const STYLES = {
   none: 'muted',

@@ -2,7 +2,7 @@
 
 import { html } from 'htm/preact'
 import { useMemo } from 'preact/hooks'
-import { get, isWorkflow, messageOf } from './actor-api.js'
+import { get, messageOf } from './actor-api.js'
 import { formatSpan } from './display.js'
 import { formatValue, parseValue } from './index-value.js'
 import { Section, submitting, table } from './parts.js'
@@ -95,7 +95,7 @@ function Results({ kind, view }) {
     false,
   )
   if (error) return html`<p id="found" class="warning" role="status">${messageOf(error)}</p>`
-  const isDuration = isWorkflow(kind) && index === 'duration'
+  const isDuration = kind.role === 'workflow' && index === 'duration'
   const rows = page?.entries.map(({ key, value }) => [
     link(key, hashWith({ kind: kind.kind, key }, {})),
     isDuration ? formatSpan(Number(value)) : formatValue(value),

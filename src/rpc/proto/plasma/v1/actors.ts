@@ -249,6 +249,8 @@ export interface ActorKind {
   readonly durable: boolean;
   readonly handlers: readonly string[];
   readonly indexes: readonly string[];
+  /** "workflow", "limiter", or empty for any other kind. A node before 0.4 does not set it. */
+  readonly role?: string | undefined;
 }
 
 function createBaseCallBatchRequest(): CallBatchRequest {
@@ -2352,7 +2354,7 @@ export const ListActorKindsResponse: MessageFns<ListActorKindsResponse> = {
 };
 
 function createBaseActorKind(): ActorKind {
-  return { kind: "", durable: false, handlers: [], indexes: [] };
+  return { kind: "", durable: false, handlers: [], indexes: [], role: undefined };
 }
 
 export const ActorKind: MessageFns<ActorKind> = {
@@ -2368,6 +2370,9 @@ export const ActorKind: MessageFns<ActorKind> = {
     }
     for (const v of message.indexes) {
       writer.uint32(34).string(v!);
+    }
+    if (message.role !== undefined) {
+      writer.uint32(42).string(message.role);
     }
     return writer;
   },
@@ -2415,6 +2420,14 @@ export const ActorKind: MessageFns<ActorKind> = {
             }
 
             message.indexes.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.role = reader.string();
             continue;
           }
         }
