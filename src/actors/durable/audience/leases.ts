@@ -14,6 +14,7 @@ import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
 import type { Job } from '../host/active-actor.ts'
 import { NOT_READY, type RegionClient } from '../host/region-client.ts'
+import { scanPages } from '../host/scan.ts'
 import type { Audiences } from './audiences.ts'
 import type { Budget } from './budget.ts'
 import type { Member } from './member.ts'
@@ -144,25 +145,24 @@ export class Leases {
     }
     if (++this.#ticks >= TICKS_PER_LEASE && this.#sweep === 'waiting') {
       this.#sweep = 'begun'
-      this.#sweepIndex(presenceRow(this.#options.region.from, ''))
+      this.#sweepIndex()
     }
     if (this.#leases.size > 0 || this.#sweep !== 'begun') this.#startTicker()
   }
 
-  /** Sweeps the actors of one page of the presence index, and then goes on. After a failure, the next tick begins again. */
-  #sweepIndex(from: KeyText): void {
+  /** Sweeps the actors in the presence index. If that fails for one, the next tick begins again. */
+  #sweepIndex(): void {
     const { region, limits } = this.#options
-    const start = presenceRow(region.from, '')
-    const scan = { from, to: afterType(start), limit: limits.pageRows, reverse: false }
-    region.scan(scan, (result) => {
-      if (!result.ok) return this.onIndexed()
-      const { rows, next } = result.value
-      let pending = rows.length + 1
-      const done = (): void => {
-        if (--pending === 0 && next !== undefined) this.#sweepIndex(next)
-      }
-      for (const { key } of rows) this.#sweepActor(keyText(key).slice(start.length), '', done)
-      done()
+    const from = presenceRow(region.from, '')
+    scanPages(this.#options, {
+      from,
+      to: afterType(from),
+      limit: limits.pageRows,
+      retryMs: limits.leaseMs / TICKS_PER_LEASE,
+      visit: ({ rows, next }, addWork) => {
+        for (const { key } of rows) this.#sweepActor(keyText(key).slice(from.length), '', addWork())
+        return next
+      },
     })
   }
 

@@ -34,7 +34,8 @@ import { checkVersion, loadState, type UserCode } from '../code/invoke.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
-import type { RegionClient } from './region-client.ts'
+import type { RegionClient, ScanPage } from './region-client.ts'
+import { type AddWork, scanPages } from './scan.ts'
 import { skipRows } from './wake-index.ts'
 
 const RETRY_MS = 500
@@ -64,12 +65,10 @@ export class IndexBuilder {
   #state: IndexState
   /** Those with an index to build. The first is in progress. */
   readonly #kinds: string[]
-  /** The next row of that kind, or of the sweep. */
-  #position: KeyText = ''
   /** The kinds with a state that only newer code can read. A search must not succeed without that actor. */
   readonly #outdated = new Set<string>()
   #hasWaitedForRight = false
-  /** The actors that have changed during the scan that is in progress. */
+  /** The actors that have changed since the read of a page began. */
   #changed: Set<KeyText> | undefined
   #hasLogged = false
 
@@ -119,38 +118,31 @@ export class IndexBuilder {
 
   #build(kind: string): void {
     const { region, environment } = this.#options
+    if (!environment.hasClusterVersion(VERSION_0_3)) return void this.#timer.start(RETRY_MS)
     const range = listRange(kind, '')
-    const from = [range.from, region.from, this.#position].sort()[2] as KeyText
-    const to = region.to !== '' && region.to < range.to ? region.to : range.to
-    if (!environment.hasClusterVersion(VERSION_0_3)) this.#timer.start(RETRY_MS)
-    else if (from >= to) this.#finish(kind)
-    else this.#scan(from, to)
-  }
-
-  #scan(from: KeyText, to: KeyText): void {
-    const { region, environment } = this.#options
-    this.#changed = new Set()
-    region.scan({ from, to, limit: environment.limits.pageRows, reverse: false }, (page) => {
-      if (page.ok) {
-        const { rows, next } = page.value
-        this.#visit(rows, next ? skipRows(next, region.from) : to)
-      } else this.#timer.start(RETRY_MS)
-      this.#changed = undefined
+    scanPages(this.#options, {
+      from: [range.from, region.from].sort()[1] as KeyText,
+      to: region.to !== '' && region.to < range.to ? region.to : range.to,
+      limit: environment.limits.pageRows,
+      retryMs: RETRY_MS,
+      beforeRead: () => {
+        this.#changed = new Set()
+      },
+      visit: (page, addWork) => this.#indexPage(page, addWork),
+      onEnd: () => this.#finish(kind),
     })
   }
 
-  #visit(rows: readonly ResultRow[], next: KeyText): void {
-    const records = rows.filter(({ key }) => parseRow(key).type === 'record')
-    const done = this.#afterAll(records.length, 0, () => {
-      this.#position = next
-    })
-    for (const { key, value } of records) {
+  #indexPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
+    for (const { key, value } of rows.filter(({ key }) => parseRow(key).type === 'record')) {
       const row = keyText(key)
       let runs = 0
       const run: Job['run'] = (batch, actor) => this.#index(batch, actor, ++runs)
       const stored = this.#changed?.has(row) ? undefined : value
-      this.#options.submit({ actor: row, bytes: 0, run, done }, stored)
+      this.#options.submit({ actor: row, bytes: 0, run, done: addWork() }, stored)
     }
+    this.#changed = undefined
+    return next && skipRows(next, this.#options.region.from)
   }
 
   #index(batch: Batch, actor: ActiveActor, runs: number): void {
@@ -219,23 +211,20 @@ export class IndexBuilder {
   #sweep(): void {
     const { region, environment, submit } = this.#options
     const { prefix } = this.entryRows
-    const range = entriesRange(region.from)
-    const from = this.#position || range.from
-    if (from >= range.to) {
-      this.#storeBuilt({ ...this.#built, isSwept: true })
-      return
-    }
     const isOwn = (row: KeyText): boolean =>
       row.startsWith(prefix) && this.#isNeeded(row.slice(prefix.length))
     const limit = environment.limits.pageRows
-    region.scan({ from, to: range.to, limit, reverse: false }, (page) => {
-      if (!page.ok) return this.#timer.start(RETRY_MS)
-      const rows = page.value.rows.map(({ key }) => keyText(key)).filter((row) => !isOwn(row))
-      const done = this.#afterAll(rows.length, Math.ceil(limit * SWEEP_MS_PER_ROW), () => {
-        this.#position = page.value.next ?? range.to
-      })
-      for (const row of rows)
-        submit({ bytes: 0, run: (batch) => batch.write(row, undefined), done })
+    scanPages(this.#options, {
+      ...entriesRange(region.from),
+      limit,
+      retryMs: RETRY_MS,
+      pauseMs: Math.ceil(limit * SWEEP_MS_PER_ROW),
+      visit({ rows, next }, addWork) {
+        for (const row of rows.map(({ key }) => keyText(key)).filter((row) => !isOwn(row)))
+          submit({ bytes: 0, run: (batch) => batch.write(row, undefined), done: addWork() })
+        return next
+      },
+      onEnd: () => this.#storeBuilt({ ...this.#built, isSwept: true }),
     })
   }
 
@@ -248,27 +237,19 @@ export class IndexBuilder {
   #storeBuilt(built: Built, onCommitted?: () => void): void {
     this.#write(builtRow(this.#options.region.from), builtRecord.encode(built), () => {
       this.#state = { ...this.#state, built }
-      this.#position = ''
       onCommitted?.()
     })
   }
 
+  /** Retries until the row is committed, and then takes the next step. */
   #write(row: KeyText, value: Bytes | undefined, onCommitted: () => void): void {
-    const done = this.#afterAll(1, 0, onCommitted)
-    this.#options.submit({ bytes: 0, run: (batch) => batch.write(row, value), done })
-  }
-
-  /** Returns the `done` of `count` jobs. The next step repeats this one unless all were committed. */
-  #afterAll(count: number, pauseMs: number, onCommitted: () => void): Job['done'] {
-    let pending = count + 1
-    let hasFailed = false
+    const { context, submit } = this.#options
     const done: Job['done'] = (error) => {
-      hasFailed ||= error !== undefined
-      if (--pending > 0) return
-      if (!hasFailed) onCommitted()
-      this.#timer.start(hasFailed ? RETRY_MS : pauseMs)
+      if (error !== undefined)
+        return context.createTimer(() => this.#write(row, value, onCommitted)).start(RETRY_MS)
+      onCommitted()
+      this.#timer.start(0)
     }
-    done(undefined)
-    return done
+    submit({ bytes: 0, run: (batch) => batch.write(row, value), done })
   }
 }

@@ -26,6 +26,7 @@ import type { Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import { runBlocked, runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
+import { type AddWork, type Scan, scanPages } from './scan.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
 const MAX_SLEEP_MS = 5000
@@ -70,7 +71,7 @@ export class WakeIndex {
       if (this.indexedVersion === region.descriptor.epoch.version) this.#begin()
       else {
         context.mark('durable.index-rebuilt')
-        this.#rebuild(region.from)
+        this.#rebuild()
       }
     })
   }
@@ -91,24 +92,20 @@ export class WakeIndex {
     this.#resumeBlocked(wakeRow(region.from, nowMs, ''), wakeRow(region.from, untilMs + 1, ''))
   }
 
-  /**
-   * Only the previous host knew which actors wait for a place for an effect. Their entries are all in this range.
-   * If it cannot be read, they wait until those are due.
-   */
+  /** Only the previous host knew which actors wait for a place for an effect. Their entries are all in this range. */
   #resumeBlocked(from: KeyText, to: KeyText): void {
-    const { region, environment, submit } = this.#options
+    const { environment, submit } = this.#options
     const run: Job['run'] = (batch, actor) => runBlocked(environment, batch, actor)
-    region.scan({ from, to, limit: environment.limits.pageRows, reverse: false }, (result) => {
-      if (!result.ok) return
-      const { rows, next } = result.value
-      const entries = rows.map(({ key }) => parseRow(key)).filter((row) => row.type === 'wake')
-      let pending = entries.length + 1
-      const done = (): void => {
-        if (--pending === 0 && next !== undefined) this.#resumeBlocked(next, to)
-      }
-      for (const { actor } of entries) submit({ actor, bytes: 0, run, done })
-      done()
+    this.#scan(from, to, ({ rows, next }, addWork) => {
+      for (const row of rows.map(({ key }) => parseRow(key)))
+        if (row.type === 'wake') submit({ actor: row.actor, bytes: 0, run, done: addWork() })
+      return next
     })
+  }
+
+  #scan(from: KeyText, to: KeyText, visit: Scan['visit'], onEnd = () => {}): void {
+    const limit = this.#options.environment.limits.pageRows
+    scanPages(this.#options, { from, to, limit, retryMs: RETRY_MS, visit, onEnd })
   }
 
   #after(delayMs: number, next: () => void): void {
@@ -170,28 +167,23 @@ export class WakeIndex {
     if (pending === 0) end(true)
   }
 
-  #rebuild(from: KeyText): void {
-    const { region, environment } = this.#options
-    const limit = environment.limits.pageRows
-    region.scan({ from, to: region.to, limit, reverse: false }, (result) => {
-      if (!result.ok) {
-        this.#after(RETRY_MS, () => this.#rebuild(from))
-        return
+  #rebuild(): void {
+    const { from, to } = this.#options.region
+    this.#scan(from, to, this.#repairPage.bind(this), () => this.#endRebuild())
+  }
+
+  #repairPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
+    const writes: RowWrites = new Map()
+    let bytes = 0
+    for (const row of rows) {
+      if (bytes >= REBUILD_BYTES) {
+        next = keyText(row.key)
+        break
       }
-      const writes: RowWrites = new Map()
-      let { next } = result.value
-      let bytes = 0
-      for (const row of result.value.rows) {
-        if (bytes >= REBUILD_BYTES) {
-          next = keyText(row.key)
-          break
-        }
-        bytes += this.#repair(row, writes)
-      }
-      this.#write(writes, () =>
-        next === undefined ? this.#endRebuild() : this.#rebuild(skipRows(next, region.from)),
-      )
-    })
+      bytes += this.#repair(row, writes)
+    }
+    this.#write(writes, addWork())
+    return next && skipRows(next, this.#options.region.from)
   }
 
   /** Adds the entries for a record, or deletes what belongs to another range. Returns the keys' size. */
