@@ -1,7 +1,7 @@
 /** The logger of users' code. It copies what it gets at once, to a bounded size, and never throws. */
 
 import type { LogLevel } from '../../base/ports.ts'
-import { abbreviate } from '../../core/durable/limits.ts'
+import { Copier, type CopyOptions } from './copier.ts'
 
 /** Writes to the node's log, with the actor, the handler or effect, and the trace. A line is cut at about 4 KiB. */
 export interface Logger {
@@ -29,12 +29,14 @@ export interface UserLog {
 }
 
 const RANKS = { debug: 0, info: 1, warn: 2, error: 3 }
-const MAX_LINE_LENGTH = 4096
-const MAX_TEXT_LENGTH = 2000
-const MAX_DEPTH = 6
-/** What a value counts besides its text, which also limits their number. */
-const VALUE_LENGTH = 8
-const CUT = '…'
+const LINE: CopyOptions = {
+  length: 4096,
+  valueLength: 8,
+  minTextLength: 1,
+  maxTextLength: 2000,
+  depth: 6,
+  showBytes: (count) => `[${count} bytes]`,
+}
 
 /** `hide` removes secrets. It gets whole strings, because a shortened one could keep a part of a secret. */
 export function createLogger(
@@ -44,67 +46,10 @@ export function createLogger(
 ): Logger {
   const at = (level: LogLevel) => (message: unknown, given?: unknown) => {
     if (RANKS[level] < RANKS[lowest]) return
-    const copier = new Copier(hide)
+    const copier = new Copier({ ...LINE, hide })
     const copy = copier.copy(message)
     const text = typeof copy === 'string' ? copy : `${JSON.stringify(copy)}`
     write({ level, text, fields: copier.copy(given), length: copier.length })
   }
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
-}
-
-/** Makes JSON values of anything, within the space of one line. */
-class Copier {
-  length = 0
-  readonly #hide: (text: string) => string
-  readonly #parents: object[] = []
-
-  constructor(hide: (text: string) => string) {
-    this.#hide = hide
-  }
-
-  copy(value: unknown): unknown {
-    this.length += VALUE_LENGTH
-    if (value === undefined || value === null || typeof value === 'boolean') return value
-    try {
-      if (typeof value === 'object') return this.#object(value)
-      const text = this.#text(typeof value === 'function' ? '[function]' : String(value))
-      return Number.isFinite(value) && text === String(value) ? value : text
-    } catch {
-      // A getter or a proxy has thrown.
-      return '[unreadable]'
-    }
-  }
-
-  #text(text: string): string {
-    const space = Math.min(MAX_TEXT_LENGTH, MAX_LINE_LENGTH - this.length)
-    const shown = abbreviate(this.#hide(text), Math.max(1, space))
-    this.length += shown.length
-    return shown
-  }
-
-  #object(value: object): unknown {
-    if (ArrayBuffer.isView(value)) return this.#text(`[${value.byteLength} bytes]`)
-    if (value instanceof Error || value instanceof URL) return this.#text(String(value))
-    if (value instanceof Date) return this.#text(String(value.toJSON()))
-    if (this.#parents.includes(value)) return '[circular]'
-    if (this.#parents.length === MAX_DEPTH) return CUT
-    this.#parents.push(value)
-    try {
-      const isList = Array.isArray(value) || value instanceof Set || value instanceof Map
-      if (isList) return this.#each(value as Iterable<unknown>, (item) => this.copy(item), CUT)
-      const member = (key: string) => [this.#text(key), this.copy(Reflect.get(value, key))]
-      return Object.fromEntries(this.#each(Object.keys(value), member, [CUT, CUT]))
-    } finally {
-      this.#parents.pop()
-    }
-  }
-
-  #each<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy, cut: Copy): Copy[] {
-    const copies: Copy[] = []
-    for (const item of items) {
-      if (this.length >= MAX_LINE_LENGTH) return [...copies, cut]
-      copies.push(copy(item))
-    }
-    return copies
-  }
 }
