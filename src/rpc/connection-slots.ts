@@ -5,6 +5,7 @@
  */
 
 import type { Socket } from 'node:net'
+import { LogLimit } from '../base/log-limit.ts'
 import type { Log, Meter } from '../base/ports.ts'
 import { connectionId } from './transport.ts'
 
@@ -40,7 +41,7 @@ export class ConnectionSlots {
    */
   readonly #used = new Set<Slot>()
   readonly #pinned = new Set<Slot>()
-  #warnedMs = Number.NEGATIVE_INFINITY
+  readonly #warnings = new LogLimit(WARN_INTERVAL_MS)
 
   constructor(options: ConnectionSlotsOptions) {
     this.#options = options
@@ -105,9 +106,7 @@ export class ConnectionSlots {
   #report(): void {
     const { port, limit, meter, log } = this.#options
     meter.count(this.#evictedMetric)
-    const nowMs = performance.now()
-    if (nowMs - this.#warnedMs < WARN_INTERVAL_MS) return
-    this.#warnedMs = nowMs
+    if (!this.#warnings.take(performance.now())) return
     log.warn(
       { port, limit, busy: this.#pinned.size },
       'connection limit reached; closing idle connections; raise the open file limit to allow more',

@@ -6,6 +6,7 @@
  */
 
 import { Holdings } from '../base/holdings.ts'
+import { LogLimit } from '../base/log-limit.ts'
 import type { Log, Meter } from '../base/ports.ts'
 
 /** A connection or a stream. */
@@ -144,7 +145,7 @@ export class MemoryBudget {
   #usedBytes = 0
   #runningBytes = 0
   #isEvicting = false
-  #warnedMs = Number.NEGATIVE_INFINITY
+  readonly #warnings = new LogLimit(WARN_INTERVAL_MS)
 
   constructor(options: MemoryBudgetOptions) {
     this.#options = options
@@ -290,9 +291,7 @@ export class MemoryBudget {
     holder.evict()
     const { limitBytes, meter, log } = this.#options
     meter.count(`plasma_requests_evicted_total{reason="${reason}"}`)
-    const nowMs = performance.now()
-    if (nowMs - this.#warnedMs < WARN_INTERVAL_MS) return
-    this.#warnedMs = nowMs
+    if (!this.#warnings.take(performance.now())) return
     log.warn(
       { reason, limitBytes, usedBytes: this.#usedBytes, authenticated: account.isTrusted },
       'ending requests that clients do not finish, or whose responses they do not read',

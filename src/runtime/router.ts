@@ -5,6 +5,7 @@
 
 import { must } from '../base/assert.ts'
 import type { NodeName } from '../base/ids.ts'
+import { LogLimit } from '../base/log-limit.ts'
 import { NumberMap } from '../base/number-map.ts'
 import type { Cell } from './cell.ts'
 import {
@@ -94,7 +95,7 @@ export class Router {
   readonly #pending = new NumberMap<PendingRequest>()
   readonly #deadlines = new Deadlines<RequestDeadline>()
   #lastRequestId = 0
-  #nextWarningMs = Number.NEGATIVE_INFINITY
+  readonly #warnings = new LogLimit(WARNING_INTERVAL_MS)
   #shardBatches = new Map<number, unknown[]>()
   /** By node, then by shard and stream. */
   #linkBatches = new Map<NodeName, Map<number, LinkBatch>>()
@@ -216,8 +217,7 @@ export class Router {
 
   #warnOfMismatch({ from, to }: Envelope, { message: reason }: Thrown): void {
     const { clock, log } = this.#platform
-    if (clock.monotonicMs() < this.#nextWarningMs) return
-    this.#nextWarningMs = clock.monotonicMs() + WARNING_INTERVAL_MS
+    if (!this.#warnings.take(clock.monotonicMs())) return
     const route = { from: formatAddress(from), to: formatAddress(to) }
     log.warn({ ...route, reason }, "a message does not fit this node's protocol")
   }

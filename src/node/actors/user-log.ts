@@ -1,6 +1,7 @@
 /** Writes the lines of a thread's handlers and effects to the node's log, at a bounded rate. */
 
 import type { LogLine, UserLog } from '../../actors/durable/logger.ts'
+import { LogLimit } from '../../base/log-limit.ts'
 import type { Log, LogLevel } from '../../base/ports.ts'
 
 const WINDOW_MS = 1000
@@ -12,9 +13,8 @@ const LINE_LENGTH = 256
 export class NodeUserLog implements UserLog {
   readonly level: LogLevel
   readonly #log: Log
-  #spentLength = 0
+  readonly #limit = new LogLimit(WINDOW_MS, WINDOW_LENGTH)
   #dropped = 0
-  #isWindowOpen = false
 
   constructor(log: Log, level: LogLevel) {
     this.#log = log
@@ -23,23 +23,19 @@ export class NodeUserLog implements UserLog {
 
   write(origin: object, lines: readonly LogLine[], dropped = 0): void {
     if (lines.length === 0) return
-    if (!this.#isWindowOpen) setTimeout(() => this.#endWindow(), WINDOW_MS).unref()
-    this.#isWindowOpen = true
-    this.#dropped += dropped
     const overhead = LINE_LENGTH + Object.values(origin).join('').length
     for (const { level, text, fields, length } of lines) {
-      this.#spentLength += overhead + length
       // Users' fields are nested, so they cannot pass for those of the node.
-      if (this.#spentLength <= WINDOW_LENGTH)
+      if (this.#limit.take(performance.now(), overhead + length))
         this.#log[level]({ ...origin, text, fields }, 'actor log')
-      else this.#dropped++
+      else dropped++
     }
+    if (dropped > 0 && this.#dropped === 0) setTimeout(() => this.#report(), WINDOW_MS).unref()
+    this.#dropped += dropped
   }
 
-  #endWindow(): void {
-    if (this.#dropped > 0) this.#log.warn({ lines: this.#dropped }, 'actor log lines dropped')
-    this.#spentLength = 0
+  #report(): void {
+    this.#log.warn({ lines: this.#dropped }, 'actor log lines dropped')
     this.#dropped = 0
-    this.#isWindowOpen = false
   }
 }

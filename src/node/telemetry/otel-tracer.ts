@@ -27,6 +27,7 @@ import {
   BatchSpanProcessor,
   type SpanExporter,
 } from '@opentelemetry/sdk-trace-base'
+import { LogLimit } from '../../base/log-limit.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Span, SpanAttributes, Tracer } from '../../base/tracer.ts'
 
@@ -133,10 +134,9 @@ function end(span: SdkSpan, given: SpanAttributes, error?: string, time?: number
 /** The SDK would report failures only to a global logger. */
 export function otlpExporter(log: Log): SpanExporter {
   const exporter = new OTLPTraceExporter()
-  let nextLogMs = 0
+  const warnings = new LogLimit(LOG_INTERVAL_MS)
   const warn = ({ message, code }: NodeJS.ErrnoException): void => {
-    if (performance.now() < nextLogMs) return
-    nextLogMs = performance.now() + LOG_INTERVAL_MS
+    if (!warnings.take(performance.now())) return
     log.warn({ reason: message || code }, 'cannot export spans')
   }
   return {

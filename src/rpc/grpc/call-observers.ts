@@ -1,5 +1,6 @@
 /** Observers of completed unary calls: the slow log and the latency histogram. */
 
+import { LogLimit } from '../../base/log-limit.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { CompletedCall } from './calls.ts'
 import type { Method } from './service.ts'
@@ -13,8 +14,7 @@ const MAX_LINES_PER_SECOND = 10
 export class SlowLog {
   readonly #log: Log
   readonly #thresholdMs: number
-  #second = 0
-  #lines = 0
+  readonly #limit = new LogLimit(1000, MAX_LINES_PER_SECOND)
   #suppressed = 0
 
   /** A threshold of 0 disables the log. */
@@ -26,7 +26,7 @@ export class SlowLog {
   /** `nowMs` is monotonic. */
   record({ method, code, durationMs, trace }: CompletedCall, nowMs: number): void {
     if (durationMs < this.#thresholdMs) return
-    if (!this.#withinRateLimit(nowMs)) {
+    if (!this.#limit.take(nowMs)) {
       this.#suppressed += 1
       return
     }
@@ -35,16 +35,6 @@ export class SlowLog {
     const call = `${method.service}/${method.name}`
     const fields = { call, ms: Math.round(durationMs), code, ...trace?.fields(), unlogged }
     this.#log.warn(fields, 'slow call')
-  }
-
-  #withinRateLimit(nowMs: number): boolean {
-    const second = Math.floor(nowMs / 1000)
-    if (second !== this.#second) {
-      this.#second = second
-      this.#lines = 0
-    }
-    this.#lines += 1
-    return this.#lines <= MAX_LINES_PER_SECOND
   }
 }
 

@@ -1,6 +1,7 @@
 /** Copies what an actor process prints or logs to the node's log, at a bounded rate. */
 
 import type { Readable } from 'node:stream'
+import { LogLimit } from '../../base/log-limit.ts'
 import type { Log } from '../../base/ports.ts'
 
 const WINDOW_MS = 1000
@@ -15,9 +16,8 @@ const PAUSE_MS = 5
 export class LogBudget {
   readonly #stream: string
   readonly #log: Pick<Log, 'warn'>
-  #freeBytes = 0
+  readonly #limit = new LogLimit(WINDOW_MS, WINDOW_BYTES)
   #droppedBytes = 0
-  #windowEndMs = 0
 
   constructor(stream: string, log: Pick<Log, 'warn'>) {
     this.#stream = stream
@@ -25,22 +25,15 @@ export class LogBudget {
   }
 
   get isSpent(): boolean {
-    return this.#freeBytes <= 0 && performance.now() < this.#windowEndMs
+    return this.#limit.isSpent(performance.now())
   }
 
   /** Returns false if a line of this size must be dropped. */
   take(bytes: number): boolean {
-    if (this.isSpent) {
-      this.#droppedBytes += bytes
-      return false
-    }
-    if (performance.now() >= this.#windowEndMs) {
-      this.reportDropped()
-      this.#freeBytes = WINDOW_BYTES
-      this.#windowEndMs = performance.now() + WINDOW_MS
-    }
-    this.#freeBytes -= LINE_BYTES + bytes
-    return true
+    const isTaken = this.#limit.take(performance.now(), LINE_BYTES + bytes)
+    if (isTaken) this.reportDropped()
+    else this.#droppedBytes += bytes
+    return isTaken
   }
 
   reportDropped(): void {

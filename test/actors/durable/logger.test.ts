@@ -191,7 +191,8 @@ test('any value can be logged, in a bounded size', () => {
 })
 
 test('a thread drops lines beyond its rate, and says how many', (t) => {
-  t.mock.timers.enable({ apis: ['setTimeout'] })
+  t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
+  t.mock.method(performance, 'now', () => Date.now())
   const log = recordingLog()
   const userLog = new NodeUserLog(log, 'info')
   const logger = createLogger('info', (line) => userLog.write({ kind: 'ours' }, [line]))

@@ -4,6 +4,7 @@
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
+import { LogLimit } from '../../../base/log-limit.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
@@ -43,7 +44,7 @@ interface Pool {
   waitingBytes: number
   /** The number of actors that were resumed and are not done. */
   resumed: number
-  nextLogMs: number
+  readonly warnings: LogLimit
 }
 
 /** It keeps its place until its result handler runs, or its last report has arrived. */
@@ -225,8 +226,10 @@ export class EffectRunner {
 
   #pool(effect: Effect): Pool {
     const known = this.#pools.get(effect)
-    const pool = known ?? { used: 0, waiting: new Map(), waitingBytes: 0, resumed: 0, nextLogMs: 0 }
-    if (known === undefined) this.#pools.set(effect, pool)
+    if (known !== undefined) return known
+    const warnings = new LogLimit(LOG_INTERVAL_MS)
+    const pool = { used: 0, waiting: new Map(), waitingBytes: 0, resumed: 0, warnings }
+    this.#pools.set(effect, pool)
     return pool
   }
 
@@ -286,8 +289,7 @@ export class EffectRunner {
     this.#publish(attempt)
     context.meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${label}"}`)
     const pool = this.#pool(effect)
-    if (error !== undefined && context.nowMs >= pool.nextLogMs) {
-      pool.nextLogMs = context.nowMs + LOG_INTERVAL_MS
+    if (error !== undefined && pool.warnings.take(context.nowMs)) {
       const fields = { ...actor, effect: effect.name, attempt: task.attempts, error }
       const traceId = traceIdOf(attempt.span?.trace)
       context.log.warn({ ...fields, ...(traceId && { traceId }) }, 'attempt of effect failed')
