@@ -1,5 +1,6 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
+import { CallsSuite, generateCallsSchedule } from './calls/suite.ts'
 import { generateChainfireSchedule, generateMaintenanceSchedule } from './chainfire/generate.ts'
 import { ChainfireSuite } from './chainfire/run.ts'
 import { generateDurableSchedule } from './durable/generate.ts'
@@ -32,6 +33,7 @@ export const SUITES = [
   'tenants',
   'actors',
   'realtime',
+  'calls',
   'expiry',
   'maintenance',
 ] as const
@@ -49,6 +51,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,
   realtime: generateRealtimeSchedule,
+  calls: generateCallsSchedule,
   expiry: generateExpirySchedule,
   maintenance: generateMaintenanceSchedule,
 }
@@ -62,6 +65,8 @@ export const scheduleForSeed = (
 export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.realtime)
     return runSuite(createRealtimeSuite, withActors(schedule), options)
+  if (schedule.workload.calls)
+    return runSuite((sim) => new CallsSuite(sim), withActors(schedule), options)
   if (schedule.workload.expiry)
     return runSuite((sim) => new ExpirySuite(sim), withActors(schedule), options)
   if (schedule.workload.actors) {

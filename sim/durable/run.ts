@@ -64,6 +64,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     | 'overflowBytes'
     | 'inlineSessionBytes'
     | 'resultsMs'
+    | 'waitGraceMs'
     | 'attachmentBytes'
     | 'keepsHistory'
     | 'sharedEntriesMs'

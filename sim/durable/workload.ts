@@ -1,7 +1,7 @@
 /** The clients of the `actors` suite. They use only the public API of the simulator. */
 
-import type { ActorTask } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
+import type { ActorTask } from '../../src/client/actors/types.ts'
 import { FAULT_ERRORS } from '../user/tasks.ts'
 import type { SimulatedRandom, WorkloadContext } from '../user/types.ts'
 import type { Subscriber } from './checkers/events.ts'

@@ -129,9 +129,20 @@ const REALTIME_MARKS = [
   'region.split',
 ] as const
 
+const CALLS_MARKS = [
+  'durable.call-held',
+  'durable.call-passed',
+  'durable.message-stored',
+  'durable.wait-abandoned',
+  'durable.withdrawn',
+  'raft.leader-transferred',
+  'region.split',
+] as const
+
 export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'actors') return ACTOR_MARKS
   if (suite === 'realtime') return REALTIME_MARKS
+  if (suite === 'calls') return CALLS_MARKS
   if (suite === 'expiry')
     return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']
   if (suite === 'merge') return MERGE_MARKS

@@ -28,7 +28,7 @@ const NEAR = 'expiry.near'
 const FAULTS = [...NODE_FAULTS.filter((kind) => kind !== 'clock'), 'lose-calls'] as const
 const THINK_TIME_US = 30_000
 /** After so many rounds of sweeps, each with time to finish, no session has a row. */
-const [MAX_ROUNDS, ROUND_MS] = [3, DURABLE_LIMITS.resultsMs + 5000]
+const [MAX_ROUNDS, SWEEP_MS] = [3, 8000]
 
 export function generateExpirySchedule(seed: number, operations = 6): Schedule {
   const shape = { name: 'expiry', nodes: 3, clients: 3, operations, faults: FAULTS, intensity: 3 }
@@ -64,7 +64,10 @@ export class ExpirySuite extends UserSuite<undefined> {
       actors: [till, register],
       workload: (context) => workload(context, plan),
       check: async ({ sleep }) => {
-        for (let round = 0; round < MAX_ROUNDS; round++) await sleep(ROUND_MS)
+        for (let round = 0; round < MAX_ROUNDS; round++) {
+          await sleep(DURABLE_LIMITS.resultsMs)
+          await sleep(SWEEP_MS)
+        }
       },
     })
     this.#plan = plan

@@ -52,7 +52,8 @@ export async function workload(context: Context, plan: Plan): Promise<void> {
 
 function salesOf({ random, nowMs }: Context, subject: Subject, name: string): Sale[] {
   const key = subject === 'deleted' ? name : random.pick(['a', 'b'])
-  const length = subject === 'session' || subject === 'deleted' ? SESSIONS : 1
+  const hasRows = subject === 'session' || (subject === 'deleted' && random.below(2) === 0)
+  const length = hasRows ? SESSIONS : 1
   return Array.from({ length }, (_, i) => {
     const id = `${name}-${i}`
     const order = { id, isLarge: subject === 'reply', deletes: subject === 'deleted' }
@@ -68,6 +69,7 @@ class Visit {
   readonly #context: Context
   readonly #plan: Plan
   readonly #sales: readonly Sale[]
+  #repeatedMs = 0
 
   constructor(context: Context, plan: Plan, sales: readonly Sale[]) {
     this.#context = context
@@ -81,20 +83,26 @@ class Visit {
     const startMs = nowMs()
     for (const sale of this.#sales) await this.#see(sale, () => this.#call(sale))
     const soldMs = this.#sales[0]?.receipt?.atMs ?? startMs
-    await this.#sleepUntil(startMs + leastMs - SLACK_MS - 2 * LEAD_MS)
-    await this.#lookAtAll()
-    if (subject !== 'session' && subject !== 'deleted') await this.#lookAround(soldMs + mostMs)
-    else await this.#followSweeps()
-    await this.#sleepUntil(soldMs + (mostMs === Infinity ? 0 : mostMs) + 2 * SLACK_MS)
+    // A repeat moves the session to a row. Only one that stays in the record meets a deleted actor's last eviction.
+    if (subject !== 'deleted' || this.#sales.length > 1) {
+      await this.#sleepUntil(startMs + leastMs - SLACK_MS - 2 * LEAD_MS)
+      await this.#lookAtAll()
+      if (subject !== 'session' && subject !== 'deleted') await this.#lookAround(soldMs + mostMs)
+      else await this.#followSweeps((sweepMs) => this.#lookAround(sweepMs))
+    }
+    // A repeat may have begun another round.
+    if (subject === 'deleted') await this.#followSweeps((sweepMs) => this.#sleepUntil(sweepMs))
+    const sinceMs = Math.max(soldMs, this.#repeatedMs)
+    await this.#sleepUntil(sinceMs + (mostMs === Infinity ? 0 : mostMs) + 2 * SLACK_MS)
     await this.#lookAtAll()
   }
 
-  async #followSweeps(): Promise<void> {
+  async #followSweeps(reach: (sweepMs: number) => Promise<void>): Promise<void> {
     const [{ key }] = this.#sales as [Sale]
     for (let sweeps = 0; sweeps < MAX_SWEEPS; sweeps++) {
       const sweepMs = this.#plan.sweepMsOf(key)
       if (sweepMs === Infinity) return
-      await this.#lookAround(sweepMs)
+      await reach(sweepMs)
       // The next round begins only then, so the clocks must not be set ahead before.
       while (this.#plan.sweepMsOf(key) === sweepMs) await this.#context.sleep(100)
     }
@@ -138,14 +146,16 @@ class Visit {
   async #see(sale: Sale, find: () => Promise<number | undefined>): Promise<boolean> {
     const { nowMs } = this.#context
     const { subject, order, receipt } = sale
-    const fromMs = nowMs()
+    const [fromMs, repeatedMs] = [nowMs(), this.#repeatedMs]
     try {
       const foundMs = await find()
+      if (order.deletes && foundMs !== undefined) this.#repeatedMs = nowMs()
       const renewedBy = order.deletes ? this.#sales.map((each) => each.order.id) : []
       this.#plan.sightings.push({
         subject,
         id: order.id,
         renewedBy,
+        repeatedMs,
         sentMs: sale.sentMs,
         fromMs,
         toMs: nowMs(),

@@ -1,6 +1,7 @@
 /** The list of all mutants. */
 
 import type { Suite } from '../suites.ts'
+import { CALLS } from './calls.ts'
 import { CHAINFIRE, MAINTENANCE } from './chainfire.ts'
 import { DURABLE, EXPIRY } from './durable.ts'
 import { EVENTUAL, MODE } from './eventual.ts'
@@ -30,5 +31,6 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('iam', IAM),
   ...inSuite('actors', DURABLE),
   ...inSuite('realtime', REALTIME),
+  ...inSuite('calls', CALLS),
   ...inSuite('expiry', EXPIRY),
 ]

@@ -187,7 +187,7 @@ export const DURABLE = [
     'a request whose handler throws gets a reply',
     edit(
       'core/durable/run.ts',
-      "if (source === 'request' && !isDeferred) sends",
+      "if (source === 'request' && outcome.type !== 'deferred') sends",
       "if (source === 'request' && outcome.type === 'returned') sends",
     ),
   ),
@@ -217,12 +217,16 @@ export const DURABLE = [
   mutant(
     'actor-replay-discards',
     'a dead letter that is replayed runs again',
-    edit('core/durable/apply.ts', 'call.handler === DISCARD ?', 'true ?'),
+    edit('core/durable/apply-call.ts', 'call.handler === DISCARD ?', 'true ?'),
   ),
   mutant(
     'actor-event-notice-lost',
     'a subscriber that waits gets the next event',
-    edit('api/durable/subscriptions.ts', 'feeds.push(feed)', ''),
+    edit(
+      'actors/durable/audience/audience.ts',
+      'this.#pushEvents(round, round.lastEvent)',
+      'void 0',
+    ),
   ),
   mutant(
     'actor-event-deleted-early',
@@ -236,13 +240,13 @@ export const DURABLE = [
   mutant(
     'actor-event-repeated',
     'a subscriber resumes after its last event',
-    edit('client/actors/client.ts', 'after = page.value.last', ''),
+    edit('client/actors/client.ts', 'request = { ...request, after: last, isResumed: true }', ''),
   ),
   mutant(
     'actor-key-forgotten',
     'calls with one idempotency key are applied once',
     edit(
-      'core/durable/apply.ts',
+      'core/durable/apply-call.ts',
       'if (needsRow || (once !== undefined && !isBug))',
       'if (needsRow)',
     ),

@@ -21,9 +21,9 @@ export const REALTIME = [
     'realtime-events-unguarded',
     'a removed user gets no further event',
     edit(
-      'api/durable/guarded-subscription.ts',
-      'value.last <= (this.#cleared ?? 0)',
-      'value.last >= 0',
+      'actors/durable/audience/audience.ts',
+      "member.request.type === 'watch' || this.#keptGrant(member, round) === undefined",
+      "member.request.type === 'watch' || (member.request.type === 'subscribe' ? round.joined.has(member) : this.#keptGrant(member, round) === undefined)",
     ),
   ),
   mutant(
@@ -44,6 +44,6 @@ export const REALTIME = [
   mutant(
     'realtime-chunks-repeated',
     'a client that reconnects yields no chunk twice',
-    edit('client/browser/client.ts', 'chunks.slice(end - from)', 'chunks'),
+    edit('client/actors/stream-updates.ts', 'chunks.slice(end - from)', 'chunks'),
   ),
 ]

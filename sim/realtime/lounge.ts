@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { defineDurableActor, handler, z } from '../../src/actors/index.ts'
-import type { BrowserClient } from '../../src/client/browser/client.ts'
+import type { BrowserClient } from '../../src/client/browser/index.ts'
 
 const step = z.enum(['shut', 'say', 'open'])
 

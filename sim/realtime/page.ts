@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import type { z } from '../../src/actors/index.ts'
-import type { ActorConnection, BrowserClient } from '../../src/client/browser/client.ts'
+import type { ActorConnection } from '../../src/client/actors/actor-connection.ts'
+import type { BrowserClient } from '../../src/client/browser/index.ts'
 import { type chunk, room } from './room.ts'
 
 type Room = typeof room

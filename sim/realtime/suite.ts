@@ -11,22 +11,29 @@ import { NODE_FAULTS } from '../user/types.ts'
 import { realtime } from './simulation.ts'
 
 /** Of four seeds, one runs on the model, and one has only splits, merges and new leaders. */
-export function generateRealtimeSchedule(seed: number, operations = 40): Schedule {
+export function generateMixedSchedule(
+  name: 'realtime' | 'calls',
+  seed: number,
+  operations: number,
+): Schedule {
   const [hasNodes, isCalm] = [seed % 4 !== 0, seed % 4 === 1]
-  const shape = { name: 'realtime', nodes: hasNodes ? 3 : 0, clients: 4, operations, intensity: 5 }
+  const shape = { name, nodes: hasNodes ? 3 : 0, clients: 4, operations, intensity: 5 }
   const base = generateActorSchedule(seed, {
     ...shape,
     faults: hasNodes && !isCalm ? NODE_FAULTS : [],
   })
   const { shards: workers, userThreads = 1 } = base.cluster
-  const random = new Randomness(seed).stream('realtime', '')
+  const random = new Randomness(seed).stream(name, '')
   const steps = hasNodes ? generateSteps(random, userShards({ workers, userThreads })) : []
   const timeline = [...base.timeline, ...steps]
     .filter(({ fault }) => !isCalm || fault.kind === 'region')
     .sort((a, b) => a.atUs - b.atUs)
-  const schedule = { ...base, timeline, workload: { ...base.workload, realtime: true } }
+  const schedule = { ...base, timeline, workload: { ...base.workload, [name]: true } }
   return asCustom(withActorFaults(schedule, isCalm ? [] : ACTOR_FAULTS, false))
 }
+
+export const generateRealtimeSchedule = (seed: number, operations = 40): Schedule =>
+  generateMixedSchedule('realtime', seed, operations)
 
 export function createRealtimeSuite(sim: Simulation) {
   const { timeline, workload } = sim.schedule

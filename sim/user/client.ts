@@ -1,254 +1,42 @@
-/** The production client, with think times, pauses and crashes, and a history of its calls. */
+/** The shipped client, for a program or a browser. Its calls, joins and subscriptions are recorded. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import { parseJson, strictJson } from '../../src/base/json.ts'
-import {
-  ActorClient,
-  type CallOptions,
-  type InspectOptions,
-  type SubscribeOptions,
-} from '../../src/client/actors/client.ts'
+import { must } from '../../src/base/assert.ts'
+import type { ActorConnection } from '../../src/client/actors/actor-connection.ts'
+import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
-import type { WorkflowRun } from '../../src/client/actors/workflow-run.ts'
+import type {
+  CallOptions,
+  FollowOptions,
+  InspectOptions,
+  SubscribeOptions,
+} from '../../src/client/actors/types.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
-import { show } from '../../src/formats/history.ts'
-import type { Workflow } from '../../src/workflows/types.ts'
-import type { ScheduledEvent, Scheduler } from '../engine/world/scheduler.ts'
-import { Awaited } from './awaited.ts'
-import type { FaultyServices, FaultyTransport, OpenCall } from './faulty-transport.ts'
-import type { Operation, Operations } from './operations.ts'
+import { type ClientState, copy, type Request, type Via } from './client-state.ts'
 import { nameOf } from './states.ts'
-import { childId } from './story/journal.ts'
-import { showJson } from './story/values.ts'
-import { FAULT_ERRORS, isActorError } from './tasks.ts'
+import type { Journal } from './story/journal.ts'
 
-export interface RecordedCall {
-  readonly client: string
-  /** The handler, or `inspect`. */
-  readonly type: string
-  /** As in `account/ada`. */
-  readonly actor: string
-  readonly input?: unknown
-  /** Set if the call repeats an undetermined one. */
-  readonly retryOf?: string
-  /** The node of the last attempt. */
-  node: string
-  readonly invokeUs: number
-  returnUs: number | undefined
-  outcome:
-    | { readonly ok: true; readonly value: unknown }
-    | { readonly ok: false; readonly code: string; readonly message: string }
-    | undefined
-}
-
-export interface ClientSetup extends FaultyServices {
-  readonly name: string
-  readonly scheduler: Scheduler
-  readonly transport: FaultyTransport
-  readonly operations: Operations
+export interface RecordingSetup extends Via {
+  readonly state: ClientState
+  readonly journal: Journal
   readonly timeoutMs: number
-  readonly history: RecordedCall[]
-  /** Waits before a call, unless another one is in flight. `id` is that of the call's origin. */
-  think(operation: Operation, id: number, actor: string): Promise<void>
-  onCrash(): void
 }
 
-export type Request = Pick<RecordedCall, 'type' | 'input' | 'retryOf'>
-
-/** The socket of a browser. */
-export interface Follower {
-  /** As in `its watch of board/a`. */
-  describe(): string[]
-}
-
-/** A subscriber that has neither called nor slept for this long is taken to wait for events. */
-const LISTENING_US = 10_000_000
-/** An actor forgets an idempotency key after a day, so no fault may hold a browser's call for as long. */
-const MAX_KEYED_LATE_US = 120_000_000
-const QUIET = { node: '', kind: 'client.quiet' }
-const forever = (): Promise<never> => new Promise(() => {})
+const idOf = (of: DurableActor | string, key: string): ActorId => ({
+  kind: typeof of === 'string' ? of : of.kind,
+  key,
+})
 
 export class RecordingClient extends ActorClient {
-  /** The open ones, each with the number of its last event if that is known. */
-  readonly subscriptions = new Set<{ readonly actor: string; last: number | undefined }>()
-  readonly #setup: ClientSetup
-  /** Those of its browsers' sockets that carry more than calls. */
-  readonly #sockets = new Set<Follower>()
-  /** The runs whose results it waits for. */
-  readonly #results = new Set<{ readonly actor: string }>()
-  /** Those that faults do not explain. */
-  readonly #failures: { readonly promise: Awaited<unknown>; readonly error: unknown }[] = []
-  /** The sleeps that may not have been awaited. */
-  readonly #newSleeps = new Set<Awaited<void>>()
-  /** As in `add on cart/ada`. */
-  readonly #calls = new Set<{ readonly name: string }>()
-  #sleeps = 0
-  #activeUs = 0
-  #quiet: ScheduledEvent | undefined
-  #thinking = Promise.resolve()
-  /** The operation of the latest call, if that has succeeded. */
-  #succeeded: Operation | undefined
-  #hasCrashed = false
+  readonly #setup: RecordingSetup
 
-  constructor(setup: ClientSetup) {
+  constructor(setup: RecordingSetup) {
     super(setup.transport, { timeoutMs: setup.timeoutMs })
     this.#setup = setup
   }
 
-  get isBusy(): boolean {
-    return this.#calls.size > 0
-  }
-
-  /** Whether it waits for events, and may do so for ever. */
-  get isListening(): boolean {
-    return this.#isQuiet && !this.#mustGoOn
-  }
-
-  /** Whether it waits for an event that must come. */
-  get isStalled(): boolean {
-    return this.#isQuiet && this.#mustGoOn
-  }
-
-  get #isQuiet(): boolean {
-    const quietUs = this.#setup.scheduler.nowUs - this.#activeUs
-    return this.#isSubscriber && !this.isBusy && this.#sleeps === 0 && quietUs >= LISTENING_US
-  }
-
-  /** Otherwise the rest of the operation, or what follows the result, would never be checked. */
-  get #mustGoOn(): boolean {
-    return this.#setup.operations.isOpen || this.#results.size > 0
-  }
-
-  /** The actors whose results or events it waits for. */
-  get awaitedActors(): string[] {
-    return [...this.#results, ...this.subscriptions].map(({ actor }) => actor)
-  }
-
-  /** The errors of the calls that nothing has waited for. */
-  get ignoredErrors(): unknown[] {
-    if (this.#hasCrashed) return []
-    return this.#failures.filter(({ promise }) => !promise.isAwaited).map(({ error }) => error)
-  }
-
-  /** Whether it has called `sleep`, and gone on at once. */
-  get hasIgnoredSleep(): boolean {
-    return !this.#hasCrashed && [...this.#newSleeps].some(({ isAwaited }) => !isAwaited)
-  }
-
-  /** Whether only the start of another operation, or the end of the workload, would end the current one. */
-  get isInOperation(): boolean {
-    return this.#setup.operations.isOpen
-  }
-
-  /** Returns the promise that a user's code gets for a sleep. */
-  handOutSleep(sleep: Promise<void>): Promise<void> {
-    for (const each of this.#newSleeps) if (each.isAwaited) this.#newSleeps.delete(each)
-    const promise = Awaited.of(sleep)
-    this.#newSleeps.add(promise)
-    return promise
-  }
-
-  /** Describes the replies and results that have yet to come. */
-  pending(): string[] {
-    const results = [...this.#results].map(({ actor }) => `the result of ${actor}`)
-    return [...[...this.#calls].map(({ name }) => `the reply to ${name}`), ...results]
-  }
-
-  /** Describes what it is most likely waiting for. */
-  waits(): string[] {
-    if (this.isBusy || this.#results.size > 0) return this.pending()
-    if (this.#sleeps > 0) return []
-    return [
-      ...[...this.subscriptions].map(({ actor }) => `an event of ${actor}`),
-      ...[...this.#sockets].flatMap((socket) => socket.describe()),
-    ]
-  }
-
-  /** Returns the promise that a user's code gets for a call. */
-  handOut<T>(outcome: Promise<T>): Promise<T> {
-    const promise = Awaited.of(outcome)
-    outcome.catch((error: unknown) => {
-      if (isActorError(error) && FAULT_ERRORS.includes(error.code)) return
-      this.#failures.push({ promise, error })
-    })
-    return promise
-  }
-
-  /** Returns the same methods, whose waits for the result are noted. */
-  follow<W extends Workflow>(run: WorkflowRun<W>, id: ActorId): WorkflowRun<W> {
-    const result = (options?: { readonly signal?: AbortSignal }): Promise<unknown> => {
-      const wait = { actor: nameOf(id) }
-      this.#results.add(wait)
-      return run.result(options).finally(() => this.#results.delete(wait))
-    }
-    return new Proxy(run, {
-      get: (_, name) => (name === 'result' ? result : Reflect.get(run, name)),
-    })
-  }
-
-  override workflow<W extends Workflow>(
-    of: W | string,
-    key: string,
-    options?: CallOptions,
-  ): WorkflowRun<W> {
-    const kind = typeof of === 'string' ? of : of.kind
-    return this.follow(super.workflow(of, key, options), { kind, key })
-  }
-
-  get #isSubscriber(): boolean {
-    return this.subscriptions.size + this.#sockets.size > 0
-  }
-
-  setListening(socket: Follower, isListening: boolean): void {
-    if (!isListening) this.#sockets.delete(socket)
-    else if (!this.#sockets.has(socket)) {
-      this.#sockets.add(socket)
-      this.#noteActivity()
-    }
-  }
-
-  async sleep(us: number): Promise<void> {
-    this.#sleeps++
-    await this.#setup.calendar.sleep(this.#setup.name, us)
-    this.#sleeps--
-    this.#noteActivity()
-  }
-
-  #noteActivity(): void {
-    this.#activeUs = this.#setup.scheduler.nowUs
-    if (!this.#isSubscriber) return
-    // The model may have no other event at that time, and nodes may have to skip to a distant timer.
-    const { scheduler, calendar } = this.#setup
-    scheduler.cancel(this.#quiet)
-    this.#quiet = scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => calendar.pollLater(), 0)
-  }
-
-  override async *subscribe(of: DurableActor | string, key: string, options?: SubscribeOptions) {
-    const { name: lane, journal } = this.#setup
-    const kind = typeof of === 'string' ? of : of.kind
-    const open = { actor: `${kind}/${key}`, last: options?.after }
-    const after = open.last === undefined ? '' : ` after event ${open.last}`
-    if (this.#hasCrashed) await forever()
-    this.subscriptions.add(open)
-    this.#noteActivity()
-    journal.add(() => ({
-      lane,
-      type: 'invoke',
-      name: 'subscribes',
-      detail: ` to ${open.actor}${after}`,
-    }))
-    try {
-      for await (const event of super.subscribe(kind, key, options)) {
-        const { number, name, data } = event
-        const detail = () =>
-          `event ${number} of ${open.actor}: ${name}(${data === undefined ? '' : show(data)})`
-        journal.add(() => ({ lane, type: 'return', name, detail: detail() }))
-        yield event as never
-        open.last = number
-      }
-    } finally {
-      this.subscriptions.delete(open)
-    }
+  close(): void {
+    this.#setup.transport.close()
   }
 
   override call(
@@ -273,160 +61,53 @@ export class RecordingClient extends ActorClient {
     )
   }
 
-  override inspect(
-    of: DurableActor | string,
-    key: string,
-    options?: InspectOptions,
-  ): Promise<never> {
-    const kind = typeof of === 'string' ? of : of.kind
-    const send = () => super.inspect(kind, key, options)
-    return this.#record({ kind, key }, { type: 'inspect' }, send) as Promise<never>
+  override inspect<A extends DurableActor>(of: A | string, key: string, options?: InspectOptions) {
+    return this.#record(idOf(of, key), { type: 'inspect' }, () =>
+      super.inspect<A>(of, key, options),
+    )
   }
 
-  #record(
+  override async join<A extends DurableActor>(
+    of: A | string,
+    key: string,
+    options?: FollowOptions,
+  ) {
+    let connection: ActorConnection<A> | undefined
+    await this.#record(idOf(of, key), { type: 'join' }, async () => {
+      connection = await super.join<A>(of, key, options)
+      return connection.id
+    })
+    return must(connection, 'it has joined')
+  }
+
+  override subscribe<A extends DurableActor>(
+    of: A | string,
+    key: string,
+    options?: SubscribeOptions,
+  ) {
+    const open = { actor: nameOf(idOf(of, key)), last: options?.after }
+    return this.#setup.state.follow(open, this.#setup, super.subscribe<A>(of, key, options))
+  }
+
+  #record<T>(
     actor: ActorId,
     request: Request,
-    send: () => Promise<unknown>,
+    send: () => Promise<T>,
     repeat?: (callId: string) => Promise<unknown>,
-  ): Promise<unknown> {
+  ): Promise<T> {
+    const { state, journal } = this.#setup
     // Only a report needs the line of the call, and finding it takes a tenth of a run.
-    const site = this.#setup.journal.isRecording ? new Error() : undefined
-    const result = this.run(actor, request, send).catch((error: unknown) => {
-      if (!(error instanceof ActorError && (site || error.callId))) throw error
-      const { code, message, thrown, callId } = error
-      const recorded = new ActorError(code, message, {
-        ...(thrown && { thrown }),
-        ...(callId !== undefined && repeat && { callId, retry: () => repeat(callId) }),
-      })
+    const site = journal.isRecording ? new Error() : undefined
+    const result = state.run(actor, request, this.#setup, send).catch((error: unknown) => {
+      if (!(error instanceof ActorError)) throw error
+      const { code, message, thrown, callId, cause } = error
+      const recorded =
+        callId !== undefined && repeat
+          ? new ActorError(code, message, { thrown, cause, callId, retry: () => repeat(callId) })
+          : error
       if (site) recorded.stack = `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
       throw recorded
     })
-    return this.handOut(result)
+    return state.handOut(result)
   }
-
-  /** Thinks, and then makes and records one call. `user` is set for that of a browser, as in ` as ada`. */
-  async run(
-    to: ActorId,
-    request: Request,
-    send: (open: OpenCall) => Promise<unknown>,
-    user?: string,
-  ): Promise<unknown> {
-    const { name: client, scheduler, transport, operations, history, think, journal } = this.#setup
-    const actor = nameOf(to)
-    const { type: handler, input, retryOf } = request
-    const operation = operations.current
-    const id = childId(operation.id, 'call', operation.calls++)
-    if (this.#crashes(operation, id, `${handler} on ${actor}`)) await forever()
-    const isKeyed = user !== undefined
-    const mayPause = !isKeyed || retryOf === undefined
-    if (!this.isBusy && mayPause) this.#thinking = think(operation, id, actor)
-    const pending = { name: `${handler} on ${actor}` }
-    this.#calls.add(pending)
-    await this.#thinking
-    const { nowUs: invokeUs } = scheduler
-    const call: RecordedCall = {
-      client,
-      actor,
-      ...request,
-      node: transport.node,
-      invokeUs,
-      returnUs: undefined,
-      outcome: undefined,
-    }
-    const json = jsonOf(input)
-    const detail = () =>
-      `(${showJson(json)}) on ${actor}${user ?? ''}${retryOf ? ' again, with the same call ID' : ''}`
-    const invoke = journal.add(() => ({
-      lane: client,
-      type: 'invoke',
-      name: handler,
-      detail: detail(),
-      isMinor: true,
-    }))
-    const open: OpenCall = {
-      actor: to,
-      handler,
-      input: json,
-      origin: { id, client, entry: invoke },
-      maxLateUs: isKeyed ? MAX_KEYED_LATE_US : Infinity,
-    }
-    operation.firstCallUs ||= invokeUs
-    journal.activity++
-    history.push(call)
-    if (!isKeyed) transport.open.add(open)
-    try {
-      const value = await send(open)
-      call.outcome = { ok: true, value: copy(value) }
-      return value
-    } catch (error) {
-      const { code = 'invalid', message } = error as Partial<ActorError> & Error
-      call.outcome = { ok: false, code, message }
-      throw error
-    } finally {
-      transport.open.delete(open)
-      open.onEnd?.()
-      const pause = this.#pauseAfter(call, id)
-      if (pause !== undefined) await pause
-      this.#succeeded = call.outcome?.ok ? operation : undefined
-      call.node = transport.node
-      call.returnUs = scheduler.nowUs
-      journal.add(() => {
-        const cause = open.origin.latest ?? invoke
-        const { outcome } = call
-        const isFault = !outcome?.ok && FAULT_ERRORS.includes(outcome?.code ?? '')
-        const text = outcome?.ok ? show(outcome.value) : `the error ${outcome?.code}`
-        const why = outcome?.ok || isFault || cause !== invoke ? '' : `: ${outcome?.message}`
-        // The run of the handler shows its result.
-        const isMinor = cause !== invoke && !isFault && pause === undefined && retryOf === undefined
-        const detail = `${text} from ${handler} on ${actor}${user ?? ''}${why}`
-        return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
-      })
-      this.#calls.delete(pending)
-      this.#noteActivity()
-    }
-  }
-
-  /**
-   * A client crashes only between two calls of an operation, so its workload has seen the result of every call. For
-   * the actors, a crash during a call is no different from an undetermined one.
-   */
-  #crashes(operation: Operation, id: number, call: string): boolean {
-    const { name, faults, journal, onCrash } = this.#setup
-    if (this.#hasCrashed) return true
-    // Code outside of `running()` and subscribers stand for long-lived programs, which would be restarted.
-    const isPlain = operation.name !== name && !this.#isSubscriber && !this.isBusy
-    if (!isPlain || this.#succeeded !== operation || !faults.strike('crash-clients', id))
-      return false
-    journal.addFault(name, 'crash-clients', () => `${name} crashes before it calls ${call}`)
-    this.#hasCrashed = true
-    onCrash()
-    return true
-  }
-
-  /** What the reply says may be out of date when the workload gets it. */
-  #pauseAfter({ type, actor, outcome }: RecordedCall, id: number): Promise<void> | undefined {
-    const { name, faults, journal, tasks } = this.#setup
-    const random = outcome?.ok ? faults.strike('pause-clients', childId(id, 'reply')) : undefined
-    if (random === undefined) return undefined
-    journal.addFault(
-      name,
-      'pause-clients',
-      () => `${name} is paused before it reads the reply to ${type}`,
-    )
-    return tasks.wait((resolve) => faults.after(faults.delayUs(random, actor), resolve))
-  }
-}
-
-/** Empty for a value that is not JSON, which the client rejects with its own message. */
-function jsonOf(value: unknown): string {
-  try {
-    return strictJson(value, '')
-  } catch {
-    return ''
-  }
-}
-
-export function copy(value: unknown): unknown {
-  const json = typeof value === 'object' ? jsonOf(value) : ''
-  return json === '' ? value : parseJson(json)
 }

@@ -1,15 +1,18 @@
 /** The simulated clients of one run, and the contexts through which user code reaches them. */
 
+import type { ClientIdentity } from '../../src/core/durable/types.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { type CallId, idsOf } from '../engine/violation.ts'
-import type { RandomStream } from '../engine/world/random.ts'
-import type { Browsers } from './browser/browsers.ts'
-import { type RecordedCall, RecordingClient } from './client.ts'
+import { RandomStream } from '../engine/world/random.ts'
+import { RecordingClient } from './client.ts'
+import type { RecordedCall } from './client-state.ts'
+import { ClientState } from './client-state.ts'
 import { type Connection, type FaultyServices, FaultyTransport } from './faulty-transport.ts'
 import { type Operation, Operations } from './operations.ts'
 import { simulatedServices } from './services.ts'
+import type { Sockets } from './socket/sockets.ts'
 import { childId } from './story/journal.ts'
-import type { ClientContext } from './types.ts'
+import type { ClientContext, SimulatedUser } from './types.ts'
 
 const MAX_SUSPECTS = 3
 const POLL_US = 100_000
@@ -19,7 +22,7 @@ export const workloadOf = (client: string): string => `the workload of ${client}
 
 export interface ClientsOptions extends FaultyServices {
   readonly sim: Simulation
-  readonly browsers: Browsers
+  readonly sockets: Sockets
   connect(client: string, timing: () => RandomStream): Connection
 }
 
@@ -27,7 +30,7 @@ export class Clients {
   /** In the order of invocation. */
   readonly history: RecordedCall[] = []
   readonly #options: ClientsOptions
-  readonly #clients: { name: string; client: RecordingClient; operations: Operations }[] = []
+  readonly #clients: { name: string; client: ClientState; operations: Operations }[] = []
   /** New operations wait for it, so that they all meet the same timer. */
   #lull: Promise<void> | undefined
 
@@ -41,25 +44,42 @@ export class Clients {
   }
 
   create(name: string, timeoutMs: number, thinkTimeUs: number): [ClientContext, Operations] {
-    const { sim, tasks, connect, calendar, browsers } = this.#options
-    const { scheduler } = sim.world
+    const { sim, tasks, connect, calendar, sockets, journal } = this.#options
+    const { scheduler, randomness } = sim.world
     const operations = new Operations(sim, name)
-    const connection = connect(name, () => operations.current.timing)
-    const transport = new FaultyTransport(name, connection, this.#options)
-    const client = new RecordingClient({
+    const state = new ClientState({
       ...this.#options,
-      ...{ name, scheduler, timeoutMs, operations, transport, history: this.history },
+      ...{ name, scheduler, operations, history: this.history },
       think: (operation, id, actor) => this.#think(name, thinkTimeUs, operation, id, actor),
       onCrash: () => tasks.abandon(workloadOf(name)),
     })
-    this.#clients.push({ name, client, operations })
-    const sleep = (us: number): Promise<void> => client.handOutSleep(client.sleep(us))
-    const services = simulatedServices(calendar.nowMs, () => operations.current.random, sleep)
-    const browser: ClientContext['browser'] = (user) => {
-      const id = childId(operations.current.id, 'browser', operations.current.browsers++)
-      return browsers.open({ client: name, owner: client, transport, timeoutMs }, id, user)
+    this.#clients.push({ name, client: state, operations })
+    /** Without a connection, its socket carries the requests too. */
+    const open = (id: number, identity: ClientIdentity, own?: Connection): RecordingClient => {
+      const user = identity.user ? ` as ${identity.user.id}` : ''
+      const random = new RandomStream(id ^ randomness.seed)
+      const socket = sockets.open({ client: name, state, identity, user, id, timing: random })
+      const connection = own ?? { node: '', request: socket.request.bind(socket) }
+      const transport = new FaultyTransport(
+        name,
+        { connection, socket, random, after: sockets.after },
+        this.#options,
+      )
+      return new RecordingClient({ state, journal, transport, user, timeoutMs })
     }
-    return [{ cluster: client, browser, ...services }, operations]
+    const sleep = (us: number): Promise<void> => state.handOutSleep(state.sleep(us))
+    const services = simulatedServices(calendar.nowMs, () => operations.current.random, sleep)
+    const cluster = open(
+      childId(0, name),
+      {},
+      connect(name, () => operations.current.timing),
+    )
+    const browser: ClientContext['browser'] = (user) =>
+      open(
+        childId(operations.current.id, 'browser', operations.current.browsers++),
+        identityOf(user),
+      )
+    return [{ cluster, browser, ...services }, operations]
   }
 
   /** Returns the latest calls of a client, or else those that most likely explain a wrong result. */
@@ -87,7 +107,7 @@ export class Clients {
   }
 
   /** Returns the client of a task, such as `check` or `the workload of c0`. */
-  of(task: string): RecordingClient | undefined {
+  of(task: string): ClientState | undefined {
     return this.#clients.find(({ name }) => task === name || task === workloadOf(name))?.client
   }
 
@@ -140,4 +160,12 @@ export class Clients {
     await pause
     if (this.#lull === pause) this.#lull = undefined
   }
+}
+
+function identityOf(user: SimulatedUser | undefined): ClientIdentity {
+  if (user === undefined) return {}
+  const { id, claims } = typeof user === 'string' ? { id: user, claims: {} } : user
+  if (typeof id !== 'string' || id === '')
+    throw new TypeError('browser() takes the ID of a user, { id, claims }, or nothing')
+  return { user: { id, claims: JSON.stringify({ ...claims, sub: id }) } }
 }

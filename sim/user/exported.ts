@@ -2,18 +2,20 @@
 
 import { readFileSync } from 'node:fs'
 import { type Bytes, type KeyText, keyBytes } from '../../src/base/bytes.ts'
-import { connectionRange } from '../../src/core/durable/connections.ts'
+import { decodeRowKey } from '../../src/core/durable/collection-keys.ts'
+import { connectionRows } from '../../src/core/durable/connections.ts'
 import { actorOfRow, actorRow, parseRow } from '../../src/core/durable/keys.ts'
+import { withInput } from '../../src/core/durable/large-messages.ts'
 import {
   type ActorRecord,
   actorRecord,
   overflowRecord,
-  rowRecord,
   type Send,
   type Task,
   taskRecord,
 } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
+import { waitRows } from '../../src/core/durable/waits.ts'
 import { type ExportedRow, InvalidExport, readExport } from '../../src/formats/actor-export.ts'
 
 export interface ExportedActor {
@@ -25,6 +27,8 @@ export interface ExportedActor {
   readonly tasks: Task[]
   /** The IDs of its connections. */
   readonly connections: string[]
+  /** Likewise. */
+  readonly waits: string[]
 }
 
 export interface Exported {
@@ -70,8 +74,17 @@ function actorsOf(rows: readonly ExportedRow[]): Map<KeyText, ExportedActor> {
     actor.rows.set(row, value)
     if (type === 'task') actor.tasks.push(taskRecord.decode(value))
     if (type === 'overflow') actor.messages.push(...overflowRecord.decode(value))
-    if (row.startsWith(connectionRange(owner, actor.record).from))
-      actor.connections.push(JSON.parse(rowRecord.decode(value).json).id)
+    for (const [own, ids] of [
+      [connectionRows, actor.connections],
+      [waitRows, actor.waits],
+    ] as const) {
+      const { from } = own.range(owner, actor.record)
+      if (row.startsWith(from)) ids.push(`${decodeRowKey(row.slice(from.length))}`)
+    }
+  }
+  for (const [actor, { messages, rows }] of actors) {
+    const own = { actor, get: (row: KeyText) => rows.get(row) }
+    for (const [index, each] of messages.entries()) messages[index] = withInput(each, own) ?? each
   }
   return actors
 }
@@ -79,6 +92,6 @@ function actorsOf(rows: readonly ExportedRow[]): Map<KeyText, ExportedActor> {
 function newActor(row: KeyText, value: Bytes): ExportedActor {
   // The wake-up index is not exported.
   const record = { ...actorRecord.decode(value), wakeMs: undefined }
-  const lists = { messages: [...record.outbox], tasks: [], connections: [] }
+  const lists = { messages: [...record.outbox], tasks: [], connections: [], waits: [] }
   return { id: actorOfRow(row), record, rows: new Map(), ...lists }
 }

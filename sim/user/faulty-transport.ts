@@ -1,7 +1,19 @@
 /** Loses a client's calls and breaks its subscriptions, on the way to the nodes or to the model. */
 
-import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
-import type { ActorCall, CallResult, SubscribeRequest } from '../../src/core/durable/types.ts'
+import { sleep } from '../../src/client/actors/retries.ts'
+import type {
+  ActorTransport,
+  ClientClock,
+  Message,
+  OpenAttachment,
+  TransportOutcome,
+  TransportReplies,
+} from '../../src/client/actors/transport.ts'
+import { ATTEMPT_MS } from '../../src/client/actors/transport.ts'
+import type { SocketTransport } from '../../src/client/browser/transport.ts'
+import type { AttachRequest, CallRequest } from '../../src/core/durable/operations.ts'
+import type { ActorCall } from '../../src/core/durable/types.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import type { Calendar } from './calendar.ts'
 import type { Faults } from './faults.ts'
 import type { CallOrigin, Runs } from './runs.ts'
@@ -25,14 +37,20 @@ const WEIGHTED_LOSSES: readonly Loss[] = [
   'refused',
 ]
 
+const RESET: Message = {
+  type: 'error',
+  problem: { code: 'unavailable', text: 'the stream was reset' },
+}
+
 /** A call that the workload waits for. The client may make several attempts. */
 export interface OpenCall extends Pick<ActorCall, 'actor' | 'handler'> {
   readonly origin: CallOrigin
   /** As JSON. */
   readonly input: string
-  readonly maxLateUs: number
   /** Set at the first attempt. */
-  sent?: { readonly sequence: number; readonly loss: Loss | undefined; readonly lateUs: number }
+  sent?: { readonly sequence: number | undefined; readonly loss: Loss | undefined }
+  /** Runs when its actor has deferred the reply. */
+  onWait(): void
   /** Runs when the client gives up. */
   onEnd?: () => void
 }
@@ -47,105 +65,127 @@ export interface FaultyServices {
   isUpgrading(): boolean
 }
 
-export type Connection = ActorTransport & { readonly node: string }
+/** Carries a client's requests. */
+export interface Connection extends Pick<ActorTransport, 'request'> {
+  /** That of the latest attempt. */
+  readonly node: string
+}
+
+export interface Route {
+  readonly connection: Connection
+  /** Carries its attachments. */
+  readonly socket: SocketTransport
+  readonly after: ClientClock['after']
+  /** For the jitter of its retries. */
+  readonly random: RandomStream
+}
+
+type CallOutcome = TransportOutcome<TransportReplies['call']>
 
 export class FaultyTransport implements ActorTransport {
   readonly open = new Set<OpenCall>()
+  readonly clock: ClientClock
   readonly #client: string
-  readonly #inner: Connection
+  readonly #route: Route
   readonly #services: FaultyServices
   #pages = 0
 
-  constructor(client: string, inner: Connection, services: FaultyServices) {
+  constructor(client: string, route: Route, services: FaultyServices) {
     this.#client = client
-    this.#inner = inner
+    this.#route = route
     this.#services = services
+    this.clock = {
+      // A client must notice that its session has become old.
+      nowMs: () => route.socket.clock.nowMs() + services.calendar.skippedMs,
+      after: route.after,
+      random: () => route.random.uint32() / 2 ** 32,
+    }
   }
 
   get node(): string {
-    return this.#inner.node
+    return this.#route.connection.node
   }
 
-  readonly openSession: ActorTransport['openSession'] = (...args) =>
-    this.#inner.openSession(...args)
-  readonly inspect: ActorTransport['inspect'] = (...args) => this.#inner.inspect(...args)
-  readonly list: ActorTransport['list'] = (...args) => this.#inner.list(...args)
-  readonly search: ActorTransport['search'] = (...args) => this.#inner.search(...args)
-  /** A client must notice that its session has become old. */
-  readonly nowMs = (): number => this.#inner.nowMs() + this.#services.calendar.skippedMs
-  readonly sleep = (ms: number): Promise<void> => this.#inner.sleep(ms)
+  get isClosed(): boolean {
+    return this.#route.socket.isClosed
+  }
 
-  call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>> {
+  close(): void {
+    this.#route.socket.close()
+  }
+
+  readonly request: ActorTransport['request'] = (name, request, leftMs) =>
+    name === 'call'
+      ? (this.#call(request as CallRequest, leftMs) as Promise<never>)
+      : this.#route.connection.request(name, request, leftMs)
+
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment {
+    const { faults, journal, tasks } = this.#services
+    const actor = nameOf(request)
+    const attachment = this.#route.socket.attach(request, (message) => {
+      const id = message.type === 'events' && childId(this.#pages++, this.#client)
+      const random = id === false ? undefined : faults.strike('reconnect-subscribers', id)
+      if (random === undefined) return onMessage(message)
+      const describe = () => `${this.#client}'s subscription to ${actor} is interrupted`
+      journal.addFault(this.#client, 'reconnect-subscribers', describe)
+      attachment.close()
+      void tasks
+        .wait<void>((resolve) => faults.after(faults.delayUs(random, actor), resolve))
+        .then(() => onMessage(RESET))
+    })
+    return attachment
+  }
+
+  /** Makes one attempt, unless a fault loses it. */
+  async #call(call: CallRequest, leftMs: number): Promise<CallOutcome> {
+    const { runs, isUpgrading } = this.#services
     const open = this.#find(call)
-    const send = (): Promise<TransportOutcome<CallResult>> => this.#inner.call(call, timeoutMs)
+    const send = () => this.#route.connection.request('call', call, leftMs)
     if (open === undefined) return send()
-    this.#services.runs.onCall(call, open.origin)
-    return this.attempt(open, call.id.sequence, timeoutMs, send)
-  }
-
-  /** Makes one attempt of a call with `send`, unless a fault loses it. */
-  async attempt(
-    open: OpenCall,
-    sequence: number,
-    timeoutMs: number,
-    send: () => Promise<TransportOutcome<CallResult>>,
-  ): Promise<TransportOutcome<CallResult>> {
-    const { faults, journal, runs, isUpgrading } = this.#services
-    const { actor, handler, origin, sent, maxLateUs } = open
-    if (sent === undefined) {
-      const random = faults.strike('lose-calls', origin.id)
-      const loss = random?.pick(WEIGHTED_LOSSES)
-      const lateUs = random ? Math.min(maxLateUs, faults.delayUs(random, nameOf(actor))) : 0
-      const describe = () =>
-        `${this.#client}'s call of ${handler} on ${nameOf(actor)} ${LOSSES[loss as Loss]}`
-      open.sent = { sequence, loss, lateUs }
-      if (loss !== undefined) journal.addFault(this.#client, 'lose-calls', describe, origin.entry)
-      const sendUnheard = (): void => {
-        faults.delays++
-        void send().then(() => faults.delays--)
-      }
-      if (loss === 'replies') sendUnheard()
-      if (loss === 'late') open.onEnd = () => faults.after(lateUs, sendUnheard)
-    }
-    const loss = open.sent?.loss
-    if (loss !== undefined) {
-      await this.sleep(timeoutMs)
-      const code = loss === 'refused' ? 'unavailable' : 'undetermined'
+    runs.onCall(call, open.origin)
+    open.sent ??= { sequence: call.sequence, loss: this.#chooseLoss(open, send) }
+    if (open.sent.loss !== undefined) {
+      await sleep(this.clock, Math.min(leftMs, ATTEMPT_MS))
+      const code = open.sent.loss === 'refused' ? 'unavailable' : 'undetermined'
       return { ok: false, problem: { code, text: 'no node replied in time' } }
     }
     const wasUpgrading = isUpgrading()
     const outcome = await send()
-    if (outcome.ok) runs.onReply(origin)
     const code = outcome.ok ? undefined : outcome.problem.code
+    if (code === undefined || code === 'threw') runs.onReply(open.origin)
+    if (outcome.ok && 'wait' in outcome.value) open.onWait()
     if (!wasUpgrading || (code !== 'not-found' && code !== 'incompatible')) return outcome
     return { ok: false, problem: { code: 'unavailable', text: 'the node lacks the new code' } }
   }
 
-  async *subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
-    const { faults, journal, tasks } = this.#services
-    const actor = nameOf(request)
-    for await (const page of this.#inner.subscribe(request, signal)) {
-      const random = faults.strike('reconnect-subscribers', childId(this.#pages++, this.#client))
-      if (random === undefined || !page.ok) {
-        yield page
-        continue
-      }
-      const describe = () => `${this.#client}'s subscription to ${actor} is interrupted`
-      journal.addFault(this.#client, 'reconnect-subscribers', describe)
-      await tasks.wait<void>((resolve) => faults.after(faults.delayUs(random, actor), resolve))
-      yield { ok: false, problem: { code: 'unavailable', text: 'the stream was reset' } } as const
-      return
+  /** The loss is that of all attempts of the call. */
+  #chooseLoss(open: OpenCall, send: () => Promise<unknown>): Loss | undefined {
+    const { faults, journal } = this.#services
+    const { actor, handler, origin } = open
+    const random = faults.strike('lose-calls', origin.id)
+    if (random === undefined) return undefined
+    const loss = random.pick(WEIGHTED_LOSSES)
+    const lateUs = faults.delayUs(random, nameOf(actor))
+    const describe = () =>
+      `${this.#client}'s call of ${handler} on ${nameOf(actor)} ${LOSSES[loss]}`
+    journal.addFault(this.#client, 'lose-calls', describe, origin.entry)
+    const sendUnheard = (): void => {
+      faults.delays++
+      void send().then(() => faults.delays--)
     }
+    if (loss === 'replies') sendUnheard()
+    if (loss === 'late') open.onEnd = () => faults.after(lateUs, sendUnheard)
+    return loss
   }
 
   /** Equal calls that are open at the same time are interchangeable. */
-  #find({ actor, handler, input, id }: ActorCall): OpenCall | undefined {
+  #find(call: CallRequest): OpenCall | undefined {
+    const { handler, input, sequence, withdraws } = call
+    if (withdraws !== undefined) return undefined
     const equal = [...this.open].filter(
       (each) =>
-        each.handler === handler && each.input === input && nameOf(each.actor) === nameOf(actor),
+        each.handler === handler && each.input === input && nameOf(each.actor) === nameOf(call),
     )
-    return (
-      equal.find(({ sent }) => sent?.sequence === id.sequence) ?? equal.find(({ sent }) => !sent)
-    )
+    return equal.find(({ sent }) => sent?.sequence === sequence) ?? equal.find(({ sent }) => !sent)
   }
 }

@@ -1,23 +1,22 @@
 /** The two things that a user's simulation can run on: simulated nodes, or a model of the cluster. */
 
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
-import { SharedSession } from '../../src/api/durable/shared-session.ts'
 import type { OutboxMessage } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
-import type { Shard } from '../../src/runtime/shard.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { RandomStream } from '../engine/world/random.ts'
-import { CALL_MS, type Endpoint } from './browser/services.ts'
+import type { Endpoint } from './endpoint.ts'
+import { serviceOf } from './endpoint.ts'
 import type { Exported } from './exported.ts'
 import type { Fakes } from './fakes.ts'
 import type { Connection, FaultyServices } from './faulty-transport.ts'
 import { latencyUs, modelDateMs } from './model/context.ts'
 import { loadActors, resumeActors } from './model/import.ts'
 import { Model } from './model/model.ts'
-import { modelRouter } from './model/router.ts'
-import { ModelTransport } from './model/transport.ts'
+import { ModelRouter } from './model/router.ts'
+import { modelConnection } from './model/transport.ts'
 import { type CommittedStates, nameOf } from './states.ts'
-import { type ActorsOn, routerOf, SimulatedTransport } from './transport.ts'
+import { type ActorsOn, SimulatedTransport, serviceAt } from './transport.ts'
 import type { Upgrade } from './upgrade.ts'
 
 const POLL_US = 100_000
@@ -75,23 +74,12 @@ export function actorLevel(options: LevelOptions): Level {
     startAttempt: (claim, done, onPublished) => fakes.start(claim, done, onPublished),
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
   })
-  let sessions = 0
-  const connection = {
-    model,
-    scheduler,
-    tasks,
-    kinds: upgrade.merged,
-    nextSession: () => ++sessions,
-  }
-  const session = new SharedSession(() => scheduler.nowUs / 1000)
+  const service = serviceOf(new ModelRouter(model, scheduler, upgrade.merged), upgrade.merged)
   return {
     start: async () => exported && loadActors(model, exported, options),
     resume: () => exported && resumeActors(model, exported),
-    connect: (_, timing) => new ModelTransport({ ...connection, timing }),
-    accept(timing) {
-      const router = modelRouter({ ...connection, timing: () => timing })
-      return { router, session, isRunning: () => true }
-    },
+    connect: (_, timing) => modelConnection(service, { scheduler, tasks }, timing),
+    accept: () => ({ service, isRunning: () => true }),
     pushUs: PUSH_US.model,
     onUpgraded() {
       model.wakeStalled()
@@ -114,23 +102,21 @@ export function clusterLevel(
     transports.push(transport)
     return transport
   }
-  const sessions = new WeakMap<Shard, SharedSession>()
   return {
     connect,
     accept(timing) {
       const target = sim.pickShard(timing)
       if (target === undefined) return undefined
       const { node, number, shard } = target
-      const session = sessions.get(shard) ?? new SharedSession(() => shard.external.nowMs())
       const isRunning = (): boolean => sim.world.node(node).shards[number] === shard
-      sessions.set(shard, session)
-      return { router: routerOf(target, actorsOn(node)).within(CALL_MS), session, isRunning }
+      return { service: serviceAt(target, actorsOn), isRunning }
     },
     pushUs: PUSH_US.nodes,
     onUpgraded() {},
     async start() {
       const transport = connect('start')
-      while (!(await transport.inspect(ANY_ACTOR, 1000)).ok) await tasks.sleep(POLL_US, 'poll')
+      while (!(await transport.request('inspect', ANY_ACTOR, 1000)).ok)
+        await tasks.sleep(POLL_US, 'poll')
     },
     dateMs() {
       const dates = sim.world.clusterTimesMs().sort((a, b) => a - b)

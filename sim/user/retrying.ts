@@ -1,19 +1,12 @@
 /** A helper for workloads that must know the outcome of each call. */
 
 import { ActorError } from '../../src/client/actors/error.ts'
-import { FAULT_ERRORS, isActorError } from './tasks.ts'
-
-/** How to repeat a browser's call with its idempotency key, by the error that it has ended with. */
-export const RETRIES = new WeakMap<Error, () => Promise<unknown>>()
-
-function retryOf(error: Error): (() => Promise<unknown>) | undefined {
-  const hasCallId = error instanceof ActorError && error.callId !== undefined
-  return hasCallId ? () => error.retry() : RETRIES.get(error)
-}
+import { isTransient } from '../../src/core/durable/operations.ts'
+import { FAULT_ERRORS } from './tasks.ts'
 
 /**
  * Makes a call until it has a definite result, which it returns or throws. The call is applied once: an
- * `undetermined` one is repeated with `error.retry()`, or a browser's with its idempotency key. So `call` must return
+ * `undetermined` one is repeated with `error.retry()`. So `call` must return
  * that one call, and do nothing after it.
  */
 export async function retrying<T>(call: () => Promise<T>): Promise<T> {
@@ -22,14 +15,19 @@ export async function retrying<T>(call: () => Promise<T>): Promise<T> {
       'retrying() takes a plain function that returns one call, such as () => cart.add(item)',
     )
   }
+  // `retry` rejects with its own error if the call cannot be repeated.
+  let failed: ActorError | undefined
   for (let attempt = call; ; ) {
     try {
       return await attempt()
     } catch (error) {
-      if (!(isActorError(error) && FAULT_ERRORS.includes(error.code))) throw error
-      const retry = retryOf(error)
-      if (retry !== undefined) attempt = retry as () => Promise<T>
-      else if (error.code === 'undetermined') throw error
+      if (!(error instanceof ActorError && FAULT_ERRORS.includes(error.code))) throw error
+      if (error.code !== 'undetermined') continue
+      // Another attempt would fail in the same way.
+      if (error.cause instanceof ActorError && !isTransient(error.cause)) throw error.cause
+      if (failed === error) throw error
+      failed = error
+      attempt = () => error.retry() as Promise<T>
     }
   }
 }

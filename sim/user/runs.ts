@@ -11,8 +11,10 @@ import { type Bytes, keyText } from '../../src/base/bytes.ts'
 import { CONNECT, DISCONNECT } from '../../src/core/durable/connections.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'
 import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
+import type { CallRequest } from '../../src/core/durable/operations.ts'
+import type { Rejected } from '../../src/core/durable/outcomes.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
-import type { Invocation, InvocationResult, Rejected } from '../../src/core/durable/run.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
 import type { ActorCall, ActorId, Exception } from '../../src/core/durable/types.ts'
 import { showHandler } from '../../src/formats/history.ts'
 import {
@@ -22,6 +24,7 @@ import {
   ScopedContext,
 } from '../../src/runtime/index.ts'
 import type { World } from '../engine/world/world.ts'
+import { sessionOf } from './endpoint.ts'
 import type { ExportedActor } from './exported.ts'
 import { nameOf } from './states.ts'
 import { describeRun } from './story/describe-run.ts'
@@ -68,7 +71,7 @@ export interface RunsOptions {
   readonly watch: WatchRun | undefined
 }
 
-const callKey = (actor: ActorId, id: ActorCall['id']) =>
+const callKey = (actor: ActorId, id: Pick<ActorCall['id'], 'session' | 'sequence'>) =>
   `${nameOf(actor)}\0c${id.session} ${id.sequence}`
 const taskKey = (actor: ActorId, task: number) => `${nameOf(actor)}\0t${task}`
 const timerKey = (actor: ActorId, name: string, id: string) => `${nameOf(actor)}\0w${name} ${id}`
@@ -218,8 +221,8 @@ export class Runs {
     }
   }
 
-  onCall({ actor, id }: ActorCall, origin: CallOrigin): void {
-    this.#origins.set(callKey(actor, id), [origin])
+  onCall({ kind, key, session = '', sequence = 0 }: CallRequest, origin: CallOrigin): void {
+    this.#origins.set(callKey({ kind, key }, { session: sessionOf(session), sequence }), [origin])
   }
 
   /** A query on a deposed host may throw without any client seeing it. */

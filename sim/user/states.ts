@@ -14,9 +14,9 @@ import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
 import { parseJson } from '../../src/base/json.ts'
 import type { RowWrites } from '../../src/core/durable/batch.ts'
 import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-keys.ts'
-import { connectionRange, hasConnections } from '../../src/core/durable/connections.ts'
 import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
+import type { OwnCollection } from '../../src/core/durable/own-collections.ts'
 import { type ActorRecord, actorRecord, rowRecord } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
@@ -170,12 +170,12 @@ export class CommittedStates {
       })
   }
 
-  /** Those of all actors. */
-  connections(): { readonly actor: string; readonly id: string }[] {
+  /** The connections or the waits of all actors. */
+  ownRows(collection: OwnCollection): { readonly actor: string; readonly id: string }[] {
     return [...this.#rows].flatMap(([actor, rows]) => {
       const record = this.get(actor)?.record
-      if (record === undefined || !hasConnections(record)) return []
-      const { from } = connectionRange(keyText(Buffer.from(actor)), record)
+      if (record === undefined || collection.count(record) === 0) return []
+      const { from } = collection.range(keyText(Buffer.from(actor)), record)
       return [...rows]
         .filter(([row, { value }]) => value && row.startsWith(from))
         .map(([row]) => ({ actor, id: `${decodeRowKey(row.slice(from.length))}` }))

@@ -7,7 +7,8 @@ import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.t
 import { defineActors } from '../../src/actors/tree.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import { abbreviate, MAX_STACK_BYTES } from '../../src/core/durable/limits.ts'
-import type { Invocation, Rejected } from '../../src/core/durable/run.ts'
+import type { Rejected } from '../../src/core/durable/outcomes.ts'
+import type { Invocation } from '../../src/core/durable/run.ts'
 import type { RunUserCode } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { FaultOf, Step } from '../engine/faults/schedule.ts'
@@ -18,10 +19,9 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
-import { Browsers } from './browser/browsers.ts'
 import { Calendar, NEAR_MS } from './calendar.ts'
 import { Checks } from './checks.ts'
-import type { RecordedCall } from './client.ts'
+import type { RecordedCall } from './client-state.ts'
 import { Clients, workloadOf } from './clients.ts'
 import { Fakes } from './fakes.ts'
 import { Faults } from './faults.ts'
@@ -30,6 +30,7 @@ import { WORKLOAD_STARTED } from './generate.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
 import { exportedOf } from './options.ts'
 import { Runs, type RunsOptions, type WatchRun } from './runs.ts'
+import { Sockets } from './socket/sockets.ts'
 import { CommittedStates, nameOf } from './states.ts'
 import { Journal, type Origin } from './story/journal.ts'
 import { retell } from './story/retell.ts'
@@ -76,7 +77,7 @@ export class UserSuite<Shared> implements Suite {
   protected readonly committed: CommittedStates = new CommittedStates({
     onRecord: (...commit) => {
       this.#runs.onRecord(...commit)
-      this.#browsers.noteActivity()
+      this.#sockets.noteActivity()
     },
     onChange: (actors) => {
       // A real clock or random number that reaches a state must change the trace hash.
@@ -89,7 +90,7 @@ export class UserSuite<Shared> implements Suite {
   readonly #isCustom: boolean
   readonly #level: Level
   readonly #transports: SimulatedTransport[] = []
-  readonly #browsers: Browsers
+  readonly #sockets: Sockets
   readonly #tasks: Tasks
   readonly #journal: Journal
   readonly #calendar: Calendar
@@ -166,10 +167,10 @@ export class UserSuite<Shared> implements Suite {
       ? clusterLevel(parts, this.#transports, (node) => this.routedOn(node))
       : actorLevel(parts)
     this.checks = new Checks(options, upgrade.definitions, committed, tasks)
-    this.#browsers = new Browsers({ ...services, world, committed, level: this.#level })
+    this.#sockets = new Sockets({ ...services, world, committed, level: this.#level })
     this.clients = new Clients({
       ...services,
-      browsers: this.#browsers,
+      sockets: this.#sockets,
       connect: this.#level.connect,
     })
     this.#handlerTimes = world.randomness.stream('run', 'handlers')
@@ -286,7 +287,7 @@ export class UserSuite<Shared> implements Suite {
 
   stop(): void {
     this.#operator.end()
-    this.#browsers.noteActivity()
+    this.#sockets.noteActivity()
   }
 
   *recovery(): Iterable<Phase> {
@@ -375,7 +376,7 @@ export class UserSuite<Shared> implements Suite {
       ...(this.#fakes.isSleeping ? ['a fake was still sleeping'] : []),
       ...(this.#faults.delays > 0 || this.#upgrade.isPending ? ['a fault had not ended'] : []),
       ...this.clients.behind((actor) => committed.get(actor)?.record.lastEvent ?? 0),
-      ...this.#browsers.unsettled(),
+      ...this.#sockets.unsettled(),
     ]
   }
 
@@ -434,7 +435,7 @@ export class UserSuite<Shared> implements Suite {
 
   onExit(node: string, shard: number | undefined): void {
     for (const transport of this.#transports) transport.onExit(node, shard)
-    this.#browsers.onExit()
+    this.#sockets.onExit()
   }
 
   nodesWithCalls(): string[] {

@@ -1,7 +1,6 @@
 /** Runs a user's async functions on virtual time, and turns what they throw into violations. */
 
 import { ActorError } from '../../src/client/actors/error.ts'
-import { ActorError as BrowserError } from '../../src/client/browser/error.ts'
 import type { Violation } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
@@ -10,9 +9,6 @@ import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 
 /** The codes with which faults make calls fail. */
 export const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
-
-export const isActorError = (error: unknown): error is ActorError | BrowserError =>
-  error instanceof ActorError || error instanceof BrowserError
 
 /** One of the user's functions. */
 export interface UserStep {
@@ -26,7 +22,7 @@ export interface UserStep {
 
 /** It is part of a violation's name, so that shrinking keeps to the same failure. */
 function placeOf(error: unknown): string | undefined {
-  if (isActorError(error)) return error.thrown?.code ?? error.code
+  if (error instanceof ActorError) return error.thrown?.code ?? error.code
   const line = userLine(error)
   const isOther = line && error instanceof Error && error.name !== 'AssertionError'
   return isOther ? `${line}, ${error.name}` : line
@@ -93,7 +89,7 @@ export class Tasks {
     if (error instanceof NonDeterministicCall) return
     const place = placeOf(error)
     const hint =
-      isActorError(error) && FAULT_ERRORS.includes(error.code)
+      error instanceof ActorError && FAULT_ERRORS.includes(error.code)
         ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
         : ''
     this.report(

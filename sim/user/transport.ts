@@ -2,29 +2,22 @@
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
-import type { Subscription } from '../../src/api/durable/subscriptions.ts'
-import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
-import type { SearchRequest } from '../../src/core/durable/indexes.ts'
-import type {
-  ActorCall,
-  ActorId,
-  EventPage,
-  ListOptions,
-  SubscribeRequest,
-} from '../../src/core/durable/types.ts'
+import type { ActorService } from '../../src/api/durable/service.ts'
+import type { TransportOutcome } from '../../src/client/actors/transport.ts'
+import { ATTEMPT_MS } from '../../src/client/actors/transport.ts'
+import { isTransient } from '../../src/core/durable/operations.ts'
 import { manifestOf } from '../../src/node/actors/manifest.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
+import { serve, serviceOf } from './endpoint.ts'
+import type { Connection } from './faulty-transport.ts'
 import type { Tasks } from './tasks.ts'
 
 /** The node's deadline is earlier than the client's, so that its own error can arrive. */
 const REPLY_MARGIN_MS = 20
-const HEARTBEAT_MS = 15_000
 
 type Done<T> = (outcome: TransportOutcome<T>) => void
-type Send<T> = (target: ShardTarget, timeoutMs: number, done: Done<T>) => void
-type Result<Method extends keyof ActorTransport> = ReturnType<ActorTransport[Method]>
 
 /** The kinds that a node's routers know. */
 export type ActorsOn = (node: string) => readonly DurableActor[]
@@ -35,19 +28,19 @@ interface Attempt {
 }
 
 /** As in a real node, the clients of a shard share its router. */
-const routers = new WeakMap<Shard, DurableRouter>()
+const services = new WeakMap<Shard, ActorService>()
 
-export function routerOf(
-  { node, shard }: ShardTarget,
-  kinds: readonly DurableActor[],
-): DurableRouter {
+export function serviceAt({ node, shard }: ShardTarget, actorsOn: ActorsOn): ActorService {
+  const known = services.get(shard)
+  if (known !== undefined) return known
+  const kinds = actorsOn(node)
   const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: kinds.map(manifestOf) }
-  const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
-  routers.set(shard, router)
-  return router
+  const service = serviceOf(DurableRouter.create(shard.external, options), kinds)
+  services.set(shard, service)
+  return service
 }
 
-export class SimulatedTransport implements ActorTransport {
+export class SimulatedTransport implements Connection {
   /** The node of the latest attempt. */
   node = ''
   readonly #sim: Simulation
@@ -66,74 +59,14 @@ export class SimulatedTransport implements ActorTransport {
     this.#random = sim.world.randomness.stream('transport', name)
   }
 
-  openSession(timeoutMs: number): Result<'openSession'> {
-    return this.#request(timeoutMs, (target, ms, done) =>
-      this.#router(target, ms).openSession(done),
-    )
-  }
-
-  call(call: ActorCall, timeoutMs: number): Result<'call'> {
-    return this.#request(
+  readonly request: Connection['request'] = (name, request, leftMs) => {
+    const timeoutMs = Math.min(leftMs, ATTEMPT_MS)
+    const nodeMs = Math.max(1, timeoutMs - REPLY_MARGIN_MS)
+    return this.#attempt(
       timeoutMs,
-      (target, ms, done) => this.#router(target, ms).call(call, done),
-      'undetermined',
+      name === 'call' ? 'undetermined' : 'unavailable',
+      (target, done) => serve(serviceAt(target, this.#actorsOn), [name, request], nodeMs, done),
     )
-  }
-
-  inspect(actor: ActorId, timeoutMs: number): Result<'inspect'> {
-    return this.#request(timeoutMs, (target, ms, done) =>
-      this.#router(target, ms).inspect(actor, done),
-    )
-  }
-
-  list(kind: string, options: ListOptions, timeoutMs: number): Result<'list'> {
-    return this.#request(timeoutMs, (target, ms, done) =>
-      this.#router(target, ms).list(kind, options, done),
-    )
-  }
-
-  search(request: SearchRequest, timeoutMs: number): Result<'search'> {
-    return this.#request(timeoutMs, (target, ms, done) =>
-      this.#router(target, ms).search(request, undefined, done),
-    )
-  }
-
-  /** Each page is a request that may be lost. An idle stream lasts while its node could send heartbeats. */
-  async *subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
-    let stream: { readonly target: ShardTarget; readonly subscription: Subscription } | undefined
-    let isOpen = true
-    const send: Send<EventPage> = (target, ms, done) => {
-      if (!isOpen) return
-      if (stream) return stream.subscription.read(done)
-      this.#router(target, ms).subscribe(request, (opened) => {
-        if (!opened.ok) return done(opened)
-        stream = { target, subscription: opened.value }
-        if (isOpen) opened.value.read(done)
-        else opened.value.close()
-      })
-    }
-    try {
-      while (isOpen && !signal?.aborted) {
-        const page = await this.#request(HEARTBEAT_MS, send, 'unavailable', {
-          signal,
-          target: stream?.target,
-        })
-        if (signal?.aborted) return
-        isOpen = page.ok
-        yield page
-      }
-    } finally {
-      isOpen = false
-      stream?.subscription.close()
-    }
-  }
-
-  nowMs(): number {
-    return this.#sim.world.scheduler.nowUs / 1000
-  }
-
-  sleep(ms: number): Promise<void> {
-    return this.#tasks.sleep(Math.ceil(ms * 1000), 'backoff')
   }
 
   nodesWithCalls(): string[] {
@@ -147,19 +80,14 @@ export class SimulatedTransport implements ActorTransport {
     }
   }
 
-  #router(target: ShardTarget, timeoutMs: number): DurableRouter {
-    return routerOf(target, this.#actorsOn(target.node)).within(timeoutMs)
-  }
-
   /** `code` is the outcome if the request was sent and no reply arrives. */
-  #request<T>(
+  #attempt<T>(
     timeoutMs: number,
-    send: Send<T>,
-    code: 'unavailable' | 'undetermined' = 'unavailable',
-    stream?: { readonly signal: AbortSignal | undefined; readonly target: ShardTarget | undefined },
+    code: 'unavailable' | 'undetermined',
+    send: (target: ShardTarget, done: Done<T>) => void,
   ): Promise<TransportOutcome<T>> {
     const { scheduler, recorder } = this.#sim.world
-    const target = stream?.target ?? this.#connect()
+    const target = this.#connect()
     return this.#tasks.wait((resolve) => {
       if (target === undefined) {
         const problem = { code: 'unavailable', text: 'no node accepts connections' } as const
@@ -169,8 +97,7 @@ export class SimulatedTransport implements ActorTransport {
       const finish: Done<T> = (outcome) => {
         if (!this.#attempts.delete(attempt)) return
         scheduler.cancel(timer)
-        stream?.signal?.removeEventListener('abort', onAbort)
-        if (!outcome.ok && !stream?.signal?.aborted) this.#target = undefined
+        if (!outcome.ok && isTransient(outcome.problem)) this.#target = undefined
         resolve(outcome)
       }
       const attempt: Attempt = {
@@ -178,23 +105,14 @@ export class SimulatedTransport implements ActorTransport {
         fail: (text) => finish({ ok: false, problem: { code, text } }),
       }
       const label = { node: this.#name, kind: 'call.timeout' }
-      let isAtNode = false
-      const startTimer = () =>
-        scheduler.after(Math.ceil(timeoutMs * 1000), label, (): void => {
-          const isAlive = this.#isRunning(target) && !this.#sim.world.node(target.node).paused
-          if (stream && isAtNode && isAlive) timer = startTimer()
-          else attempt.fail(`${target.node} did not reply in time`)
-        })
-      let timer = startTimer()
-      const onAbort = (): void => attempt.fail('the subscription was aborted')
-      stream?.signal?.addEventListener('abort', onAbort)
+      const timer = scheduler.after(Math.ceil(timeoutMs * 1000), label, () =>
+        attempt.fail(`${target.node} did not reply in time`),
+      )
       this.#attempts.add(attempt)
       this.#deliver('request', attempt, () => {
         if (!this.#isRunning(target)) return attempt.fail(`${target.node} closed the connection`)
         recorder?.onTransfer('request', this.#name, target.node)
-        isAtNode = true
-        send(target, Math.max(1, Math.floor(timeoutMs) - REPLY_MARGIN_MS), (outcome) => {
-          isAtNode = false
+        send(target, (outcome) => {
           recorder?.onTransfer('reply', this.#name, target.node)
           this.#deliver('reply', attempt, () => finish(outcome))
         })

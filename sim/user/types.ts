@@ -3,7 +3,7 @@
 import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
-import type { BrowserClient } from '../../src/client/browser/client.ts'
+import type { BrowserClient } from '../../src/client/browser/index.ts'
 import type { RowKey } from '../../src/core/durable/collection-keys.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 

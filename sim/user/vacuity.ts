@@ -2,7 +2,7 @@
 
 import { Counters } from '../engine/coverage.ts'
 import type { RunReport } from '../engine/report.ts'
-import type { RecordedCall } from './client.ts'
+import type { RecordedCall } from './client-state.ts'
 
 /** Keys in a report's totals. */
 const SUCCEEDED = 'workload calls that succeeded'

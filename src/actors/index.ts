@@ -59,6 +59,7 @@ export {
   type Connections,
   type DurableContext,
   type Handler,
+  type HandlerBudget,
   handler,
   internalHandler,
   type Messages,

@@ -1,17 +1,19 @@
 /**
- * What the client port and the users' port share: a listener that carries the calls of a gRPC server, with
- * the actors' batches, HTTP API and WebSocket in front of it.
+ * What the client port and the users' port share: the service of actors, and a listener that carries the calls of a gRPC
+ * server and the service's other codecs.
  */
 
 import type { RequestListener } from 'node:http'
 import type { Log, Meter } from '../base/ports.ts'
 import type { Tracer } from '../base/tracer.ts'
-import { MAX_INPUT_BYTES } from '../core/durable/limits.ts'
+import type { RequestName } from '../core/durable/operations.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
 import type { CallInterceptor } from '../rpc/grpc/interceptor.ts'
 import type { GrpcServer, GrpcServerOptions } from '../rpc/grpc/server.ts'
-import { JsonGateway } from '../rpc/json/gateway.ts'
+import { checkHttpRequest } from '../rpc/grpc/server.ts'
+import type { Method } from '../rpc/grpc/service.ts'
+import type { JsonGateway } from '../rpc/json/gateway.ts'
 import { Listener } from '../rpc/listener.ts'
 import type { MemoryBudget } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
@@ -22,8 +24,15 @@ import {
   type TransportOptions,
 } from '../rpc/transport.ts'
 import type { Gate } from './access/gate.ts'
-import { BATCH_PATH, CallBatch } from './durable/call-batch.ts'
-import type { ActorServiceDeps } from './durable/service.ts'
+import type { Catalog } from './durable/catalog.ts'
+import { BATCH_PATH, CallBatch } from './durable/grpc/call-batch.ts'
+import { actorMethods } from './durable/grpc/methods.ts'
+import { HttpApi } from './durable/http/server.ts'
+import { ActorPort, methodOf } from './durable/port.ts'
+import type { ProjectAccess } from './durable/project-access.ts'
+import type { DurableRouter } from './durable/router.ts'
+import { ActorService } from './durable/service.ts'
+import { SessionSigner } from './durable/session-signer.ts'
 import { SocketServer } from './durable/socket/server.ts'
 import { type ClientLimits, ENVELOPE_BYTES } from './limits.ts'
 
@@ -96,13 +105,50 @@ export function grpcOptionsOf(
   }
 }
 
+export interface ActorServiceDeps {
+  /** Undefined if FlareDB is disabled. */
+  readonly durable: DurableRouter | undefined
+  readonly catalog: Catalog
+  /** The cluster secrets, the current one first. */
+  readonly secrets: readonly string[]
+}
+
+/** `projects` is undefined with `access: open`. */
+export function actorService(
+  { actors, meter, tracer }: Pick<ActorServerOptions, 'actors' | 'meter' | 'tracer'>,
+  grpcOptions: PortGrpcOptions,
+  projects: ProjectAccess | undefined,
+): { readonly port: ActorPort; readonly methods: readonly Method[] } {
+  const { durable, catalog, secrets } = actors
+  const sessions = new SessionSigner(secrets)
+  const kinds = () => catalog.current.kinds
+  const service = new ActorService({ router: durable, sessions, kinds, projects, meter, tracer })
+  const port = new ActorPort({ ...grpcOptions, service, projects })
+  publishKinds(catalog, meter)
+  return { port, methods: actorMethods({ service, port, durable, catalog, projects }) }
+}
+
+function publishKinds(catalog: Catalog, meter: Meter): void {
+  const publish = (kind: string, value: number): void => {
+    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="durable"}`, value)
+    // Prometheus's increase() would miss the first one.
+    meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
+    meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`, 0)
+  }
+  catalog.onChange = (before) => {
+    for (const kind of before.kinds.keys()) publish(kind, 0)
+    for (const kind of catalog.current.kinds.keys()) publish(kind, 1)
+  }
+  catalog.onChange(catalog.current)
+}
+
 interface Served {
+  readonly port: ActorPort
   readonly server: GrpcServer
   /** Those of `server`. */
   readonly grpcOptions: PortGrpcOptions
   /** Requests need no credentials. */
   readonly isOpen: boolean
-  /** Besides that of the actors. */
   readonly gateways: readonly JsonGateway[]
 }
 
@@ -114,23 +160,25 @@ export async function openActorServer(
   served: Served,
 ): Promise<ActorServer> {
   const { limits, meter } = deps
-  const { server, grpcOptions, isOpen } = served
+  const { server, port, grpcOptions, isOpen } = served
   const { slots } = grpcOptions
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
-  const gateways = [...served.gateways, actorGateway(deps, served)]
+  const origins = { allowedOrigins: deps.allowedOrigins, isOpen }
+  const serves = (name: RequestName) =>
+    server.has(`/${methodOf(name).service}/${methodOf(name).name}`)
+  const http = new HttpApi({ ...origins, port, catalog: deps.actors.catalog, serves })
+  const gateways = [...served.gateways, http]
   const gatewayOf = (path = '') => gateways.find((each) => each.handles(path))
   const open: StreamHandler = (stream) => {
     const path = stream.fields[':path']
-    if (path === BATCH_PATH) return new CallBatch(server, stream)
-    return (gatewayOf(path) ?? server).open(stream)
+    const isBatch = path === BATCH_PATH && checkHttpRequest(stream.fields) === undefined
+    const gateway = gatewayOf(path)
+    if (isBatch || gateway === http) server.identify(stream)
+    return isBatch ? new CallBatch(port, stream) : (gateway ?? server).open(stream)
   }
   const transport = new deps.Transport(options, open)
   const gateway = { handles: (path: string) => gatewayOf(path) !== undefined, open }
-  const sockets = new SocketServer({
-    ...{ server, slots, meter, allowedOrigins: deps.allowedOrigins, isOpen },
-    gate: grpcOptions.messageInterceptor,
-    router: deps.actors.durable,
-  })
+  const sockets = new SocketServer({ ...origins, port, slots, meter })
   const webSocket = { path: '/v1/socket', accept: sockets.accept.bind(sockets) }
   const listener = await Listener.open({ ...deps, transport, gateway, webSocket, slots })
   return {
@@ -139,25 +187,9 @@ export async function openActorServer(
     renew: (identity) => listener.renew(identity),
     async close() {
       server.stop()
+      port.stop()
       sockets.close()
       await listener.close(GRACE_MS)
     },
   }
-}
-
-/** It has only the routes whose method the server has. */
-function actorGateway(deps: ActorServerOptions, { server, isOpen }: Served): JsonGateway {
-  const { actors, allowedOrigins, log } = deps
-  return new JsonGateway({
-    prefix: /^\/v1\//,
-    async load() {
-      const { actorHttpApi } = await import('./durable/http/routes.ts')
-      const api = actorHttpApi({ allowedOrigins, isOpen, catalog: actors.catalog })
-      return { ...api, routes: api.routes.filter(({ rpc }) => server.has(`/${rpc}`)) }
-    },
-    maxJsonBytes: MAX_INPUT_BYTES,
-    open: (stream) => server.open(stream),
-    identify: (call) => server.identify(call),
-    log,
-  })
 }

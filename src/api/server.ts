@@ -13,6 +13,7 @@ import type { Gate } from './access/gate.ts'
 import {
   type ActorServer,
   type ActorServerOptions,
+  actorService,
   grpcOptionsOf,
   openActorServer,
 } from './actor-server.ts'
@@ -32,7 +33,7 @@ import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
 import { deployService } from './deploy/service.ts'
 import { DeploymentStore } from './deploy/store.ts'
-import { actorService, ProjectAccess } from './durable/service.ts'
+import { ProjectAccess } from './durable/project-access.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
 import { withCatalog } from './gate/catalog-gate.ts'
@@ -82,6 +83,8 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
   const { authorizer } = deps.gate
+  const projects = authorizer && new ProjectAccess(authorizer, deps.policy)
+  const actors = actorService(deps, grpcOptions, projects)
   const services = [
     ...etcd,
     ...flare,
@@ -93,18 +96,14 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
       membership: deps.membership,
       refusal: deps.deployRefusal,
     }),
-    actorService(
-      deps.actors,
-      authorizer && new ProjectAccess(authorizer, deps.policy),
-      meter,
-      deps.tracer,
-    ),
+    actors.methods,
     health,
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const opened = await openActorServer(deps, {
     server,
+    port: actors.port,
     grpcOptions,
     isOpen: !authorizer,
     gateways: [etcdJsonGateway(server, grpcOptions)],

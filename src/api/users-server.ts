@@ -6,10 +6,11 @@ import type { TlsIdentity } from '../rpc/tls.ts'
 import {
   type ActorServer,
   type ActorServerOptions,
+  actorService,
   grpcOptionsOf,
   openActorServer,
 } from './actor-server.ts'
-import { actorService, type ProjectAccess } from './durable/service.ts'
+import type { ProjectAccess } from './durable/project-access.ts'
 import { type EndUserOptions, USER_METHODS } from './gate/end-user-gate.ts'
 import { usersPortGate } from './gate/users-port-gate.ts'
 
@@ -24,14 +25,14 @@ const withoutClientAuth = (tls: TlsIdentity): TlsIdentity => ({ ...tls, clientAu
 
 /** Rejects with the error of `listen`, such as EADDRINUSE or EACCES. */
 export function openUsersServer(options: UsersServerOptions): Promise<ActorServer> {
-  const { actors, endUsers, projects, tracer, meter, log } = options
+  const { actors, endUsers, projects, log } = options
   const tls = options.tls && withoutClientAuth(options.tls)
   const deps = { ...options, tls, reusePort: false, httpHandler: serve({}, log) }
   const gate = usersPortGate(endUsers, actors.catalog)
   const grpcOptions = grpcOptionsOf(deps, { port: 'users', gate })
-  const methods = actorService(actors, projects, meter, tracer)
+  const { port, methods } = actorService(options, grpcOptions, projects)
   const server = new GrpcServer(grpcOptions, [
     methods.filter(({ name }) => USER_METHODS.includes(name)),
   ])
-  return openActorServer(deps, { server, grpcOptions, isOpen: false, gateways: [] })
+  return openActorServer(deps, { server, port, grpcOptions, isOpen: false, gateways: [] })
 }

@@ -3,7 +3,7 @@
 import type { Calls, DurableActor } from '../actors/durable/definition.ts'
 import type { Workflow } from '../workflows/types.ts'
 import { Actors } from './actors/actors.ts'
-import type { CallOptions } from './actors/client.ts'
+import type { ActorClientOptions, ActorOptions } from './actors/types.ts'
 import type { WorkflowRun } from './actors/workflow-run.ts'
 import { type BackupChunk, type BackupOptions, downloadBackup } from './backup.ts'
 import { Cluster } from './chainfire/cluster.ts'
@@ -32,6 +32,8 @@ export interface ConnectOptions {
   readonly user?: UserCredentials | undefined
   /** The timeout per request, including retries. Default: 10 000. */
   readonly timeoutMs?: number
+  /** Gets what throws no exception in `actors`: a broadcast that was refused, or why the client must reconnect. */
+  readonly onWarning?: ActorClientOptions['onWarning']
 }
 
 export class PlasmaClient {
@@ -46,9 +48,9 @@ export class PlasmaClient {
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
 
-  constructor({ endpoints, tls, token, user, timeoutMs = 10_000 }: ConnectOptions) {
+  constructor({ endpoints, tls, token, user, timeoutMs = 10_000, onWarning }: ConnectOptions) {
     this.#endpoints = new Endpoints({ endpoints, tls, token, user, timeoutMs })
-    this.actors = new Actors(this.#endpoints, timeoutMs)
+    this.actors = new Actors(this.#endpoints, { timeoutMs, onWarning })
     this.deployments = new Deployments(this.#endpoints)
     this.kv = new Kv(this.#endpoints)
     this.lease = new Lease(this.#endpoints)
@@ -59,22 +61,18 @@ export class PlasmaClient {
     this.tokens = new Tokens(this.#endpoints)
   }
 
-  /** Returns a durable actor's handlers as methods, which reject with `ActorError`. */
-  actor<A extends DurableActor>(
-    definition: A,
-    key: string,
-    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
-  ): Calls<A> {
-    return this.actors.actor(definition, key, options)
+  /** Short for `actors.actor`. */
+  actor<A extends DurableActor>(of: A | string, key: string, options?: ActorOptions): Calls<A> {
+    return this.actors.actor(of, key, options)
   }
 
-  /** Returns the methods of a workflow's run, which reject with `ActorError`. */
+  /** Short for `actors.workflow`. */
   workflow<W extends Workflow>(
-    definition: W,
+    of: W | string,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
+    options?: ActorOptions,
   ): WorkflowRun<W> {
-    return this.actors.workflow(definition, key, options)
+    return this.actors.workflow(of, key, options)
   }
 
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */

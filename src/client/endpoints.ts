@@ -92,8 +92,8 @@ type AttemptResult<Response> =
   | { readonly maybeApplied: boolean; readonly failure: CallFailed }
 
 /** @internal */
-export interface ResponseStream<Response> {
-  readonly stream: ClientReadableStream<Response>
+export interface ResponseStream<Response, Stream = ClientReadableStream<Response>> {
+  readonly stream: Stream
   readonly endpoint: string
   /** Moves later requests to another endpoint. */
   failOver(): void
@@ -243,25 +243,23 @@ export class Endpoints {
       this.#withProof(connection, metadata),
       { interceptors },
     )
-    const failOver = (): void => {
-      if (connection === this.current()) this.rotate()
-    }
-    const { endpoint } = connection
-    return { stream, endpoint, failOver, failure: (error) => failureOf(endpoint, error) }
+    return this.#streamOn(connection, stream)
   }
 
   /** Opens a bidirectional stream on the current endpoint. @internal */
   duplex<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
-  ): ClientDuplexStream<Request, Response> {
-    const { client, interceptors } = this.#prepare(this.current(), true)
-    return client.makeBidiStreamRequest(
+  ): ResponseStream<Response, ClientDuplexStream<Request, Response>> {
+    const connection = this.current()
+    const { client, interceptors } = this.#prepare(connection, true)
+    const stream = client.makeBidiStreamRequest(
       pathOf(service, method),
       (request: Request) => Buffer.from(encodeMessage(method.requestType, request)),
       (bytes: Buffer) => method.responseType.decode(bytes),
       { interceptors },
     )
+    return this.#streamOn(connection, stream)
   }
 
   /** Retries across endpoints until the deadline. Rejects with `CallFailed`. */
@@ -351,6 +349,19 @@ export class Endpoints {
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()
     for (const connection of this.#clients) connection.close()
+  }
+
+  #streamOn<Stream>(connection: Connection, stream: Stream) {
+    const failOver = (): void => {
+      if (connection === this.current()) this.rotate()
+    }
+    const { endpoint } = connection
+    return {
+      stream,
+      endpoint,
+      failOver,
+      failure: (error: ServiceError) => failureOf(endpoint, error),
+    }
   }
 
   async #once<T>(deadline: number, send: (connection: Connection) => Promise<T>): Promise<T> {

@@ -1,7 +1,15 @@
-/** The wire forms of the actor service: sessions, and the results of calls and inspections. */
+/** The wire forms of the actor service: sessions, calls, and their results. */
 
-import type { ActorSnapshot, CallResult } from '../core/durable/types.ts'
-import type { CallActorResponse, StoredActor } from '../rpc/proto/plasma/v1/actors.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { EMPTY } from '../base/bytes.ts'
+import type { CallRequest } from '../core/durable/operations.ts'
+import type { ActorSnapshot, CallAnswer, Exception } from '../core/durable/types.ts'
+import type {
+  ActorException,
+  CallActorRequest,
+  CallActorResponse,
+  StoredActor,
+} from '../rpc/proto/plasma/v1/actors.ts'
 
 export const SESSION_ID_BYTES = 8
 /** A session on the wire: a timestamp of 8 bytes, and a MAC of 16. */
@@ -14,15 +22,71 @@ export const MAX_BATCH_BYTES = 64 * 1024
 /** The gate checks the permission for each, and again while the stream lasts. */
 export const MAX_EXPORT_SELECTIONS = 1000
 
-export const responseOf = (result: CallResult): CallActorResponse =>
-  result.type === 'returned'
-    ? { reply: result.reply, exception: undefined }
-    : { reply: '', exception: { ...result, code: result.code ?? '', data: result.data ?? '' } }
+const hexOf = (bytes: Bytes): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex')
 
-export function resultOf({ reply, exception }: CallActorResponse): CallResult {
-  if (exception === undefined) return { type: 'returned', reply }
-  const { name, message, code, data } = exception
-  return { type: 'threw', name, message, ...(code && { code, data }) }
+/** A number that is too large stays so, and the service rejects it. */
+export function callRequestOf(message: CallActorRequest): CallRequest {
+  const { kind, key, handler, input, traceparent, order } = message
+  return {
+    kind,
+    key,
+    handler,
+    input,
+    traceparent,
+    session: hexOf(message.session) || undefined,
+    sequence: Number(message.sequence),
+    ackedBelow: Number(message.ackedBelow),
+    idempotencyKey: message.idempotencyKey || undefined,
+    withdraws: message.withdraws || undefined,
+    order: order && {
+      earlier: order.earlier.map((each) => ({ ...each, sequence: Number(each.sequence) })),
+      session: hexOf(order.session) || undefined,
+      sequence: Number(order.sequence) || undefined,
+    },
+  }
+}
+
+export function callMessageOf(request: CallRequest): CallActorRequest {
+  const { kind, key, handler, input, traceparent, order } = request
+  return {
+    kind,
+    key,
+    handler,
+    input,
+    traceparent,
+    session: Buffer.from(request.session ?? '', 'hex'),
+    sequence: BigInt(request.sequence ?? 0),
+    ackedBelow: BigInt(request.ackedBelow ?? 0),
+    idempotencyKey: request.idempotencyKey ?? '',
+    withdraws: request.withdraws ?? '',
+    order: order && {
+      earlier: order.earlier.map((each) => ({ ...each, sequence: BigInt(each.sequence) })),
+      session: order.session === undefined ? EMPTY : Buffer.from(order.session, 'hex'),
+      sequence: BigInt(order.sequence ?? 0),
+    },
+  }
+}
+
+export const exceptionMessageOf = ({ name, message, code = '', data = '' }: Exception) => ({
+  name,
+  message,
+  code,
+  data,
+})
+
+export const threwOf = ({ name, message, code, data }: ActorException) =>
+  ({ type: 'threw', name, message, ...(code && { code, data }) }) as const
+
+export const responseOf = (answer: CallAnswer): CallActorResponse => ({
+  reply: answer.type === 'returned' ? answer.reply : '',
+  exception: answer.type === 'threw' ? exceptionMessageOf(answer) : undefined,
+  wait: answer.type === 'deferred' ? answer.wait : '',
+})
+
+export function answerOf({ reply, exception, wait }: CallActorResponse): CallAnswer {
+  if (exception !== undefined) return threwOf(exception)
+  return wait === '' ? { type: 'returned', reply } : { type: 'deferred', wait }
 }
 
 export const storedActorOf = (snapshot: ActorSnapshot): StoredActor => ({

@@ -3,14 +3,17 @@
 import { inspect } from 'node:util'
 import { isObject } from '../core/durable/changes.ts'
 import { CONNECT, DISCONNECT } from '../core/durable/connections.ts'
+import { WITHDRAWN } from '../core/durable/deferred.ts'
 import type { HistoryAction, HistoryEntry, RunEntry } from '../core/durable/history-entry.ts'
 import type { ActorId } from '../core/durable/types.ts'
+import { CLIENT } from '../core/durable/waits.ts'
 
 const MAX_VALUE = 160
 const MAX_FRAMES = 3
 const HOOKS = new Map([
   [CONNECT, 'onConnect'],
   [DISCONNECT, 'onDisconnect'],
+  [WITHDRAWN, 'onWithdraw'],
 ])
 const UNITS_US = { d: 86_400e6, h: 3600e6, m: 60e6 }
 
@@ -48,9 +51,13 @@ export const showHandler = (handler: string): string => HOOKS.get(handler) ?? ha
 /** What follows the handler's name. `client` names the sender of a call. */
 export function detailOf(entry: RunEntry, client = entry.from.principal ?? 'a client'): string {
   if (!HOOKS.has(entry.handler)) return `(${showInput(entry)}) from ${senderOf(entry, client)}`
+  if (entry.handler === WITHDRAWN) return `(${showRequester(entry.input as ActorId)})`
   const { id, user = 'an operator' } = entry.input as { id: string; user?: string }
   return `(connection ${id} of ${user})`
 }
+
+const showRequester = (actor: ActorId): string =>
+  actor.kind === CLIENT ? 'a client' : nameOf(actor)
 
 function senderOf({ source, from }: RunEntry, client: string): string {
   if (source === 'timer') return 'its timer'

@@ -121,7 +121,7 @@ export function actorOptions(
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
       isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
-      parsesInputs: () => !hasClusterVersion(thread, VERSION_0_4),
+      isBefore0_4: () => !hasClusterVersion(thread, VERSION_0_4),
     }),
     endUsers: spec.users && {
       ...spec.users,

@@ -1,7 +1,7 @@
 /** Sets up the thread that serves the port for end users. It runs no actors, so nothing on it can delay Raft. */
 
 import { defineActors, PORTS } from '../actors/tree.ts'
-import { ProjectAccess } from '../api/durable/service.ts'
+import { ProjectAccess } from '../api/durable/project-access.ts'
 import { openUsersServer } from '../api/users-server.ts'
 import { must } from '../base/assert.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'

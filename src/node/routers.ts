@@ -3,11 +3,11 @@
  */
 
 import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
+import type { ActorServiceDeps } from '../api/actor-server.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
 import type { Catalog } from '../api/durable/catalog.ts'
 import { DurableRouter } from '../api/durable/router.ts'
-import type { ActorServiceDeps } from '../api/durable/service.ts'
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
@@ -57,14 +57,14 @@ interface ActorServiceOptions {
   readonly secrets: readonly string[]
   readonly catalog: Catalog
   isUpgrading?(): boolean
-  parsesInputs?(): boolean
+  isBefore0_4?(): boolean
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets, isUpgrading, parsesInputs } = options
+  const { node, timeoutMs, catalog, secrets, isUpgrading, isBefore0_4 } = options
   return {
     durable: options.hasFlare
       ? DurableRouter.create(external, {
@@ -72,7 +72,7 @@ export function actorServiceDeps(
           timeoutMs,
           kinds: catalog,
           isUpgrading,
-          parsesInputs,
+          isBefore0_4,
         })
       : undefined,
     catalog,

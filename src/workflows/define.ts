@@ -11,12 +11,13 @@ import {
   resultHandler,
   z,
 } from 'plasma-cluster/actors'
-import { advance, beginJournal, type Settings, SMALL_BYTES, sizeOf } from './driver.ts'
+import { advance, beginJournal, type Settings, SMALL_BYTES } from './driver.ts'
 import { errorForUser, forEndUsers } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { indexesOf, RUN_INDEXES } from './indexes.ts'
 import type { End } from './journal.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
+import { answerWaiters, outcomeFor, storedValue } from './outcome.ts'
 import {
   collections,
   events,
@@ -24,7 +25,6 @@ import {
   ON_REPLY,
   ON_RUN,
   onEffect,
-  outcomeOf,
   type RunContext,
   type RunState,
   runState,
@@ -32,13 +32,11 @@ import {
 import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
 import type { Signals, Workflow, WorkflowOptions } from './types.ts'
-import { hashOf, load, store } from './values.ts'
+import { hashOf, load, sizeOf, store } from './values.ts'
 
 const CHECKED_SIGNALS = 16
 const MIN_KEEP_MS = 1000
 const WEEK_MS = 7 * 24 * 60 * 60 * 1000
-/** The replies of one handler, and the most that each adds to its value. */
-const [ANSWER_BYTES, REPLY_BYTES] = [128_000, 1000]
 
 const schemaOption = z.custom(
   (value) => typeof Object(value).safeParse === 'function',
@@ -95,12 +93,16 @@ export function defineWorkflow<
   const { iam, authorize } = workflow
   const proceed = (state: RunState, _: string, context: RunContext) =>
     advance(workflow, state, context)
-  const actor = defineDurableActor({
+  const answer = (state: RunState, _: string, context: RunContext) =>
+    answerWaiters(state, context, 1)
+  return defineDurableActor({
     kind: workflow.kind,
+    role: 'workflow',
     state: runState,
     collections,
     events,
     timers: { wake: proceed, 'retry-parked': proceed, proceed, answer, expire },
+    onWithdraw: (_, { number }, context) => context.collections.waiters.delete(number),
     handlers: handlersOf(workflow),
     // The journal has the rest.
     history: {
@@ -116,11 +118,14 @@ export function defineWorkflow<
       if (execution.failure !== undefined) throw execution.failure
       if (progress === 'done') checkSignals(workflow, context.collections)
     },
-    ...(iam && { iam: { ...iam, actions: { steps: iam.read, ...iam.actions } } }),
+    ...(iam && {
+      iam: {
+        ...iam,
+        actions: { steps: iam.read, result: iam.actions.status ?? iam.read, ...iam.actions },
+      },
+    }),
     ...(authorize && { authorize: forEndUsers(authorize as never) as never }),
-  })
-  // Not as an option, because a bundle calls the node's `defineDurableActor`, and that of 0.3.0 rejects it.
-  return { ...actor, role: 'workflow' } as never
+  }) as never
 }
 
 /** Throws if the code could not take the first of the signals that have arrived early. */
@@ -144,7 +149,7 @@ function handlersOf(workflow: Settings) {
     resume: handler(z.void(), resume.bind(undefined, workflow)),
     status: query(z.void(), status),
     steps: query(stepCursor, steps.bind(undefined, workflow)),
-    result: internalHandler(z.void(), result),
+    result: handler(z.void(), result),
     'as-child': internalHandler(workflow.input, startAsChild.bind(undefined, workflow)),
     [ON_REPLY]: resultHandler(z.unknown(), ticket, endStep(workflow, endOfRequest)),
     [ON_RUN]: resultHandler(z.unknown(), ticket, endStep(workflow, endOfRun)),
@@ -171,7 +176,8 @@ function start(workflow: Settings, state: RunState, input: unknown, context: Run
   Object.assign(state, { status: 'running', startedMs: context.nowMs, inputHash })
   state.startedBy = context.caller.user?.id
   context.cancelTimer('expire')
-  advance(workflow, state, context, { spentBytes: beginJournal(workflow, state, context, input) })
+  beginJournal(workflow, state, context, input)
+  advance(workflow, state, context)
   return true
 }
 
@@ -190,7 +196,7 @@ const signal =
     const stored = { ...store(schema, value), atMs: context.nowMs }
     if (sizeOf(stored) > SMALL_BYTES) throw new RangeError(`the signal ${name} exceeds 64 KiB`)
     context.collections.signals.put([name, ++state.lastSignal], stored)
-    advance(workflow, state, context, { spentBytes: sizeOf(value) })
+    advance(workflow, state, context)
     return true
   }
 
@@ -204,7 +210,7 @@ function cancel(
   if (!isLive(state) || (state.isCancelled && !force)) return false
   state.isCancelled = true
   if (force) state.forced ??= message
-  advance(workflow, state, context, { entry: { entry: 'cancel', message } })
+  advance(workflow, state, context, { entry: 'cancel', message })
   return true
 }
 
@@ -215,8 +221,10 @@ function resume(workflow: Settings, state: RunState, _: unknown, context: RunCon
   return true
 }
 
-function status(state: object, _: unknown, { lastEvent, caller, self }: QueryContext) {
-  const { status, waitingFor, value, error, startedMs, endedMs } = state as RunState
+function status(state: object, _: unknown, context: QueryContext<typeof collections>) {
+  const { lastEvent, caller, self } = context
+  const { status, waitingFor, error, startedMs, endedMs } = state as RunState
+  const value = storedValue(state as RunState, context)
   const whole = { status, waitingFor, value, error, startedMs, endedMs, lastEvent }
   return caller.user ? { ...whole, waitingFor: [], error: errorForUser(whole, self) } : whole
 }
@@ -235,22 +243,11 @@ function steps(
 
 function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {
   if (state.status === 'none') throw notStarted(context)
-  if (!isLive(state)) return outcomeOf(state)
-  const { waiters } = context.collections
-  waiters.put(waiters.count(), context.defer())
+  const isUser = context.caller.user !== undefined
+  if (!isLive(state)) return outcomeFor(isUser, state, context)
+  const requester = context.defer()
+  context.collections.waiters.put(requester.number, { ...requester, ...(isUser && { isUser }) })
   return undefined
-}
-
-/** Replies to the first of those that wait for the result. */
-function answer(state: RunState, _: string, context: RunContext): void {
-  const { waiters } = context.collections
-  const outcome = outcomeOf(state)
-  const limit = Math.floor(ANSWER_BYTES / (REPLY_BYTES + sizeOf(outcome)))
-  for (const { key, value } of waiters.range({ limit })) {
-    context.reply(value, outcome)
-    waiters.delete(key)
-  }
-  if (waiters.count() > 0) context.setTimer('answer', 0)
 }
 
 function expire(_: RunState, _id: string, context: RunContext): void {
@@ -268,7 +265,7 @@ const endStep =
     if (result.retries) state.retries = (state.retries ?? 0) + result.retries
     const ended = result.ok ? endOf(result.value) : { error: result.error }
     const entry = { entry: 'end', id, atMs: context.nowMs, ...ended } as const
-    if (ended.error?.reason !== 'cancelled') advance(workflow, state, context, { entry })
+    if (ended.error?.reason !== 'cancelled') advance(workflow, state, context, entry)
   }
 
 const endOfRequest = (value: unknown): Ended => ({ value })

@@ -11,27 +11,23 @@ import {
   declareDurableActor,
   parseJson,
   strictJson,
-  stringifyJson,
   z,
 } from 'plasma-cluster/actors'
 import { errorForUser, logConcealed } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { type Outcome, withoutStack } from './fiber.ts'
 import { append, type End, type Entry, lineOf, STEP_TYPES, type Start } from './journal.ts'
+import { answerWaiters, fitsMessage, isLargeOutcome, storeOutcome } from './outcome.ts'
 import { isLive, type RunContext, type RunState } from './state.ts'
 import type { RunOutcome } from './status.ts'
 import { StepError } from './step-error.ts'
 import type { OpenStep } from './step-table.ts'
 import type { WorkflowOptions } from './types.ts'
-import { byteLength, describeIssue, shorten, store, summarize } from './values.ts'
+import { describeIssue, shorten, sizeOf, store, summarize } from './values.ts'
 
-/** With the largest further step, a handler stays within its limits for rows and messages. */
-const BUDGET_BYTES = 100_000
-/** The rows of an effect or a request, without its input and the run's key. */
-const TASK_BYTES = 400
+/** What a handler must have left for the largest step, which is a checkpoint. */
+const STEP_BUDGET = { rows: 400, bytes: 2_260_000 }
 const MAX_CANCELS = 32
-/** It must fit in the reply of `status`. */
-const MAX_OUTCOME_BYTES = 62_000
 /** An input of 1 MiB in the journal, whose rows escape it again. */
 const MAX_INPUT_LINE_BYTES = 2_100_000
 /** A handler reads one signal of each name, and the tasks that it cancels. So only one of all those may be larger. */
@@ -51,13 +47,13 @@ export type Settings = WorkflowOptions & { readonly keepMs: number }
 type Progress = 'acted' | 'later' | 'stalled' | 'idle'
 type StoredSignal = ReturnType<RunContext['collections']['signals']['range']>[number]
 
-/** Replaces the journal. `input` is the output of its schema. Returns the bytes written. */
+/** Replaces the journal. `input` is the output of its schema. */
 export function beginJournal(
   workflow: Settings,
   state: RunState,
   context: RunContext,
   input: unknown,
-): number {
+): void {
   const { journal } = context.collections
   strictJson(input, 'input')
   const time = state.journal !== '' && { atMs: context.nowMs }
@@ -69,20 +65,16 @@ export function beginJournal(
   state.journal = (context.random() * 2 ** 53).toString(36)
   // It may be from a discarded handler, which had the same random numbers.
   context.memory.value = undefined
-  return sizeOf(line)
 }
 
-/** `spentBytes` is what the handler has written already. */
 export function advance(
   workflow: Settings,
   state: RunState,
   context: RunContext,
-  { entry, spentBytes = 0 }: { readonly entry?: Entry; readonly spentBytes?: number } = {},
+  entry?: Entry,
 ): void {
-  if (isLive(state)) new Driver(workflow, state, context, spentBytes).advance(entry)
+  if (isLive(state)) new Driver(workflow, state, context).advance(entry)
 }
-
-export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value))
 
 class Driver {
   readonly #workflow: Settings
@@ -93,16 +85,14 @@ class Driver {
   /** The oldest signal of each name, or `taken`. */
   readonly #signals = new Map<string, StoredSignal | 'taken'>()
   readonly #cancelled = new Set<OpenStep>()
-  readonly #taskBytes: number
-  #spentBytes: number
+  /** Of `#lines`, which are written at the end. */
+  #lineBytes = 0
 
-  constructor(workflow: Settings, state: RunState, context: RunContext, spentBytes: number) {
+  constructor(workflow: Settings, state: RunState, context: RunContext) {
     this.#workflow = workflow
     this.#state = state
     this.#context = context
     this.#execution = Execution.recall(workflow, state, context)
-    this.#taskBytes = TASK_BYTES + 4 * byteLength(context.self.key)
-    this.#spentBytes = spentBytes
   }
 
   advance(entry: Entry | undefined): void {
@@ -163,10 +153,9 @@ class Driver {
     const { steps, failure } = this.#execution
     for (const step of failure ? [] : steps.todo.values().take(MAX_CANCELS)) {
       const task = pendingTask(step)
-      if (task === undefined || this.#spentBytes >= BUDGET_BYTES / 2) continue
+      if (task === undefined) continue
       this.#context.cancel(task)
       this.#cancelled.add(step)
-      this.#spentBytes += this.#taskBytes + sizeOf(step.id)
       if (step.start?.isLarge) return
     }
   }
@@ -177,7 +166,8 @@ class Driver {
     let progress = this.#act()
     while (progress === 'acted') progress = this.#act()
     const ending = progress === 'idle' ? execution.ending : undefined
-    const outcome = ending && 'ok' in ending ? outcomeOf(ending) : undefined
+    const outcome = ending && 'ok' in ending ? this.#outcomeToKeep(ending) : undefined
+    if (outcome === 'stalled') progress = outcome
     const isCheckpoint = ending !== undefined && 'checkpoint' in ending
     if (isCheckpoint) this.#checkpoint(ending.checkpoint)
     if (state.status === 'parked') this.#unpark(isCheckpoint)
@@ -189,19 +179,35 @@ class Driver {
     if (progress === 'later') context.setTimer('proceed', 0)
     if (progress === 'stalled')
       context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
-    if (outcome !== undefined) this.#finish(outcome)
+    if (typeof outcome === 'object') this.#finish(outcome)
+  }
+
+  /** Throws if it cannot be stored. */
+  #outcomeToKeep(ending: Outcome): RunOutcome | 'stalled' {
+    const ended = ending.ok
+      ? { status: 'completed', value: ending.value }
+      : failureOf(ending.error as ApplicationError)
+    const outcome = parseJson(strictJson(ended, 'result')) as RunOutcome
+    if (!isLargeOutcome(outcome)) return outcome
+    const { messageBytes } = this.#context.budget
+    if (messageBytes === 0) return 'stalled'
+    if (outcome.status === 'completed' && fitsMessage(outcome, messageBytes)) return outcome
+    const limit = outcome.status === 'completed' ? messageBytes : SMALL_BYTES
+    const text = `the result exceeds about ${limit} bytes; store it, and return a reference`
+    throw withoutStack(new RangeError(text))
   }
 
   /** Does the next thing that the code waits for. */
   #act(): Progress {
     const { steps, failure } = this.#execution
     if (failure !== undefined) throw failure
-    if (this.#spentBytes >= BUDGET_BYTES) return 'later'
+    const { write, messageBytes } = this.#context.budget
+    if (write.rows < STEP_BUDGET.rows || write.bytes - this.#lineBytes < STEP_BUDGET.bytes)
+      return 'later'
     const [step] = steps.todo
     if (step === undefined) return this.#endFirstWait()
     if (pendingTask(step) !== undefined && !this.#cancelled.has(step)) return 'later'
-    if (sends(step) && this.#spentBytes + 2 * this.#context.unsentBytes >= BUDGET_BYTES)
-      return 'stalled'
+    if (sends(step) && messageBytes === 0) return 'stalled'
     try {
       if (step.start === undefined) this.#begin(step)
       else this.#stop(step.start)
@@ -217,13 +223,11 @@ class Driver {
     const atMs = this.#context.nowMs
     const begun = command.begin(this.#context, [this.#state.journal, id])
     const start = { entry: 'start', id, atMs, type, target, input: summarize(input) } as const
-    const bytes = sizeOf([id, target, input])
-    // Messages have half the space of rows.
-    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * bytes
+    const isLarge = type === 'run' && sizeOf(input) > SMALL_BYTES
     if ('value' in begun) {
       this.#record(start)
       this.#record({ entry: 'end', id, atMs, value: begun.value })
-    } else this.#record({ ...start, ...begun, ...(bytes > SMALL_BYTES && { isLarge: true }) })
+    } else this.#record({ ...start, ...begun, ...(isLarge && { isLarge }) })
   }
 
   #stop({ id, onStop }: Start): void {
@@ -231,7 +235,6 @@ class Driver {
       const { kind, key, handler, input } = onStop
       const receiver = declareDurableActor(kind, { [handler]: z.unknown() })
       this.#context.send(receiver, key)[handler]?.(input)
-      this.#spentBytes += 2 * sizeOf(onStop)
     }
     this.#record({ entry: 'stop', id, atMs: this.#context.nowMs })
   }
@@ -267,7 +270,7 @@ class Driver {
   #record(entry: Entry): void {
     const line = lineOf(entry)
     this.#lines.push(line)
-    this.#spentBytes += sizeOf(line)
+    this.#lineBytes += sizeOf(line)
     this.#execution.reader.length += line.length
     if (entry.entry === 'end') this.#trace(entry)
     this.#execution.apply(parseJson(line) as Entry, this.#context.log)
@@ -298,9 +301,10 @@ class Driver {
 
   #finish(outcome: RunOutcome): void {
     const context = this.#context
-    Object.assign(this.#state, outcome, { endedMs: context.nowMs })
+    const end = storeOutcome(this.#state, outcome, context)
+    this.#state.endedMs = context.nowMs
     Object.assign(context.memory, { value: undefined, bytes: 0 })
-    if (outcome.status === 'completed' || !this.#workflow.authorize) context.emit('ended', outcome)
+    if (outcome.status === 'completed' || !this.#workflow.authorize) context.emit('ended', end)
     else {
       // End users may subscribe too.
       context.emit('ended', {
@@ -310,7 +314,7 @@ class Driver {
       logConcealed(this.#state, context)
     }
     context.collections.signals.clear()
-    if (context.collections.waiters.count() > 0) context.setTimer('answer', 0)
+    answerWaiters(this.#state, context)
     context.setTimer('expire', this.#workflow.keepMs)
   }
 
@@ -344,16 +348,6 @@ const sends = ({ start, command }: OpenStep): boolean =>
 
 const pendingTask = ({ start, end }: OpenStep): number | undefined =>
   end === undefined ? start?.task : undefined
-
-/** Throws if it cannot be stored. */
-function outcomeOf(outcome: Outcome): RunOutcome {
-  const ended = outcome.ok
-    ? { status: 'completed', value: outcome.value }
-    : failureOf(outcome.error as ApplicationError)
-  const text = strictJson(ended, 'result')
-  if (byteLength(text) <= MAX_OUTCOME_BYTES) return parseJson(text) as RunOutcome
-  throw withoutStack(new RangeError('the result exceeds 60 kB; store it, and return a reference'))
-}
 
 function failureOf(thrown: ApplicationError): RunOutcome {
   const { code, data } = thrown

@@ -17,12 +17,19 @@ function needsPrincipal(operation: Operation): boolean {
   return operation.name === 'resume' || operation.name === 'steps'
 }
 
+/** `result` tells nothing that `status` does not. */
+const STATUS: Operation = { type: 'call', name: 'status', input: undefined }
+
+const isResult = (operation: Operation): boolean =>
+  operation.type === 'call' && operation.name === 'result'
+
 type Authorize = (request: { readonly operation: Operation }) => boolean
 
 export const forEndUsers =
   (authorize: Authorize): Authorize =>
   (request) =>
-    !needsPrincipal(request.operation) && authorize(request)
+    !needsPrincipal(request.operation) &&
+    authorize(isResult(request.operation) ? { ...request, operation: STATUS } : request)
 
 const isUnexpected = ({ status, error }: Run): boolean =>
   status === 'parked' || UNEXPECTED.includes(error?.code ?? '')

@@ -2,6 +2,6 @@
 
 export { defineWorkflow } from './define.ts'
 export { defineLimiter, type Limiter, type LimiterOptions } from './limiter.ts'
-export type { RunError, RunOutcome, RunStatus, StepStatus } from './status.ts'
+export type { RunEnd, RunError, RunOutcome, RunStatus, StepStatus } from './status.ts'
 export { StepError } from './step-error.ts'
 export type { Branch, Flow, Settled, Step, Workflow, WorkflowOptions } from './types.ts'

@@ -82,8 +82,9 @@ const requestKey = ({ kind, key, id }: ActorId & { id: number }): string =>
 /** Defines a limiter. Export it like an actor. Throws a `TypeError` if an option is invalid. */
 export function defineLimiter(options: LimiterOptions): Limiter {
   checkOptions(`limiter ${options?.kind}`, limiterOptions, options)
-  const actor = defineDurableActor({
+  return defineDurableActor({
     kind: options.kind,
+    role: 'limiter',
     state: limiterState,
     collections,
     timers: {
@@ -97,6 +98,10 @@ export function defineLimiter(options: LimiterOptions): Limiter {
       },
       'probe-more': (_, after, context) => probe(context, Number(after)),
       expire: (_, _id, context) => context.deleteSelf(),
+    },
+    onWithdraw(state, requester, context) {
+      remove(context, requestKey(requester))
+      admit(options, state, context)
     },
     handlers: {
       acquire: internalHandler(z.void(), (state, _, context) => {
@@ -126,9 +131,7 @@ export function defineLimiter(options: LimiterOptions): Limiter {
         },
       },
     },
-  })
-  // Not as an option, as in `defineWorkflow`.
-  return { ...actor, role: 'limiter' } as never
+  }) as never
 }
 
 /** Gives out the free places, and sets the timers for those that still wait. */

@@ -1,7 +1,7 @@
 /** What the actor of a run stores. */
 
 import { collection, type DurableContext, type Requester, z } from 'plasma-cluster/actors'
-import type { RunError, RunOutcome } from './status.ts'
+import type { RunEnd, RunError } from './status.ts'
 import type { Stored } from './values.ts'
 
 export const runState = z.object({
@@ -14,6 +14,8 @@ export const runState = z.object({
   /** The longest of its effects, if that took a second or more. */
   slowest: z.object({ step: z.string(), ms: z.number() }).optional(),
   value: z.unknown().optional(),
+  /** The value is in the collection `result` instead. */
+  isValueLarge: z.boolean().optional(),
   error: z.custom<RunError>().optional(),
   startedMs: z.number().optional(),
   startedBy: z.string().optional(),
@@ -37,11 +39,12 @@ export const collections = {
   signals: collection(z.custom<Stored & { atMs: number }>(), {
     key: z.tuple([z.string(), z.int()]),
   }),
-  /** The actors that have requested the result. */
-  waiters: collection(z.custom<Requester>(), { key: z.int() }),
+  /** Those that wait for the result, by their numbers. */
+  waiters: collection(z.custom<Requester & { isUser?: true }>(), { key: z.int() }),
+  result: collection(z.unknown()),
 }
 
-export const events = { ended: z.custom<RunOutcome>() }
+export const events = { ended: z.custom<RunEnd>() }
 
 /** `wake` ends a sleep, and `proceed` continues work that was too much for one handler. An alert counts `retry-parked`. */
 type Timer = 'wake' | 'retry-parked' | 'proceed' | 'answer' | 'expire'
@@ -50,9 +53,6 @@ export type RunContext = DurableContext<Timer, typeof collections, typeof events
 
 export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
   status === 'running' || status === 'parked'
-
-export const outcomeOf = ({ status, value, error }: RunState) =>
-  ({ status, value, error }) as RunOutcome
 
 /** The names of the result handlers. They are stored with the pending tasks. */
 export const ON_REPLY = 'on-reply'

@@ -16,6 +16,9 @@ export type RunOutcome<Value = unknown> =
   | { readonly status: 'completed'; readonly value: Value }
   | { readonly status: 'failed' | 'cancelled'; readonly error: RunError }
 
+/** The event of a run's end. `large`: it has completed with more than 60 kB, which only `result` and `status` return. */
+export type RunEnd<Value = unknown> = RunOutcome<Value> | { readonly status: 'large' }
+
 export interface RunStatus<Value = unknown> {
   /** `none`: the key was not started, or its run has expired. */
   readonly status: 'none' | 'running' | 'parked' | RunOutcome['status']

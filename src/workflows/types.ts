@@ -13,7 +13,7 @@ import type {
 import type { Suspension } from './fiber.ts'
 import type { Limiter } from './limiter.ts'
 import type { Method } from './method.ts'
-import type { RunOutcome, RunStatus, StepCursor, StepPage } from './status.ts'
+import type { RunEnd, RunOutcome, RunStatus, StepCursor, StepPage } from './status.ts'
 
 export type Signals = Readonly<Record<string, z.ZodType>>
 
@@ -154,7 +154,7 @@ export interface WorkflowOptions<
       'collections'
     >,
   ) => boolean
-  /** It is replayed, so it must depend only on its input and its steps. It returns a JSON value or nothing. */
+  /** It is replayed, so it must depend only on its input and its steps. It returns a JSON value of up to 1 MB, or nothing. */
   run(
     input: z.output<Input>,
     flow: Flow<NoInfer<S>, z.input<Input>>,
@@ -175,8 +175,8 @@ export type Workflow<
     resume: Method<void, boolean>
     status: Method<void, RunStatus<Value> & { lastEvent: number }, 'query'>
     steps: Method<StepCursor | undefined, StepPage, 'query'>
-    /** For actors. The reply comes when the run has ended. */
-    result: Method<void, RunOutcome<Value>, 'internal'>
+    /** The reply comes when the run has ended. */
+    result: Method<void, RunOutcome<Value>>
   } & { [Name in keyof S]: Method<z.input<S[Name]>, boolean> },
-  { ended: z.ZodType<RunOutcome<Value>> }
+  { ended: z.ZodType<RunEnd<Value>> }
 > & { readonly role: 'workflow' }

@@ -18,6 +18,8 @@ const encoder = new TextEncoder()
 export const byteLength = (text: string): number =>
   /[^ -~]/.test(text) ? encoder.encode(text).length : text.length
 
+export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value))
+
 export const shorten = (text: string, length: number): string =>
   text.length > length ? `${text.slice(0, length).toWellFormed()}…` : text
 

@@ -12,7 +12,14 @@ export const OUTLINE = {
     'Connections',
   ],
   Effects: ['defineEffect', 'EffectOptions', 'EffectContext', 'RetryOptions'],
-  Results: ['ResultHandler', 'ResultOptions', 'RequestOptions', 'Result', 'ResultError'],
+  Results: [
+    'Requester',
+    'ResultHandler',
+    'ResultOptions',
+    'RequestOptions',
+    'Result',
+    'ResultError',
+  ],
   Collections: [
     'collection',
     'CollectionOptions',
@@ -24,7 +31,7 @@ export const OUTLINE = {
   ],
   'History and indexes': ['HistoryOptions', 'Indexed', 'IndexValue'],
   Values: ['bytes', 'parseJson', 'stringifyJson'],
-  'For libraries': ['ActorMemory', 'Requester', 'strictJson'],
+  'For libraries': ['ActorMemory', 'HandlerBudget', 'strictJson'],
   'Types of an actor': ['StateOf', 'EventOf', 'BroadcastOf'],
 }
 

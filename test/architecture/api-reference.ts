@@ -77,7 +77,11 @@ function parse(file: string): Module {
         if (keyword === 'export') module.exported.push(alias)
       }
     } else if (code.startsWith('export *')) {
-      throw new Error(`${file}: list the exported names instead of export *`)
+      const from = join(dirname(file), code.replace(/^.*['"](.+)\.[jt]s['"].*$/s, '$1.d.ts'))
+      for (const name of moduleOf(from).exported) {
+        module.references.set(name, { from, name })
+        module.exported.push(name)
+      }
     }
   }
   return module

@@ -10,11 +10,16 @@ import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type {
   ActorTransport,
+  ClientClock,
+  Message,
+  Problem,
   TransportOutcome,
-  TransportProblem,
+  TransportReplies,
 } from '../../src/client/actors/transport.ts'
-import type { ActorCall, CallResult } from '../../src/core/durable/types.ts'
-import { timestamp } from '../../src/core/flaredb/region/types.ts'
+import { decodeAnswer } from '../../src/client/actors/transport.ts'
+import type { CallRequest, RequestName, Requests } from '../../src/core/durable/operations.ts'
+import type { CallResult } from '../../src/core/durable/types.ts'
+import { SESSION_BYTES } from '../../src/formats/actors.ts'
 import { collect } from '../support/collect.ts'
 
 const counter = defineDurableActor({
@@ -26,23 +31,53 @@ const counter = defineDurableActor({
   },
 })
 
-type Step = TransportProblem['code'] | CallResult
+type Step = Problem['code'] | CallResult
+type Handlers = {
+  [Name in RequestName]: (
+    request: Requests[Name],
+  ) => Promise<TransportOutcome<TransportReplies[Name]>>
+}
 
 const SEVEN: CallResult = { type: 'returned', reply: '7' }
 const ok = <T>(value: T) => ({ ok: true, value }) as const
 
+/** When nothing else is left to do, it skips to the next timer. */
+class SkippingClock implements ClientClock {
+  ms = 0
+  readonly #timers = new Set<{ readonly dueMs: number; callback(): void }>()
+
+  nowMs = (): number => this.ms
+  random = (): number => 0.5
+
+  after(ms: number, callback: () => void): () => void {
+    const timer = { dueMs: this.ms + ms, callback }
+    this.#timers.add(timer)
+    void setImmediate().then(() => this.#skip())
+    return () => void this.#timers.delete(timer)
+  }
+
+  #skip(): void {
+    const [next] = [...this.#timers].sort((a, b) => a.dueMs - b.dueMs)
+    if (next === undefined) return
+    this.#timers.delete(next)
+    this.ms = Math.max(this.ms, next.dueMs)
+    next.callback()
+  }
+}
+
 /** Each attempt takes one step. The last step repeats. */
 function scripted(...script: (Step | Promise<Step>)[]) {
-  const calls: ActorCall[] = []
-  let [nowMs, sessions] = [0, 0n]
-  const transport: ActorTransport = {
-    openSession: async () => ok(timestamp(++sessions)),
-    async call(call): Promise<TransportOutcome<CallResult>> {
+  const calls: CallRequest[] = []
+  const clock = new SkippingClock()
+  let sessions = 0
+  const handlers: Handlers = {
+    openSession: async () => ok(`${++sessions}`.padStart(2 * SESSION_BYTES, '0')),
+    async call(call) {
       calls.push(call)
       const step = await ((script.length > 1 ? script.shift() : script[0]) as Step)
       return typeof step === 'string'
         ? { ok: false, problem: { code: step, text: step } }
-        : ok(step)
+        : decodeAnswer(step)
     },
     inspect: async () =>
       ok({
@@ -56,19 +91,21 @@ function scripted(...script: (Step | Promise<Step>)[]) {
         deadLetters: 0,
         lastEvent: 0,
       }),
-    subscribe: () => assert.fail('not used'),
     search: () => assert.fail('not used'),
-    list: async (_, { after }) =>
+    listKinds: () => assert.fail('not used'),
+    list: async ({ after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
-    nowMs: () => nowMs,
-    async sleep(ms) {
-      nowMs += ms
-    },
+  }
+  const transport: ActorTransport = {
+    clock,
+    isClosed: false,
+    request: (name, request) => handlers[name](request),
+    attach: () => assert.fail('not used'),
   }
   const client = new ActorClient(transport, { timeoutMs: 2000 })
   /** The session and sequence number of each attempt. */
-  const ids = () => calls.map(({ id }) => `${id.session}/${id.sequence}`)
-  return { client, ada: client.actor(counter, 'ada'), script, calls, ids, transport }
+  const ids = () => calls.map(({ session, sequence }) => `${Number(session)}/${sequence}`)
+  return { client, ada: client.actor(counter, 'ada'), script, calls, ids, transport, clock }
 }
 
 async function failure(call: Promise<unknown>): Promise<ActorError> {
@@ -101,9 +138,9 @@ describe('the actor client', () => {
 
   it('is undetermined exactly if an attempt may have been applied', async () => {
     for (const code of ['unavailable', 'overloaded', 'denied', 'invalid', 'no-space'] as const) {
-      const { ada, transport } = scripted(code)
+      const { ada, clock } = scripted(code)
       assert.equal((await failure(ada.add(1))).code, code)
-      assert.ok(transport.nowMs() <= 2000)
+      assert.ok(clock.ms <= 2000)
       assert.equal((await failure(scripted('undetermined', code).ada.add(1))).code, 'undetermined')
     }
   })
@@ -134,12 +171,17 @@ describe('the actor client', () => {
   })
 
   it('never acknowledges an undetermined call, so that it can be repeated', async () => {
-    const { client, ada, ids } = scripted('undetermined', 'denied', SEVEN)
+    const { client, ada, calls, ids } = scripted('undetermined', 'denied', SEVEN)
     const error = await failure(ada.add(1))
-    await ada.add(1)
+    // The first of these passes it, and so stays in its session.
+    for (const _ of [1, 2]) await ada.add(1)
     assert.equal(await error.retry(), 7)
     assert.equal(await client.call('counter', 'ada', 'add', 1, { callId: error.callId }), 7)
-    assert.deepEqual(ids(), ['1/1', '1/1', '2/2', '1/1', '1/1'])
+    assert.deepEqual(ids(), ['1/1', '1/1', '1/2', '2/3', '1/1', '1/1'])
+    assert.deepEqual(
+      calls.map(({ ackedBelow }) => ackedBelow),
+      [1, 1, 1, 3, 0, 0],
+    )
   })
 
   it('holds calls back while the oldest to the same actor is in flight', async () => {
@@ -148,20 +190,20 @@ describe('the actor client', () => {
     const pending = Array.from({ length: CALL_WINDOW + 1 }, () => ada.add(1))
     await setImmediate()
     assert.equal(calls.length, CALL_WINDOW)
-    assert.ok(calls.every(({ id }) => id.ackedBelow === 1))
+    assert.ok(calls.every(({ ackedBelow }) => ackedBelow === 1))
     await client.actor(counter, 'bob').add(1)
     slow.resolve(SEVEN)
     await Promise.all(pending)
-    assert.equal(calls.at(-1)?.id.ackedBelow, CALL_WINDOW + 2)
+    assert.equal(calls.at(-1)?.ackedBelow, CALL_WINDOW + 2)
   })
 
   it('does not send a call that was held back for most of its timeout', async () => {
     const slow = Promise.withResolvers<Step>()
-    const { ada, calls, transport } = scripted(slow.promise)
+    const { ada, calls, clock } = scripted(slow.promise)
     const pending = Array.from({ length: CALL_WINDOW }, () => ada.add(1))
     const last = failure(ada.add(1))
     await setImmediate()
-    await transport.sleep(1900)
+    clock.ms += 1900
     slow.resolve(SEVEN)
     await Promise.all(pending)
     assert.deepEqual([(await last).code, calls.length], ['overloaded', CALL_WINDOW])
@@ -198,11 +240,14 @@ describe('the actor client', () => {
 it('a subscription says when it resumes, so that a deletion cannot hide events', async () => {
   const { client, transport } = scripted()
   const starts: unknown[] = []
-  transport.subscribe = async function* ({ after, isResumed }) {
-    starts.push([after, isResumed])
-    yield starts.length > 1
-      ? { ok: false, problem: { code: 'fell-behind', text: '' } }
-      : ok({ events: [], last: 0 })
+  const end = (code: Problem['code']): Message => ({ type: 'error', problem: { code, text: '' } })
+  transport.attach = ({ after, isResumed }, onMessage) => {
+    const messages: Message[] =
+      starts.push([after, isResumed]) > 1
+        ? [end('fell-behind')]
+        : [{ type: 'events', data: { events: [], last: 0 } }, end('unavailable')]
+    queueMicrotask(() => messages.forEach(onMessage))
+    return { broadcast() {}, close() {} }
   }
   await assert.rejects(client.subscribe('counter', 'ada').next(), { code: 'fell-behind' })
   assert.deepEqual(starts, [

@@ -1,8 +1,8 @@
 /** An earlier release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
 
 import assert from 'node:assert/strict'
-import { globSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { copyFileSync, globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import type { UpgradeStatus } from '../../src/client/membership/members.ts'
 import { account, ledger } from '../releases/actors.ts'
@@ -25,6 +25,17 @@ export const own = defineDurableActor({ kind: 'own', role: 'limiter', state: z.o
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
 
+/** Copies the actors to a project that has this program's package, so that they are bundled with its workflows. */
+function projectOf(program: string, parent: string): string {
+  const project = join(parent, 'project')
+  mkdirSync(join(project, 'node_modules'), { recursive: true })
+  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
+  symlinkSync(join(program, '../..'), join(project, 'node_modules/plasma-cluster'))
+  for (const name of ['actors', 'notes', 'workflows'] as const)
+    copyFileSync(actorFile(name), join(project, `${name}.ts`))
+  return project
+}
+
 for (const previous of PREVIOUS) {
   const name = `upgrades from ${previous.release}, rolls back, upgrades and finalizes under load`
   it(name, { skip: unlessInHistory(previous) }, (t) => upgradeFrom(t, previous))
@@ -34,7 +45,6 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   const { program: old, libraries } = await buildRelease(previous)
   // The features of 0.3 must either be refused until the finalization, or work throughout.
   const has0_3 = !previous.release.startsWith('0.2.')
-  const oldCode = has0_3 ? 'workflows' : 'actors'
   const iam = await startIamCluster({ program: old, sets: ['shards=0'] })
   const { cluster } = iam
   let phase: string | undefined = 'the start'
@@ -45,11 +55,12 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     return cluster.stop()
   })
   await createFirstAdministrator(iam)
-  await cluster.run(['deploy', actorFile(oldCode)], old)
+  const oldCode = join(projectOf(old, cluster.directory), has0_3 ? 'workflows.ts' : 'actors.ts')
+  await cluster.run(['deploy', oldCode], old)
 
   // The same bundle again would be no new deployment.
-  const changedCode = join(cluster.directory, 'changed.js')
-  writeFileSync(changedCode, `export * from '${actorFile(oldCode)}'\nglobalThis.isChanged = true`)
+  const changedCode = join(dirname(oldCode), 'changed.js')
+  writeFileSync(changedCode, `export * from '${oldCode}'\nglobalThis.isChanged = true`)
 
   const visitors = Array.from({ length: VISITORS }, (_, i) => `visitor ${i}`)
   await visit(cluster, 'old', visitors, libraries)
@@ -115,7 +126,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   )
   await assert.rejects(upgrade('finalize'), /n2, n3 cannot run cluster version/)
   if (has0_3) await writeSince0_3()
-  else await assert.rejects(deploy('workflows'), TOO_EARLY)
+  await assert.rejects(deploy('workflows'), TOO_EARLY)
   await install(PLASMA, 1, 'SIGKILL')
   // Either release coordinates a deployment on both, and for the other's command.
   await cluster.run(['deploy', changedCode, '--endpoints', cluster.node(2).endpoint])

@@ -105,6 +105,8 @@ describe('costly shapes', { timeout: 300_000 }, () => {
       input,
       idempotencyKey: newKey(),
       ...noSession,
+      order: undefined,
+      withdraws: '',
     })
   }
 

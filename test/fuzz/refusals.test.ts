@@ -10,8 +10,8 @@ import { after, before, it, type TestContext } from 'node:test'
 import { type DescMethod, fromBinary } from '@bufbuild/protobuf'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { NO_USER } from '../../src/api/chainfire/auth/errors.ts'
-import { Catalog } from '../../src/api/durable/catalog.ts'
-import { actorHttpApi } from '../../src/api/durable/http/routes.ts'
+import { EVENTS_PATH, routesOf } from '../../src/api/durable/http/routes.ts'
+import { methodOf } from '../../src/api/durable/port.ts'
 import { ROUTES } from '../../src/api/iam/rest/routes.ts'
 import { REST_PREFIX } from '../../src/api/iam/services.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
@@ -19,6 +19,7 @@ import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { JSON_PATHS, postJson } from '../support/json-client.ts'
 import { frame } from '../support/raw-grpc.ts'
+import { unused } from '../support/unused.ts'
 import { encode, METHODS, type Tree, toJson } from './messages.ts'
 
 const WAIT_MS = 10_000
@@ -26,7 +27,7 @@ const ISSUER = 'https://id.example/'
 const BATCH = 'plasma.v1.ActorBatches/Call'
 const WATCH = 'etcdserverpb.Watch/Watch'
 /** The actors' `authorize` decides about these. */
-const FOR_USERS = /^plasma\.v1\.(Actors\/(OpenSession|Call|Subscribe)|ActorBatches\/Call)$/
+const FOR_USERS = /^plasma\.v1\.(Actors\/(OpenSession|Call|Subscribe|Attach)|ActorBatches\/Call)$/
 /** Their credential is in the request. */
 const ANONYMOUS = /\/(Authenticate|IssueToken|RevokeToken|CheckRemoval)$/
 /** etcd's users apply only to its own services. */
@@ -138,22 +139,30 @@ async function overHttp({ verb, url, body = {} }: Route, token: string | undefin
   }
 }
 
+/** One for each route of the actors' HTTP API. */
+const ACTOR_PATHS = [
+  ...['present', 'state', 'events'].map((last) => `actors/${ACTOR.kind}/${ACTOR.key}/${last}`),
+  ...['actors', 'indexes/any'].map((last) => `kinds/${ACTOR.kind}/${last}`),
+  'kinds',
+  'openapi.json',
+]
+
 function clientRoutes({ endpoints: [endpoint] }: TestCluster): Route[] {
-  const { routes } = actorHttpApi({ allowedOrigins: [], isOpen: false, catalog: new Catalog([]) })
-  const fill = (path: string): string =>
-    path
-      .replace(/^actors\/\*$/, 'actors/*/present')
-      .replace('actors/*', `actors/${ACTOR.kind}/${ACTOR.key}`)
-      .replaceAll('*', ACTOR.kind)
+  const routes = [
+    ...routesOf(unused),
+    { verb: 'GET', path: EVENTS_PATH, name: 'subscribe' } as const,
+  ]
+  const fill = (path: RegExp): string =>
+    ACTOR_PATHS.find((each) => path.test(each)) ?? assert.fail(`no path matches ${path}`)
   return [
     ...JSON_PATHS.map(({ path, rpc, type }) => {
       const body = toJson(type.input, REQUESTS[rpc] ?? {})
       return { verb: 'POST', url: `http://${endpoint}${path}`, rpc, body }
     }),
-    ...routes.map(({ verb, path, rpc }) => ({
+    ...routes.map(({ verb, path, name }) => ({
       verb,
       url: `http://${endpoint}/v1/${fill(path)}`,
-      rpc,
+      rpc: `plasma.v1.Actors/${methodOf(name).name}`,
     })),
   ]
 }

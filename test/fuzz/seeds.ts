@@ -321,6 +321,15 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     return { calls: [encode(input, await deposit(target)), encode(input, ACCOUNT)] }
   }),
   'plasma.v1.Actors/Subscribe': reads({ ...ACCOUNT, after: 0 }),
+  'plasma.v1.Actors/Attach': Object.entries({
+    watch: 'the handler is not a query',
+    stream: 'the kind has no such effect',
+    connect: 'the kind takes no connections',
+    wait: 'no call has this wait',
+  }).map(([type, rejected]) => ({
+    rejected,
+    request: () => ({ ...ACCOUNT, type, name: 'deposit', input: '{"amount":1}', wait: '$.1' }),
+  })),
   'plasma.v1.Actors/Export': reads({ selections: [ACCOUNT, { kind: 'account', is_prefix: true }] }),
   'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(

@@ -18,7 +18,7 @@ import {
 import type { Bytes } from '../../src/base/bytes.ts'
 import { VERSIONS } from '../../src/base/versions.ts'
 import { encodeRowKey } from '../../src/core/durable/collection-keys.ts'
-import { addConnection } from '../../src/core/durable/connections.ts'
+import { connectionRows } from '../../src/core/durable/connections.ts'
 import { collectionRange, cursorRow, overflowRow } from '../../src/core/durable/keys.ts'
 import { addOverflow, enqueue, newSend } from '../../src/core/durable/outbox.ts'
 import {
@@ -190,7 +190,11 @@ it('ends connections, and keeps dead letters for a replay', async () => {
   const letter = task(5, { type: 'message', handler: 'add', input: '3', peer: id('b') })
   const from = exportOf({
     a: (record, rows) =>
-      addDeadLetter(addConnection(record, rows, 'x', '{"id":"x"}'), rows, letter),
+      addDeadLetter(
+        connectionRows.add(record, rows, encodeRowKey('x'), '{"id":"x"}'),
+        rows,
+        letter,
+      ),
   })
   await scenario({ actors, from }, async ({ cluster, sleep, states }) => {
     await sleep(0)

@@ -19,6 +19,8 @@ const REPLACED = [
   'src/runtime/threads/',
   // Only a deployment calls it.
   'src/actors/durable/code/check.ts',
+  // For the bundles and nodes of an earlier release.
+  'src/core/durable/inferred-role.ts',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/disclosure.ts',

@@ -41,7 +41,7 @@ describe('a history of the cluster', () => {
       ...['request', 'reply', 'late reply', 'timeout of a request', 'cancelled request'],
       ...['effect with value', 'effect with threw', 'effect with timeout', 'cancelled effect'],
       ...['retry of a message', 'retry of a timer', 'retry of a result'],
-      ...['dead letter', 'deletion', 'run after a load'],
+      ...['withdrawal', 'dead letter', 'deletion', 'run after a load'],
       ...sources.map((source) => `${source} that throws`),
     ]
     assert.deepEqual([...kinds].sort(), wanted.sort())

@@ -94,7 +94,7 @@ const ENDLESS: [RegExp, Steps][] = [
     },
   ],
   [/an event of bell\/a/, ({ cluster }) => cluster.subscribe(bell, 'a').next()],
-  [/its subscription to bell\/a/, ({ browser }) => browser().subscribe('bell', 'a').next()],
+  [/an event of bell\/a/, ({ browser }) => browser().subscribe('bell', 'a').next()],
   [
     /its watch of bell\/a/,
     async ({ browser }) => {

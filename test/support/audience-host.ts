@@ -46,7 +46,7 @@ export const requestOf = (
 ): AttachmentRequest => ({
   actor: ROOM,
   type,
-  name: { watch: 'view', stream: 'speak', connect: '', subscribe: '' }[type],
+  name: { watch: 'view', stream: 'speak', connect: '', subscribe: '', wait: '' }[type],
   input: '',
   ...(user === undefined ? { principal: 'ops' } : { user: { id: user, claims: '{}' } }),
   ...others,
@@ -54,9 +54,10 @@ export const requestOf = (
 
 /** One line for each receiver, such as `1 ended denied` or `2 broadcast "hello"`. */
 export const describePushes = (pushes: readonly Push[]): string[] =>
-  pushes.flatMap(({ type, to, data }) => {
-    const value = JSON.parse(data)
-    const shown = { value, broadcast: value?.data, chunks: value?.chunks }
+  pushes.flatMap(({ type, to, data, page }) => {
+    const value = page ?? JSON.parse(data)
+    const events = page?.events.map(({ number }) => number)
+    const shown = { value, broadcast: value?.data, chunks: value?.chunks, events }
     const isOutcome = type === 'ended' || type === 'refused'
     const text = isOutcome ? (value.code ?? value.name) : JSON.stringify(shown[type])
     return to.map((number) => `${number} ${type} ${text}`)

@@ -17,6 +17,7 @@ import type {
   ActorCall,
   ActorOutcome,
   ActorSnapshot,
+  CallAnswer,
   CallResult,
   RunUserCode,
 } from '../../src/core/durable/types.ts'
@@ -91,7 +92,10 @@ export class DurableWorld extends FlareWorld {
   }
 
   send(call: ActorCall, node?: NodeName): Promise<ActorOutcome<CallResult>> {
-    return this.request((router, done) => router.call(call, done), node)
+    return this.request(
+      (router, done) => router.call(call, (outcome) => done(undeferred(outcome))),
+      node,
+    )
   }
 
   /** Sends the calls together, and returns their outcomes in the same order. */
@@ -101,7 +105,7 @@ export class DurableWorld extends FlareWorld {
       let pending = calls.length
       for (const [index, call] of calls.entries()) {
         router.call(call, (outcome) => {
-          outcomes[index] = outcome
+          outcomes[index] = undeferred(outcome)
           if (--pending === 0) done({ ok: true, value: outcomes })
         })
       }
@@ -201,6 +205,12 @@ export class DurableWorld extends FlareWorld {
       await this.cluster.world.advance(200)
     }
   }
+}
+
+function undeferred(outcome: ActorOutcome<CallAnswer>): ActorOutcome<CallResult> {
+  if (!outcome.ok) return outcome
+  assert.ok(outcome.value.type !== 'deferred', 'the reply was deferred')
+  return { ok: true, value: outcome.value }
 }
 
 export function unwrap<T>(outcome: ActorOutcome<T>): T {

@@ -409,7 +409,12 @@ describe('a bug', () => {
     // @ts-expect-error: not a branch
     [/step "g" has a branch that is not/, (flow) => flow.all('g', [5])],
     [/step "checkpoint" is within a branch/, (flow) => flow.all('g', [flow.checkpoint(1)])],
-    [/result exceeds 60 kB/, (flow) => flow.run('a', work, { value: 'x'.repeat(63_000) })],
+    [
+      /result exceeds about 1048576 bytes/,
+      function* (flow) {
+        return `${yield* flow.now()}`.padEnd(2 ** 20)
+      },
+    ],
     // @ts-expect-error: not a step
     [/can only yield\* the steps/, () => [Promise.resolve()]],
     // @ts-expect-error: a bug that throws

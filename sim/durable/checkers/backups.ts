@@ -2,7 +2,7 @@
 
 import type { OutboxMessage } from '../../../src/core/durable/record.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { RecordedCall } from '../../user/client.ts'
+import type { RecordedCall } from '../../user/client-state.ts'
 import type { Action, LedgerState } from '../ledger.ts'
 import { logOf } from './calls.ts'
 import { hasCauses, type Logs } from './effects.ts'

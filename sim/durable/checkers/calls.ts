@@ -5,7 +5,7 @@
  */
 
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { RecordedCall } from '../../user/client.ts'
+import type { RecordedCall } from '../../user/client-state.ts'
 import type { Action, Answer, Entry, LedgerState } from '../ledger.ts'
 
 /** An operation that took effect when the log had from `low` to `high` entries. */

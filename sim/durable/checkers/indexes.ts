@@ -3,7 +3,7 @@
 import type { HistoryEntry } from '../../../src/core/durable/history-entry.ts'
 import type { IndexEntry } from '../../../src/core/durable/indexes.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { RecordedCall } from '../../user/client.ts'
+import type { RecordedCall } from '../../user/client-state.ts'
 import type { Action, Answer, Entry } from '../ledger.ts'
 import type { Logs } from './effects.ts'
 

@@ -1,7 +1,7 @@
 /** Checks what handlers and queries have found in the collections, against a model that replays the log. */
 
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { RecordedCall } from '../../user/client.ts'
+import type { RecordedCall } from '../../user/client-state.ts'
 import type { Answer, Entry } from '../ledger.ts'
 import type { CollectionName, Key, Step } from '../rows.ts'
 

@@ -139,6 +139,8 @@ export interface WorkloadSpec {
   readonly custom?: boolean
   /** With `custom`: they are those of the `realtime` suite. */
   readonly realtime?: boolean
+  /** Likewise, of the `calls` suite. */
+  readonly calls?: boolean
   /** Likewise, of the `expiry` suite. */
   readonly expiry?: boolean
   /** The call of `simulate` that saved the schedule. */

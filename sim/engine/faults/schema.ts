@@ -186,6 +186,7 @@ const workload = mapping<WorkloadSpec>({
   actors: optional('actors', flag, 'The clients call durable actors instead of Chainfire'),
   custom: optional('custom', flag, "Only a user's simulation may run the schedule"),
   realtime: optional('realtime', flag, 'With custom: the simulation is the realtime suite'),
+  calls: optional('calls', flag, 'With custom: the simulation is the calls suite'),
   expiry: optional('expiry', flag, 'With custom: the simulation is the expiry suite'),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
   faults: optional(

@@ -9,7 +9,7 @@ const DAY_MS = 1440 * MINUTE_MS
 export const LIFETIMES_MS = {
   /** The result of a call. The latest stay in the actor's record. */
   session: [10 * MINUTE_MS, Infinity],
-  /** The same, for an actor that was deleted. It counts from the last call. */
+  /** The same, for an actor that was deleted. It counts from the last call, which may be a repeat. */
   deleted: [10 * MINUTE_MS, 20 * MINUTE_MS],
   reply: [10 * MINUTE_MS, 20 * MINUTE_MS],
   key: [DAY_MS, DAY_MS],
@@ -27,6 +27,8 @@ export interface Sighting {
   readonly id: string
   /** The calls from the last of which its lifetime counts. */
   readonly renewedBy: readonly string[]
+  /** When one of those was last repeated, and had its result. */
+  readonly repeatedMs: number
   /** Of the first attempt of the call. */
   readonly sentMs: number
   readonly fromMs: number
@@ -41,8 +43,8 @@ export function checkLifetimes(
   appliedMs: Readonly<Record<string, readonly number[]>>,
 ): Violation[] {
   return sightings.flatMap((sighting) => {
-    const { subject, id, renewedBy } = sighting
-    const renewedMs = Math.max(0, ...renewedBy.flatMap((other) => appliedMs[other] ?? []))
+    const { subject, id, renewedBy, repeatedMs } = sighting
+    const renewedMs = Math.max(repeatedMs, ...renewedBy.flatMap((other) => appliedMs[other] ?? []))
     const [rule, problem] = judge(sighting, appliedMs[id] ?? [], renewedMs) ?? []
     return rule ? { invariant: `expiry.${rule}`, message: `the ${subject} ${id} ${problem}` } : []
   })

@@ -10,26 +10,27 @@ import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.
 import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
-import { runDelivery } from '../../../src/actors/durable/host/jobs.ts'
+import { runAcknowledgement, runDelivery } from '../../../src/actors/durable/host/jobs.ts'
+import { RefusedCalls } from '../../../src/actors/durable/host/refused-calls.ts'
 import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { type Bytes, EMPTY, type KeyText } from '../../../src/base/bytes.ts'
-import { applyCall, applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyCall } from '../../../src/core/durable/apply-call.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
 import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, RETENTION_MS } from '../../../src/core/durable/limits.ts'
-import { acknowledge } from '../../../src/core/durable/outbox.ts'
+import type { CallOutcome } from '../../../src/core/durable/outcomes.ts'
 import {
   type ActorRecord,
-  eventRecord,
   NEW_RECORD,
   type OutboxMessage,
 } from '../../../src/core/durable/record.ts'
 import type { RowScan } from '../../../src/core/durable/row-cache.ts'
-import type { CallOutcome } from '../../../src/core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
-import type { ActorId, AttemptResult, EventPage } from '../../../src/core/durable/types.ts'
+import type { ActorId, AttemptResult } from '../../../src/core/durable/types.ts'
+import { withdrawWait } from '../../../src/core/durable/withdrawals.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
@@ -66,8 +67,9 @@ export class ModelActor {
   readonly #code: { -readonly [Key in keyof UserCode]: UserCode[Key] }
   readonly #environment: HostEnvironment
   readonly #chores: Chores
-  /** By number. */
-  readonly #events = new Map<number, EventPage['events'][number] & { readonly atMs: number }>()
+  readonly #refused = new RefusedCalls({ failedBatches: 0 })
+  /** By row, oldest first. */
+  readonly #events = new Map<KeyText, { readonly value: Bytes; readonly atMs: number }>()
   /** The rows of the history, oldest first. The actor never reads them, so they are not among its rows. */
   readonly #history = new Map<KeyText, { readonly value: Bytes; readonly expiryMs: number }>()
   readonly #wakeUp: Timer
@@ -143,10 +145,13 @@ export class ModelActor {
   call(call: RoutedCall): CallOutcome {
     return this.#run((batch, actor) => {
       const isQuery = roleOf(this.#code.kinds.get(this.id.kind), call.handler) === 'query'
-      const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
-      batch.setRecord(actor, record)
+      const apply = (placed: RoutedCall) => {
+        const { record, outcome } = applyCall(actor.record, placed, isQuery, this.#environment)
+        batch.setRecord(actor, record)
+        return outcome
+      }
       // All rows are in memory, so none is missed.
-      return outcome as CallOutcome
+      return this.#refused.apply(call, apply) as CallOutcome
     })
   }
 
@@ -167,6 +172,12 @@ export class ModelActor {
     )
   }
 
+  withdraw(wait: string): void {
+    this.#run((batch, actor) =>
+      batch.setRecord(actor, withdrawWait(actor.record, wait, this.#environment)),
+    )
+  }
+
   /** Returns false if the message must be delivered again. */
   receive(from: ActorId, message: OutboxMessage): boolean {
     const delivery = { from, to: this.id, messages: [message] }
@@ -178,7 +189,7 @@ export class ModelActor {
   }
 
   acknowledge({ to, sequence }: OutboxMessage): void {
-    this.#run((batch, actor) => batch.setRecord(actor, acknowledge(actor.record, to, sequence)))
+    this.#run((batch, actor) => runAcknowledgement(batch, actor, to, sequence))
   }
 
   /** Runs the first task of a queue, or else the first timer, if it is due. A host may do these in any order. */
@@ -207,12 +218,9 @@ export class ModelActor {
     })
   }
 
-  /** Returns undefined if the event is not kept. */
-  event(number: number): EventPage['events'][number] | undefined {
-    const { atMs = 0, ...event } = this.#events.get(number) ?? {}
-    return atMs + RETENTION_MS > this.#context.wallMs
-      ? (event as EventPage['events'][number])
-      : undefined
+  scanEvents({ from, to }: RowScan, visit: (row: KeyText, value: Bytes) => void): void {
+    for (const [row, { value, atMs }] of this.#events)
+      if (row >= from && row < to && atMs + RETENTION_MS > this.#context.wallMs) visit(row, value)
   }
 
   /** Also finds the rows of the history, which may exceed the limit. */
@@ -241,9 +249,11 @@ export class ModelActor {
     done?.()
     if (writes.size === 0) return result
     for (let number = lastEvent + 1; number <= actor.record.lastEvent; number++) {
-      const value = writes.get(eventRow(actor.row, number))
-      if (value) this.#events.set(number, { number, ...eventRecord.decode(value), atMs: nowMs })
-      this.#events.delete(number - LIMITS.keptEvents)
+      const row = eventRow(actor.row, number)
+      const value = writes.get(row)
+      if (value) this.#events.set(row, { value, atMs: nowMs })
+      if (number > LIMITS.keptEvents)
+        this.#events.delete(eventRow(actor.row, number - LIMITS.keptEvents))
     }
     for (const [row, value] of writes) {
       const ttlMs = batch.ttlsMs.get(row)

@@ -34,6 +34,7 @@ export function resumeActors(model: Model, exported: Exported): void {
     const resumed = model.actor(actor.id)
     resumed.resume()
     for (const connection of actor.connections) resumed.disconnect(connection)
+    for (const wait of actor.waits) resumed.withdraw(wait)
     for (const { id, peer } of unanswerable(exported, actor)) {
       const message = `no reply can come, because ${nameOf(peer as ActorId)} is not in the export`
       const text = failedOutcome({ reason: 'timeout', message, isUndetermined: true })

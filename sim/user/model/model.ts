@@ -4,9 +4,11 @@
  */
 
 import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
+import { must } from '../../../src/base/assert.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import type { RowWrites } from '../../../src/core/durable/batch.ts'
 import { actorRow } from '../../../src/core/durable/keys.ts'
+import { withInput } from '../../../src/core/durable/large-messages.ts'
 import { nextMessages } from '../../../src/core/durable/outbox.ts'
 import type { OutboxMessage } from '../../../src/core/durable/record.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
@@ -26,8 +28,6 @@ export interface ModelOptions extends ModelServices {
 export class Model {
   /** By row. */
   readonly actors = new Map<string, ModelActor>()
-  /** The subscribers that wait for an actor's next commit. */
-  readonly listeners = new Set<{ readonly actor: ModelActor; notify(): void }>()
   readonly #options: ModelOptions
   readonly #services: ModelServices
   /** The senders and receivers that have a message in flight. */
@@ -60,18 +60,18 @@ export class Model {
 
   #onCommit(actor: ModelActor, writes: RowWrites): void {
     this.#options.onCommit(actor, writes)
-    for (const listener of this.listeners) if (listener.actor === actor) listener.notify()
     if (actor.record.outbox.length === 0) return
-    for (const [receiver, [message]] of nextMessages(actor.record.outbox)) {
+    for (const [receiver, [next]] of nextMessages(actor.record.outbox)) {
       const pair = `${actor.active.row}\0${receiver}`
-      if (message === undefined || this.#pairs.has(pair)) continue
+      if (next === undefined || this.#pairs.has(pair)) continue
+      const message = must(withInput(next, actor.active.ownRows), 'all rows are in memory')
       const deliver = (retryUs: number): void => {
         if (this.actor(message.to).receive(actor.id, message)) {
           this.#pairs.delete(pair)
           actor.acknowledge(message)
         } else {
-          const next = (): void => deliver(Math.min(2 * retryUs, MAX_RETRY_US))
-          this.#options.scheduler.after(retryUs, RETRY, next)
+          const again = (): void => deliver(Math.min(2 * retryUs, MAX_RETRY_US))
+          this.#options.scheduler.after(retryUs, RETRY, again)
         }
       }
       this.#pairs.add(pair)

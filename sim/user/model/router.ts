@@ -1,51 +1,185 @@
-/** What a socket's session needs of a `DurableRouter`, on the model. */
+/** What the service of actors needs of a router, on the model. It checks requests as a node does, and answers at once. */
 
+import { entriesOf, indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
+import { loadState } from '../../../src/actors/durable/code/invoke.ts'
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
-import { GuardedSubscription } from '../../../src/api/durable/guarded-subscription.ts'
+import type { ActorRouter } from '../../../src/api/durable/contracts.ts'
+import type { EventRange } from '../../../src/api/durable/event-reader.ts'
+import { eventRowsOf, pageOf } from '../../../src/api/durable/event-reader.ts'
+import type { Done } from '../../../src/api/durable/outcome.ts'
 import { problem } from '../../../src/api/durable/outcome.ts'
-import { checkAttachment } from '../../../src/api/durable/router.ts'
-import type { Subscription } from '../../../src/api/durable/subscriptions.ts'
+import { selectRows } from '../../../src/api/durable/pages.ts'
+import type { ClientCall } from '../../../src/api/durable/requests.ts'
+import {
+  accessOf,
+  checkActor,
+  checkAttachment,
+  checkCall,
+  routedCall,
+} from '../../../src/api/durable/requests.ts'
+import type { ListRequest } from '../../../src/api/durable/router.ts'
+import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
+import { keyBytes } from '../../../src/base/bytes.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
-import { checkProjectKey, permissionOf } from '../../../src/core/durable/iam.ts'
-import { checkKind } from '../../../src/core/durable/keys.ts'
-import type { SubscribeRequest } from '../../../src/core/durable/types.ts'
-import { CALL_MS, type Endpoint } from '../browser/services.ts'
-import { type ModelConnection, ModelTransport } from './transport.ts'
+import { checkProjectKey } from '../../../src/core/durable/iam.ts'
+import type { SearchPage, SearchRequest } from '../../../src/core/durable/indexes.ts'
+import {
+  actorOfRow,
+  checkActorKey,
+  checkKind,
+  listRange,
+  toUtf8,
+} from '../../../src/core/durable/keys.ts'
+import type { ActorRecord } from '../../../src/core/durable/record.ts'
+import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
+import { HISTORY } from '../../../src/core/durable/reserved-names.ts'
+import { Search } from '../../../src/core/durable/search.ts'
+import type {
+  ActorId,
+  ActorOutcome,
+  ActorPage,
+  ActorSnapshot,
+  CallAnswer,
+  EventPage,
+  InspectRequest,
+} from '../../../src/core/durable/types.ts'
+import type { Timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import type { ModelActor } from './actor.ts'
+import type { Model } from './model.ts'
 
-export function modelRouter(connection: ModelConnection): Endpoint['router'] {
-  const transport = new ModelTransport(connection)
-  const definitionOf = (kind: string) => connection.kinds.find((each) => each.kind === kind)
-  const open = (request: AttachmentRequest, onPush: OnPush): Attachment => {
-    const definition = definitionOf(request.actor.kind)
-    const permission = definition && permissionOf(definition, request.name)
-    const access = permission === undefined ? undefined : { permission, lacksProject: false }
-    return connection.model.attach({ ...request, access }, onPush)
-  }
-  return {
-    timeoutMs: CALL_MS,
-    openSession: (done) => void transport.openSession().then(done as never),
-    within: () => ({ call: (call, done) => void transport.call(call).then(done as never) }),
-    subscribe(request, done) {
-      const { kind, key, user } = request
-      const events = subscriptionOf(transport, request)
-      const guard = { actor: { kind, key }, type: 'subscribe', name: '', input: '', user } as const
-      const value = user ? new GuardedSubscription(events, (onPush) => open(guard, onPush)) : events
-      done({ ok: true, value })
-    },
-    attach(request, onPush, done) {
-      const { kind, key } = request.actor
-      const error =
-        checkProjectKey(definitionOf(kind), key) ?? checkKind(kind) ?? checkAttachment(request)
-      done(error ? problem('invalid', error) : { ok: true, value: open(request, onPush) })
-    },
-  }
+const TIMER = { node: '', kind: 'model.timer' }
+
+/** The model builds an index at once. */
+function positionsIn(
+  id: string,
+  definition: DurableActor,
+  { id: { key }, record, active }: ModelActor,
+) {
+  const { entries = [] } =
+    entriesOf(definition, record, loadState(definition, record), active) ?? {}
+  return entries
+    .filter((each) => each.startsWith(id))
+    .map((each) => `${each.slice(id.length)}\0${toUtf8(key)}`)
 }
 
-function subscriptionOf(transport: ModelTransport, request: SubscribeRequest): Subscription {
-  const closing = new AbortController()
-  const pages = transport.subscribe(request, closing.signal)
-  return {
-    read: (done) => void pages.next().then(({ value }) => value && done(value as never)),
-    close: () => closing.abort(),
+export class ModelRouter implements ActorRouter {
+  readonly timeoutMs = Infinity
+  readonly #model: Model
+  readonly #scheduler: Scheduler
+  readonly #kinds: ReadonlyMap<string, DurableActor>
+  #lastSession = 0n
+
+  constructor(model: Model, scheduler: Scheduler, kinds: readonly DurableActor[]) {
+    this.#model = model
+    this.#scheduler = scheduler
+    this.#kinds = new Map(kinds.map((each) => [each.kind, each]))
+  }
+
+  within(): ActorRouter {
+    return this
+  }
+
+  after(ms: number, callback: () => void): boolean {
+    this.#scheduler.after(ms * 1000, TIMER, callback)
+    return true
+  }
+
+  openSession(done: Done<Timestamp>): void {
+    done({ ok: true, value: timestamp(++this.#lastSession) })
+  }
+
+  call(call: ClientCall, done: Done<CallAnswer>): void {
+    const definition = this.#kinds.get(call.actor.kind)
+    const rejection = checkCall(call, definition)
+    if (rejection !== undefined) return void done({ ok: false, problem: rejection })
+    const value = this.#model.actor(call.actor).call(routedCall(call, definition))
+    done(value.type === 'rejected' ? problem(value.code, value.text) : { ok: true, value })
+  }
+
+  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
+    const { actor, user } = request
+    const definition = this.#kinds.get(actor.kind)
+    const error = this.#checkRead(actor) ?? checkAttachment(request)
+    const access = accessOf(request, definition)
+    if (error !== undefined) done(problem('invalid', error))
+    else if (definition === undefined && user === undefined)
+      done(problem('not-found', `there is no actor kind ${actor.kind}`))
+    else done({ ok: true, value: this.#model.attach({ ...request, access }, onPush) })
+  }
+
+  readRecord(id: ActorId, done: Done<ActorRecord>): void {
+    done(this.#read(id, ({ record }) => ({ ok: true, value: record })))
+  }
+
+  readEvents(range: EventRange, done: Done<EventPage>): void {
+    const rows: [KeyText, Bytes][] = []
+    this.#model
+      .actor(actorOfRow(range.actor))
+      .scanEvents(eventRowsOf(range), (...row) => rows.push(row))
+    done(pageOf(range.after, rows))
+  }
+
+  inspect({ rows, ...id }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
+    const definition = this.#kinds.get(id.kind)
+    const declared = definition && Object.keys(definition.collections)
+    const read = (actor: ModelActor): ActorOutcome<ActorSnapshot | undefined> => {
+      const { active, record } = actor
+      const selection = rows && selectRows(active.row, record, rows, declared)
+      const value = snapshotOf(record, rows?.collection === HISTORY)
+      if (selection?.ok === false) return selection
+      if (!value || !selection) return { ok: true, value }
+      const { from, to, limit, show } = selection.value
+      const found: object[] = []
+      actor.scan({ from, to, limit: limit + 1, reverse: false }, (key, stored) =>
+        found.push(show({ key: keyBytes(key), value: stored })),
+      )
+      const page = JSON.stringify({ rows: found.slice(0, limit), more: found.length > limit })
+      return { ok: true, value: { ...value, page } }
+    }
+    done(this.#read(id, read))
+  }
+
+  list(
+    kind: string,
+    { prefix = '', after, withDeadLetters }: ListRequest,
+    done: Done<ActorPage>,
+  ): void {
+    const bounds = [prefix || undefined, after].filter((key) => key !== undefined)
+    const error = checkKind(kind) ?? bounds.map(checkActorKey).find(Boolean)
+    if (error !== undefined) return void done(problem('invalid', error))
+    const { from, to } = listRange(kind, prefix, after)
+    const keys = [...this.#model.actors]
+      .filter(([row]) => row >= from && row < to)
+      .filter(([, { record }]) => (withDeadLetters ? record.deadLetters > 0 : exists(record)))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, { id }]) => id.key)
+    done({ ok: true, value: { keys, more: false } })
+  }
+
+  search(request: SearchRequest, _filter: unknown, done: Done<SearchPage>): void {
+    const definition = this.#kinds.get(request.kind)
+    const search = Search.of(request, definition && indexesOf(definition).ids)
+    if (definition === undefined || !search.ok) return void done(search as never)
+    const all = [...this.#model.actors.values()]
+      .filter((actor) => actor.id.kind === request.kind && actor.record.stateVersion > 0)
+      .flatMap((actor) => positionsIn(search.value.id, definition, actor))
+    while (true) {
+      const { from, to } = search.value.range
+      const positions = all.filter((position) => position >= from && position < to)
+      const page = search.value.add([{ positions, readTo: undefined }], () => true)
+      if (page !== undefined) return void done(page)
+    }
+  }
+
+  #checkRead(id: ActorId): string | undefined {
+    return checkProjectKey(this.#kinds.get(id.kind), id.key) ?? checkActor(id)
+  }
+
+  #read<T>(id: ActorId, read: (actor: ModelActor) => ActorOutcome<T>): ActorOutcome<T> {
+    const error = this.#checkRead(id)
+    return error === undefined ? read(this.#model.actor(id)) : problem('invalid', error)
   }
 }

@@ -5,7 +5,9 @@ import {
   ADDED_OPTIONS,
   checkDeclaration,
   checkDefinition,
+  LATEST_OPTIONS,
 } from '../../core/durable/check-definition.ts'
+import type { Requester } from '../../core/durable/deferred.ts'
 import type { HistoryOptions } from '../../core/durable/history-entry.ts'
 import type { IndexValue } from '../../core/durable/indexes.ts'
 import type {
@@ -141,6 +143,15 @@ export interface DurableActorOptions<
     z.output<Schema>,
     DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
   >
+  /**
+   * Runs when a requester whose reply is deferred has given up: by a timeout, a cancellation, its deletion, or as a
+   * client that has gone. It is retried like a message.
+   */
+  readonly onWithdraw?: (
+    state: z.output<Schema>,
+    requester: Requester,
+    context: DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>,
+  ) => Ignored
   /** Keeps a record of each run of a handler, and each attempt of an effect. Default: false, but true in `plasma dev`. */
   readonly history?: boolean | HistoryOptions
   /**
@@ -225,6 +236,7 @@ export interface DurableActor<
   readonly authorize?: (request: never) => unknown
   readonly onConnect?: (state: never, connection: never, context: never) => unknown
   readonly onDisconnect?: (state: never, connection: never, context: never) => unknown
+  readonly onWithdraw?: (state: never, requester: never, context: never) => unknown
   readonly history?: boolean | HistoryOptions
   readonly indexes?: Readonly<Record<string, (state: never, context: never) => unknown>>
   readonly version: number
@@ -239,6 +251,8 @@ export interface DurableActor<
   readonly check?: (state: never, context: never) => unknown
   /** The first of its options that Plasma 0.2.0 rejects. */
   readonly addedOption?: string | undefined
+  /** Likewise for 0.3.0. */
+  readonly latestOption?: string | undefined
 }
 
 /**
@@ -280,7 +294,8 @@ export function defineDurableActor<
     handlers[name] = resultHandler(each.of, each.data ?? z.void(), each.run)
   }
   const addedOption = ADDED_OPTIONS.find((name) => name in options)
-  return { ...definition, handlers, addedOption, durable: true } as never
+  const latestOption = LATEST_OPTIONS.find((name) => name in options)
+  return { ...definition, handlers, addedOption, latestOption, durable: true } as never
 }
 
 /** The result of `declareDurableActor`. */

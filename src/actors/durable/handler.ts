@@ -39,6 +39,15 @@ export interface Connections {
   list(page?: { readonly limit?: number; readonly after?: string }): Connection[]
 }
 
+/** What a handler may still do. Beyond its rows or bytes it fails. Keys count as bytes too. */
+export interface HandlerBudget {
+  readonly read: { readonly rows: number; readonly bytes: number }
+  /** An event, an effect or a request counts as two rows, and a message above 4 KiB as one. */
+  readonly write: { readonly rows: number; readonly bytes: number }
+  /** The largest input or reply that it can surely send. At 0, another may throw, or make it wait for the outbox to drain. */
+  readonly messageBytes: number
+}
+
 /** What a query may use besides its state. */
 export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The actor that runs the handler. */
@@ -57,6 +66,8 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly log: Logger
   /** This run has read a row that is not loaded. It will be discarded and repeated, so it may as well return. */
   readonly hasMissedRows: boolean
+  /** What is left at this moment, so that a loop can stop in time, and leave the rest to a timer. */
+  readonly budget: HandlerBudget
 }
 
 /** Names the handler that gets the result of an effect or a request. */
@@ -114,7 +125,7 @@ export interface DurableContext<
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
   readonly collections: Collections<C>
-  /** Of the earlier messages that are not delivered yet. A handler that sends while there are many is discarded, and must wait. */
+  /** @deprecated Use `budget.messageBytes`. Workflows that were bundled with Plasma 0.3.0 need it. */
   readonly unsentBytes: number
   /**
    * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied
@@ -129,11 +140,17 @@ export interface DurableContext<
     key: string,
     options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>,
   ): Requests<A>
-  /** Leaves the request that this handler serves unanswered, whatever the handler returns. Throws unless an actor has requested it. */
+  /**
+   * Leaves the call or the request that this handler serves unanswered, whatever the handler returns. If its sender gives
+   * up, `onWithdraw` runs. Throws if no reply is expected, as for a message.
+   */
   defer(): Requester
-  /** Answers a deferred request with a value or an `ApplicationError`, unless it has its reply. Deleting this actor fails the rest. */
-  reply(to: Requester, value: unknown): void
-  /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. */
+  /**
+   * Answers with a value or an `ApplicationError`. Returns false if the requester has its reply already, or has withdrawn.
+   * Deleting this actor fails the rest.
+   */
+  reply(to: Requester, value: unknown): boolean
+  /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. Throws for a client. */
   probe(requester: Requester, options: ResultOptionsFor<R, null>): number
   /** Starts an effect after the commit, and returns its ID. */
   run<Input extends z.ZodType, Name extends string>(
@@ -142,7 +159,7 @@ export interface DurableContext<
     options: ResultOptionsFor<R, Name>,
   ): number
   /**
-   * Stops an effect, or stops waiting for a reply. Its result handler then gets the reason `cancelled`. Does
+   * Stops an effect, or withdraws a request. Its result handler then gets the reason `cancelled`. Does
    * nothing if it has a result already.
    */
   cancel(id: number): void

@@ -10,7 +10,6 @@ import {
   added,
   bool,
   count,
-  type Infer,
   list,
   oneOf,
   optional,
@@ -24,6 +23,7 @@ import {
   type AttachmentRequest,
   MAX_CHANGES,
   MAX_PUSH_BYTES,
+  MAX_PUSHED_EVENTS,
   MAX_PUSHES,
   MAX_RECEIVERS,
   type Push,
@@ -34,15 +34,17 @@ import {
   MAX_BROADCAST_BYTES,
   MAX_CALLS_PER_REQUEST,
   MAX_CLAIMS_BYTES,
-  MAX_DATA_BYTES,
   MAX_DELIVERIES_PER_REQUEST,
+  MAX_EVENT_BYTES,
   MAX_MESSAGES_PER_DELIVERY,
   MAX_PRINCIPAL_BYTES,
 } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
+import type { CallOutcome } from '../../core/durable/outcomes.ts'
 import {
   actorIdSchema,
   callResults,
+  deferred,
   errorSchema,
   inputSchema,
   messageFields,
@@ -50,8 +52,8 @@ import {
   resultSchema,
   traced,
   traceSchema,
+  waitSchema,
 } from '../../core/durable/record.ts'
-import type { CallOutcome } from '../../core/durable/run.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import type { ActorErrorCode, AttemptResult } from '../../core/durable/types.ts'
 import {
@@ -90,6 +92,8 @@ const call = struct<RoutedCall>({
   deployment: optional(count),
   user: added(user),
   trace: added(traceSchema),
+  place: added(struct({ session: timestamp, sequence: count, after: count, passes: bool })),
+  withdraws: added(waitSchema),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -102,11 +106,14 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
   'unavailable',
   'denied',
   'undetermined',
+  'early',
+  'withdrawn',
 )
 
 const callOutcome: Schema<CallOutcome> = union('type', {
   ...callResults,
   rejected: struct({ code: errorCode, text: errorSchema }),
+  deferred,
 })
 
 const attemptResult: Schema<AttemptResult> = union('type', {
@@ -144,37 +151,35 @@ const attachmentChange: Schema<AttachmentChange> = union('change', {
     id: count,
     request: struct<AttachmentRequest>({
       actor: actorIdSchema,
-      type: oneOf('connect', 'subscribe', 'watch', 'stream'),
+      type: oneOf('connect', 'subscribe', 'watch', 'stream', 'wait'),
       name: nameSchema,
-      input: text(MAX_DATA_BYTES),
+      input: inputSchema,
       access,
       principal,
       user: optional(user),
+      wait: added(waitSchema),
     }),
   }),
   detach: struct({ id: count }),
   broadcast: struct({ id: count, name: nameSchema, data: text(MAX_BROADCAST_BYTES) }),
 })
 
+const event = struct({ number: count, name: nameSchema, data: text(MAX_EVENT_BYTES) })
+
 const push = struct<Push>({
   to: list(count, MAX_RECEIVERS),
-  type: oneOf('value', 'broadcast', 'chunks', 'refused', 'ended'),
+  type: oneOf('value', 'broadcast', 'chunks', 'refused', 'ended', 'events'),
   data: text(MAX_PUSH_BYTES),
+  page: added(struct({ events: list(event, MAX_PUSHED_EVENTS), last: count })),
 })
 
-/** The notices that a host keeps. */
-export const MAX_NOTICES = 1024
-
-/** A place in the notices of one host. */
 const noticePosition = struct({ host: count, position: count })
-export type NoticePosition = Infer<typeof noticePosition>
 
 const noticeReply = struct({
   next: noticePosition,
   /** Undefined if some may have been missed. */
-  notices: optional(list(struct({ actor: text(1024), lastEvent: count }), MAX_NOTICES)),
+  notices: optional(list(struct({ actor: text(1024), lastEvent: count }), 1024)),
 })
-export type NoticeReply = Infer<typeof noticeReply>
 
 /** The actors in one report of work. */
 export const MAX_SAMPLED_KEYS = 64
@@ -211,7 +216,7 @@ export const linkProtocol = {
     { reply: struct({ cursors: cursors.reply, clock }), error: writeError },
   ),
   'report-attempts': request({ epoch, reports }, wanted),
-  /** A long poll for the actors that have emitted events. */
+  /** Only routers before 0.4 send it: a long poll for the actors that have emitted events. */
   'await-events': request({ epoch, ...poll }, notices),
   'change-attachments': request({ epoch, ...changes }, accepted),
   /** A long poll, which renews the lease. */

@@ -159,11 +159,9 @@ async function loadAndCommit(
   call: DeployCall,
 ): Promise<Outcome<Deployments>> {
   const reports = await askAll(deps, nodes, { kind: 'load', hash: next.hash }, call)
-  const addition = clusterVersion < VERSION_0_3 ? additionIn([...reports.values()]) : undefined
-  if (addition !== undefined) {
-    const text = `Plasma 0.2.0 cannot load ${addition}, so this code is refused ${UNTIL_FINALIZED}`
-    return failure('invalid', text)
-  }
+  const obstacle = obstacleToRollback([...reports.values()], clusterVersion)
+  if (obstacle !== undefined)
+    return failure('invalid', `${obstacle}, so this code is refused ${UNTIL_FINALIZED}`)
   const errors = [...reports].flatMap(([node, { error }]) => (error ? `${node}: ${error}` : []))
   if (errors.length > 0) return failure('invalid', `nothing was changed\n${errors.join('\n')}`)
   const [manifest, ...others] = new Set([...reports.values()].map(({ manifest }) => manifest))
@@ -175,11 +173,6 @@ async function loadAndCommit(
     )
   }
   const kinds: KindManifest[] = JSON.parse(manifest)
-  const withRole = kinds.find(({ role }) => role !== undefined)
-  if (withRole !== undefined && clusterVersion < VERSION_0_4) {
-    const text = `Plasma 0.3.0 cannot load the option role of ${withRole.kind}, so this code is refused ${UNTIL_FINALIZED}`
-    return failure('invalid', text)
-  }
   // The rules of the record need no data, and explain more than their symptoms would.
   const planned = addDeployment(before, { ...next, kinds, author: '', atMs: 0 })
   if (!planned.ok) return planned
@@ -199,10 +192,16 @@ async function loadAndCommit(
   return deps.store.commit(next, manifest, auditInfoOf(DEPLOY_ACTION, `code/${next.hash}`, call))
 }
 
-const additionIn = (reports: readonly NodeReport[]): string | undefined =>
-  reports
-    .flatMap(({ manifest = '[]' }): KindManifest[] => JSON.parse(manifest))
-    .find(({ addition }) => addition !== undefined)?.addition
+/** Until an upgrade is finalized, the earlier release must be able to load what is deployed. */
+function obstacleToRollback(reports: readonly NodeReport[], clusterVersion: number) {
+  const kinds = reports.flatMap(({ manifest = '[]' }): KindManifest[] => JSON.parse(manifest))
+  for (const { addition, latestAddition } of kinds) {
+    if (latestAddition && clusterVersion < VERSION_0_4)
+      return `Plasma 0.3.0 cannot load ${latestAddition}`
+    if (addition && clusterVersion < VERSION_0_3) return `Plasma 0.2.0 cannot load ${addition}`
+  }
+  return undefined
+}
 
 /** Returns the reports of the nodes that are up, and sends each to `call` as it arrives. */
 async function askAll(

@@ -3,7 +3,7 @@
 import { hostedRegion } from '../../actors/durable/protocol.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
 import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
-import type { CallOutcome } from '../../core/durable/run.ts'
+import type { CallOutcome } from '../../core/durable/outcomes.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import { type Batch, Batcher, type BatchLimit } from '../batcher.ts'
 import type { Clients } from '../flaredb/router/clients.ts'

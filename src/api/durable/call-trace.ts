@@ -2,7 +2,8 @@
 
 import { type Span, type Tracer, traceIdOf } from '../../base/tracer.ts'
 import { abbreviate, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
-import type { ActorCall, ActorOutcome, CallResult } from '../../core/durable/types.ts'
+import type { ServiceOutcome } from '../../core/durable/operations.ts'
+import type { ActorCall, CallAnswer } from '../../core/durable/types.ts'
 import type { CallTrace } from '../../rpc/grpc/service.ts'
 
 type Named = Pick<ActorCall, 'actor' | 'handler'>
@@ -28,7 +29,7 @@ export class ActorCallTrace implements CallTrace {
     return this.#span?.trace
   }
 
-  finish(outcome: ActorOutcome<CallResult>): void {
+  finish(outcome: ServiceOutcome<CallAnswer>): void {
     if (this.#span === undefined) return
     const result = outcome.ok
       ? outcome.value

@@ -39,7 +39,7 @@ type Kinds = ReadonlyMap<string, KindAccess>
 type Row = ExportActorsResponse['rows'][number]
 
 /** Events need another permission, and a simulation has no use for the other rows. */
-const EXPORTED = ['record', 'cursor', 'dead-letter', 'overflow', 'queue', 'row', 'task']
+const EXPORTED = ['record', 'cursor', 'dead-letter', 'message', 'overflow', 'queue', 'row', 'task']
 const SCAN = { limit: 1000, reverse: false, keysOnly: false }
 const TOO_OLD = 'the export took so long that its snapshot was collected; export fewer actors'
 

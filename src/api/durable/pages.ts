@@ -3,7 +3,6 @@
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { markBytes, parseJson, parseStrictJson } from '../../base/json.ts'
 import { decodeRowKey, encodeRowKey, type RowKey } from '../../core/durable/collection-keys.ts'
-import { HISTORY } from '../../core/durable/history.ts'
 import type { HistoryEntry } from '../../core/durable/history-entry.ts'
 import {
   actorOfRow,
@@ -19,7 +18,7 @@ import {
   rowRecord,
   taskRecord,
 } from '../../core/durable/record.ts'
-import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
+import { DEAD_LETTERS, HISTORY, TASKS } from '../../core/durable/reserved-names.ts'
 import type { ActorOutcome, InspectRequest } from '../../core/durable/types.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import { headingOf, notesOf } from '../../formats/history.ts'

@@ -5,8 +5,9 @@ import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import { isLarge } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
-import type { CallOutcome } from '../../core/durable/run.ts'
-import type { ActorProblem, CallResult } from '../../core/durable/types.ts'
+import type { CallOutcome } from '../../core/durable/outcomes.ts'
+import type { ActorProblem, CallAnswer } from '../../core/durable/types.ts'
+import { laterTs } from '../../core/flaredb/region/timestamps.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
 import { andThen, errorOutcome, type Failure } from '../flaredb/router/outcome.ts'
@@ -28,7 +29,7 @@ export class PendingCall {
   readonly #deps: CallDeps
   readonly #isQuery: boolean
   readonly #backoff: TracedBackoff
-  readonly #done: Done<CallResult>
+  readonly #done: Done<CallAnswer>
   #call: RoutedCall
   #mayBeApplied = false
   /** The host has given it back, so it is no longer combined with calls to other actors. */
@@ -39,7 +40,7 @@ export class PendingCall {
     call: RoutedCall,
     isQuery: boolean,
     backoff: TracedBackoff,
-    done: Done<CallResult>,
+    done: Done<CallAnswer>,
   ) {
     this.#deps = deps
     this.#call = call
@@ -50,8 +51,9 @@ export class PendingCall {
 
   /** The eviction of a session from the future would expire all sessions until then. */
   start(): void {
-    const { timestamps } = this.#deps.clients
-    timestamps.validate(this.#call.id.session, this.#backoff, this.#fail, this.#locate)
+    const { id, place = id } = this.#call
+    const session = laterTs(id.session, place.session)
+    this.#deps.clients.timestamps.validate(session, this.#backoff, this.#fail, this.#locate)
   }
 
   readonly #locate = (): void => {
@@ -108,8 +110,9 @@ export class PendingCall {
     }
   }
 
-  readonly #finish: Done<CallResult> = (outcome) => {
-    if (outcome.ok || this.#isQuery || !this.#mayBeApplied) this.#done(outcome)
+  readonly #finish: Done<CallAnswer> = (outcome) => {
+    const isKnown = outcome.ok || outcome.problem.code === 'withdrawn'
+    if (isKnown || this.#isQuery || !this.#mayBeApplied) this.#done(outcome)
     else
       this.#done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
   }

@@ -7,13 +7,10 @@ import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { parseStrictJson } from '../../base/json.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
-import { clientNameOf, closedToUsers } from '../../core/durable/end-users.ts'
-import { HISTORY } from '../../core/durable/history.ts'
+import { closedToUsers } from '../../core/durable/end-users.ts'
 import {
-  checkCallable,
   checkProjectKey,
   checkStoredIam,
-  isRepair,
   type KindAccess,
   permissionOf,
   roleOf,
@@ -28,30 +25,22 @@ import {
   listRange,
   parseRow,
 } from '../../core/durable/keys.ts'
-import {
-  checkOldSize,
-  checkSize,
-  MAX_DATA_BYTES,
-  MAX_IDEMPOTENCY_KEY_BYTES,
-  MAX_INPUT_BYTES,
-  MAX_NAME_LENGTH,
-  MAX_PRINCIPAL_BYTES,
-  UNTIL_FINALIZED,
-} from '../../core/durable/limits.ts'
+import { checkOldSize, UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import type { ActorRecord } from '../../core/durable/record.ts'
 import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
+import { HISTORY } from '../../core/durable/reserved-names.ts'
 import { type RegionEntries, Search } from '../../core/durable/search.ts'
 import type {
-  ActorCall,
   ActorId,
   ActorOutcome,
   ActorPage,
   ActorSnapshot,
-  CallResult,
+  CallAnswer,
   ClientIdentity,
+  EventPage,
   InspectRequest,
   ListOptions,
-  SubscribeRequest,
 } from '../../core/durable/types.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
@@ -64,15 +53,15 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
-import { outcomesFor, pushesFor } from './concealment.ts'
+import type { EventRange } from './event-reader.ts'
+import { EventReader } from './event-reader.ts'
 import { checkExport, ExportReader, type ExportRequest } from './export-reader.ts'
-import { GuardedSubscription } from './guarded-subscription.ts'
-import { onceOf } from './idempotency.ts'
 import { IndexReader } from './index-reader.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type CallDeps, PendingCall } from './pending-call.ts'
-import { type Subscription, Subscriptions } from './subscriptions.ts'
+import type { ClientCall } from './requests.ts'
+import { accessOf, checkActor, checkAttachment, checkCall, routedCall } from './requests.ts'
 
 export interface DurableRouterOptions {
   readonly node: NodeName
@@ -82,15 +71,8 @@ export interface DurableRouterOptions {
   readonly kinds: readonly Kind[] | Catalog
   /** Whether the cluster version is below 22, so that an actor's node may be unable to read a large input. */
   readonly isUpgrading?: (() => boolean) | undefined
-  /** Whether it is below 23, so that an actor's node may rely on this one to parse inputs. */
-  readonly parsesInputs?: (() => boolean) | undefined
-}
-
-export interface ClientCall extends ActorCall, ClientIdentity {
-  /** For a kind with the `iam` option: the key's project does not exist. */
-  readonly lacksProject?: boolean
-  /** The trace context of the call's span. */
-  readonly trace?: string | undefined
+  /** Whether it is below 23, so that an actor's node may know no order and no waits, and rely on this one to parse inputs. */
+  readonly isBefore0_4?: (() => boolean) | undefined
 }
 
 /** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
@@ -103,13 +85,14 @@ export interface ListRequest extends ListOptions {
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading' | 'parsesInputs'> {
+interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading' | 'isBefore0_4'> {
   known(): KnownKinds<Kind>
-  readonly subscriptions: Subscriptions
+  readonly events: EventReader
   readonly attachments: Attachments
 }
 
 const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
+const NO_WAITS = `no call waits ${UNTIL_FINALIZED}`
 const STALE_POLICY = problem('unavailable', "this node's copy of the policy is stale")
 const TOO_MANY_HIDDEN = problem(
   'unavailable',
@@ -118,7 +101,7 @@ const TOO_MANY_HIDDEN = problem(
 const building = ({ kind, index }: SearchRequest) =>
   errorOutcome('unavailable', `the index ${index} of ${kind} is being built; search again later`)
 const BUILDING_RETRY_MS = 100
-const MAX_POLL_MS = 10_000
+const OLD_POLL_MS = 250
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
 
@@ -137,21 +120,19 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs, isUpgrading, parsesInputs } = options
+    const { node, timeoutMs, isUpgrading, isBefore0_4 } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
     const fixed = { kinds: new Map(list.map((each) => [each.kind, each])), deploymentOf: () => 0 }
     const known = () => catalog?.current ?? fixed
-    const subscriptions = new Subscriptions(
-      clients,
-      Math.min(timeoutMs, MAX_POLL_MS),
-      (kind, record) => checkStoredIam(kind, known().kinds.get(kind), record),
+    const events = new EventReader(
+      () => new Reader(clients, ACTORS_NAMESPACE_ID, 'strong', new Backoff(external, timeoutMs)),
     )
     const batcher = new CallBatcher(clients)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { clients, catalog, known, batcher, subscriptions, attachments, isUpgrading, parsesInputs },
+      { clients, catalog, known, batcher, events, attachments, isUpgrading, isBefore0_4 },
       timeoutMs,
     )
   }
@@ -173,6 +154,11 @@ export class DurableRouter {
     return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs), this.#known)
   }
 
+  /** Returns false if the thread is stopping. */
+  after(ms: number, callback: () => void): boolean {
+    return this.#clients.external.after(ms, callback)
+  }
+
   openSession(done: Done<Timestamp>): void {
     this.#clients.timestamps.next(
       this.#createBackoff(),
@@ -181,24 +167,22 @@ export class DurableRouter {
   }
 
   /** After any problem but `undetermined`, this request has not applied the call. */
-  call(request: ClientCall, done: Done<CallResult>): void {
-    const { actor, handler, input, id, principal, user, lacksProject = false } = request
+  call(request: ClientCall, done: Done<CallAnswer>): void {
+    const { actor, handler, input, trace } = request
+    const { isUpgrading, isBefore0_4 } = this.#shared
     const definition = this.#kinds.get(actor.kind)
-    // An end user learns the names of the handlers only once `authorize` has admitted it.
-    const rejection = isRepair(handler) || user ? undefined : checkCallable(definition, request)
+    const rejection = checkCall(request, definition)
     if (rejection !== undefined) {
       done({ ok: false, problem: rejection })
       return
     }
-    // The node that runs the call compares this with its own definition.
-    const permission = definition && permissionOf(definition, handler)
-    const access = permission === undefined ? undefined : { permission, lacksProject }
-    const deployment = this.#known.deploymentOf(actor.kind) || undefined
-    const once = onceOf(request, clientNameOf(request), this.#shared.parsesInputs?.())
-    const trace = request.trace && !this.#shared.isUpgrading?.() ? request.trace : undefined
-    const call = { actor, handler, input, id, access, principal, user, once, deployment, trace }
+    const call = {
+      ...routedCall(request, definition, isBefore0_4?.()),
+      deployment: this.#known.deploymentOf(actor.kind) || undefined,
+      trace: trace && !isUpgrading?.() ? trace : undefined,
+    }
     const isQuery = roleOf(definition, handler) === 'query'
-    const error = checkCall(request) ?? this.#checkFinalized(request) ?? this.#checkJson(input)
+    const error = this.#checkFinalized(request) ?? this.#checkJson(input)
     this.#begin(error, done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
     )
@@ -208,23 +192,14 @@ export class DurableRouter {
   inspect({ rows, ...actor }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
     const definition = this.#kinds.get(actor.kind)
     const declared = definition && Object.keys(definition.collections)
-    const fail = failWith(done)
-    this.#begin(this.#checkRead(actor), done, (backoff) => {
-      const reader = this.#reader(backoff)
-      const onRecord = ([row]: readonly ResultRow[]): void => {
-        const record = row ? actorRecord.decode(row.value) : NEW_RECORD
-        const rejection = checkStoredIam(actor.kind, definition, record)
-        const selection = rows && selectRows(actorRow(actor), record, rows, declared)
-        const value = snapshotOf(record, rows?.collection === HISTORY)
-        if (rejection) done({ ok: false, problem: rejection })
-        else if (selection?.ok === false) done(selection)
-        else if (!value || !selection) done({ ok: true, value })
-        else
-          readPage(reader, selection.value, fail, (page) =>
-            done({ ok: true, value: { ...value, page } }),
-          )
-      }
-      reader.get([keyBytes(actorRow(actor))], undefined, andThen(fail, onRecord))
+    this.readRecord(actor, (record) => {
+      if (!record.ok) return done(record)
+      const selection = rows && selectRows(actorRow(actor), record.value, rows, declared)
+      const value = snapshotOf(record.value, rows?.collection === HISTORY)
+      if (selection?.ok === false) return done(selection)
+      if (!value || !selection) return done({ ok: true, value })
+      const onPage = (page: string): void => done({ ok: true, value: { ...value, page } })
+      readPage(this.#reader(this.#createBackoff()), selection.value, failWith(done), onPage)
     })
   }
 
@@ -236,43 +211,42 @@ export class DurableRouter {
     )
   }
 
-  /** The caller must close the subscription. */
-  subscribe(request: SubscribeRequest & ClientIdentity, onOutcome: Done<Subscription>): void {
-    const done = outcomesFor(request, onOutcome)
-    const { kind, key, after, isResumed, user } = request
-    const actor = { kind, key }
-    const isValid = after === undefined || (Number.isSafeInteger(after) && after >= 0)
-    const error = isValid ? this.#checkRead(actor) : '"after" must be the number of an event, or 0'
-    const isPermitted = this.#watchPermission(kind, '')
-    this.#beginStream(kind, user, error ?? this.#checkFinalized({ user, input: '' }), done, () => {
-      const events = this.#shared.subscriptions.open(actor, { after, isResumed })
-      const guard = { actor, type: 'subscribe', name: '', input: '', user } as const
-      const attach = (onPush: OnPush) =>
-        this.#shared.attachments.open(guard, pushesFor(request, onPush))
-      const read: Subscription['read'] = (onPage) =>
-        events.read((page) => onPage(isPermitted() ? page : NEW_PERMISSION))
-      const value = user ? new GuardedSubscription(events, attach) : { read, close: events.close }
-      done({ ok: true, value })
+  /** A linearizable read. An actor that has none has a new record. */
+  readRecord(actor: ActorId, done: Done<ActorRecord>): void {
+    this.#begin(this.#checkRead(actor), done, (backoff) => {
+      const onRows = ([row]: readonly ResultRow[]): void => {
+        const value = row ? actorRecord.decode(row.value) : NEW_RECORD
+        const problem = checkStoredIam(actor.kind, this.#kinds.get(actor.kind), value)
+        done(problem ? { ok: false, problem } : { ok: true, value })
+      }
+      const key = keyBytes(actorRow(actor))
+      this.#reader(backoff).get([key], undefined, andThen(failWith(done), onRows))
     })
   }
 
-  /** Begins a connection, a watch or a stream. The caller must close it. */
-  attach(request: AttachmentRequest, onPush: OnPush, onOutcome: Done<Attachment>): void {
-    const done = outcomesFor(request, onOutcome)
-    const { actor, name, input, user } = request
-    const definition = this.#kinds.get(actor.kind)
-    const permission = definition && permissionOf(definition, name)
-    const access = permission === undefined ? undefined : { permission, lacksProject: false }
-    const isPermitted = this.#watchPermission(actor.kind, name)
-    const tooEarly = this.#shared.isUpgrading?.() ? NOT_FINALIZED : undefined
+  readEvents(range: EventRange, done: Done<EventPage>): void {
+    this.#shared.events.read(range, done)
+  }
+
+  /** The caller must close it. */
+  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
+    const { actor, type, name, input, user } = request
+    const isPolled = type === 'subscribe' && !user && this.#shared.isUpgrading?.()
+    const tooEarly = this.#shared.isUpgrading?.() && !isPolled ? NOT_FINALIZED : undefined
+    const noWaits = type === 'wait' && this.#shared.isBefore0_4?.() ? NO_WAITS : undefined
     const error =
-      this.#checkRead(actor) ?? checkAttachment(request) ?? tooEarly ?? this.#checkJson(input)
+      this.#checkRead(actor) ??
+      checkAttachment(request) ??
+      tooEarly ??
+      noWaits ??
+      this.#checkJson(input)
+    const access = accessOf(request, this.#kinds.get(actor.kind))
+    const isPermitted = this.#watchPermission(actor.kind, name)
     const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
     this.#beginStream(actor.kind, user, error, done, () => {
-      const opened = this.#shared.attachments.open(
-        { ...request, access },
-        pushesFor(request, checked),
-      )
+      const opened = isPolled
+        ? this.#pollLastEvent(actor, checked)
+        : this.#shared.attachments.open({ ...request, access }, checked)
       const broadcast: Attachment['broadcast'] = (name, data) => {
         const text = this.#checkJson(data)
         if (text === undefined) opened.broadcast(name, data)
@@ -280,6 +254,26 @@ export class DurableRouter {
       }
       done({ ok: true, value: { ...opened, broadcast } })
     })
+  }
+
+  /** A host of Plasma 0.2.0 takes no attachments. */
+  #pollLastEvent(actor: ActorId, onPush: OnPush): Attachment {
+    let isOpen = true
+    const poll = (): void =>
+      this.readRecord(actor, (record) => {
+        if (!isOpen) return
+        onPush(
+          record.ok
+            ? { type: 'value', data: `${record.value.lastEvent}` }
+            : endedBy(record.problem),
+        )
+        if (record.ok) this.after(OLD_POLL_MS, poll)
+      })
+    poll()
+    const close = (): void => {
+      isOpen = false
+    }
+    return { broadcast() {}, renew() {}, close }
   }
 
   /** Returns a function that tells whether the kind still requires the permissions that it does now. */
@@ -293,8 +287,9 @@ export class DurableRouter {
     return () => permissions() === admitted
   }
 
-  /** A node of Plasma 0.2.0 could not read the request. */
-  #checkFinalized({ user, input }: Pick<ClientCall, 'user' | 'input'>): string | undefined {
+  /** A node of an earlier release could not read the request. */
+  #checkFinalized({ user, input, withdraws }: ClientCall): string | undefined {
+    if (withdraws !== undefined && this.#shared.isBefore0_4?.()) return NO_WAITS
     if (!this.#shared.isUpgrading?.()) return undefined
     return user ? NOT_FINALIZED : checkOldSize('the input', input)
   }
@@ -302,7 +297,7 @@ export class DurableRouter {
   /** Once all nodes have Plasma 0.4, only actor processes parse what clients send. */
   #checkJson(text: string): string | undefined {
     try {
-      if (text !== '' && this.#shared.parsesInputs?.()) parseStrictJson(text, 'input')
+      if (text !== '' && this.#shared.isBefore0_4?.()) parseStrictJson(text, 'input')
       return undefined
     } catch (error) {
       return `the value is invalid: ${(error as Error).message}`
@@ -449,38 +444,4 @@ export class DurableRouter {
     const next = andThen(failWith(done), () => run(backoff))
     this.#clients.cache.getNamespace(ACTORS_NAMESPACE, backoff, next)
   }
-}
-
-const checkActor = ({ kind, key }: ActorId): string | undefined =>
-  checkKind(kind) ?? checkActorKey(key)
-
-/** Returns an error message if a part of the call is malformed or too large. Of the input, it checks only the size. */
-export function checkCall(call: ClientCall): string | undefined {
-  const { actor, handler, input, id, idempotencyKey, principal = '' } = call
-  const { session, sequence, ackedBelow } = id
-  if (handler === '' || handler.length > MAX_NAME_LENGTH) {
-    return `a handler's name has 1 to ${MAX_NAME_LENGTH} characters`
-  }
-  if (session <= 0n) return 'the call has no session; open one first'
-  // An actor stores `sequence + 1`.
-  const isValid = Number.isSafeInteger(sequence + 1) && Number.isInteger(ackedBelow)
-  if (!isValid || ackedBelow < 0 || ackedBelow > sequence) {
-    return 'the sequence number must be below 2^53 - 1, and must not be acknowledged already'
-  }
-  if (idempotencyKey === '') return 'the idempotency key is empty'
-  return (
-    checkActor(actor) ??
-    checkSize('the input', input, MAX_INPUT_BYTES) ??
-    checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
-    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
-  )
-}
-
-export function checkAttachment({ name, input, principal = '' }: AttachmentRequest) {
-  if (name.length > MAX_NAME_LENGTH || !/^[\w-]*$/.test(name))
-    return 'the name of the query or the effect is invalid'
-  return (
-    checkSize('the input of a watch', input, MAX_DATA_BYTES) ??
-    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
-  )
 }

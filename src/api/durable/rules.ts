@@ -106,6 +106,8 @@ export function actorRules(kinds: KindLookup) {
     callLocal: AUTHENTICATED,
     inspect: reading(READ),
     subscribe: reading('actor:durable:subscribe'),
+    // It is put to the gate again, as a call or a subscription.
+    attach: AUTHENTICATED,
     list: ({ kind, prefix }) => listing({ kind, key: prefix }),
     // The service decides on each entry.
     search: AUTHENTICATED,

@@ -1,11 +1,13 @@
-/** `plasma.v1.Actors`, the service behind the actor client and `plasma actor`. */
+/**
+ * The service of actors. gRPC, HTTP and the WebSocket are codecs in front of it, and the gate has admitted what it gets.
+ * It has no clock and no socket, so the simulator runs it too.
+ */
 
-import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto'
-import type { Bytes } from '../../base/bytes.ts'
-import { GenerationCache } from '../../base/generation-cache.ts'
 import type { Meter } from '../../base/ports.ts'
 import type { Tracer } from '../../base/tracer.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
+import type { KindAccess } from '../../core/durable/iam.ts'
 import {
   actionOf,
   callableHandlers,
@@ -14,301 +16,311 @@ import {
   parseProjectKey,
   roleOf,
 } from '../../core/durable/iam.ts'
-import { NODE_LOCAL_REMOVED } from '../../core/durable/keys.ts'
+import { MAX_DATA_BYTES } from '../../core/durable/limits.ts'
+import type {
+  AttachRequest,
+  CallRequest,
+  ClientPush,
+  LoadedKind,
+  Replies,
+  RequestName,
+  Requests,
+  ServiceProblem,
+} from '../../core/durable/operations.ts'
 import { resultBytes } from '../../core/durable/sessions.ts'
-import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
-import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
-import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
-import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
-import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
-import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
+import type {
+  ActorCall,
+  ActorPage,
+  CallAnswer,
+  CallResult,
+  ClientIdentity,
+  Deferred,
+} from '../../core/durable/types.ts'
 import { Status } from '../../rpc/grpc/status.ts'
-import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
-import type { Authorizer } from '../access/gate.ts'
-import { endUserCallerOf, identityOf } from '../access/gate.ts'
-import { budgetMsOf } from '../flaredb/calls.ts'
-import type { PolicyCache } from '../iam/state/policy-cache.ts'
-import { toNumber } from '../limits.ts'
 import { ActorCallTrace } from './call-trace.ts'
-import type { Catalog } from './catalog.ts'
-import { outcomesFor } from './concealment.ts'
-import { eventStreams } from './event-streams.ts'
-import { exportStreams } from './export-streams.ts'
-import type { DurableRouter, KeyFilter } from './router.ts'
-import { readAccess } from './rules.ts'
+import { ClientAttachment } from './client-attachment.ts'
+import { outcomeFor } from './concealment.ts'
+import type { ActorRouter, Answer, Attached, Origin, Sink } from './contracts.ts'
+import { problem } from './outcome.ts'
+import type { ProjectAccess } from './project-access.ts'
+import type { ClientCall } from './requests.ts'
+import type { KeyFilter } from './router.ts'
+import type { Sessions } from './session-signer.ts'
 import { SharedSession } from './shared-session.ts'
-import { statusOf } from './status.ts'
+import { problemOf } from './status.ts'
 
-export interface ActorServiceDeps {
+export interface ActorServiceOptions {
   /** Undefined if FlareDB is disabled. */
-  readonly durable: DurableRouter | undefined
-  readonly catalog: Catalog
-  /** The cluster secrets, the current one first. */
-  readonly secrets: readonly string[]
+  readonly router: ActorRouter | undefined
+  readonly sessions: Sessions
+  /** Those that the node has loaded. */
+  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds'>>
+  /** Undefined with `access: open`. */
+  readonly projects?: Pick<ProjectAccess, 'lacksProject'> | undefined
+  readonly meter: Meter
+  readonly tracer?: Tracer | undefined
 }
 
-export const DISABLED = statusOf(
-  'disabled',
-  'durable actors are stored in FlareDB, which is disabled; set flare.enabled to true',
-)
+type Handlers = {
+  readonly [Name in RequestName]: (
+    request: Requests[Name],
+    origin: Origin,
+    done: Answer<Replies[Name]>,
+  ) => void
+}
+
+/** A deferred reply that comes this soon needs no second request. The call keeps its place among its client's meanwhile. */
+const HOLD_MS = 200
+
+export const DISABLED: ServiceProblem = {
+  code: 'disabled',
+  text: 'durable actors are stored in FlareDB, which is disabled; set flare.enabled to true',
+}
+
 /** After a change of the cluster secret or of the caller's credential, a client needs a new session. */
-const FOREIGN_SESSION = statusOf(
+const FOREIGN_SESSION = problem(
   'session-expired',
   'the session was not opened by this principal, or the cluster secret has changed',
 )
 
-type Start<T> = (done: (outcome: ActorOutcome<T>) => void) => void
+const INVALID_AFTER = problem('invalid', '"after" must be the number of an event, or 0')
 
-function respond<T, Response>(
-  start: Start<T>,
-  convert: (value: T) => Response,
-): Promise<Response | Status> {
-  return new Promise((resolve) =>
-    start((outcome) =>
-      resolve(
-        outcome.ok ? convert(outcome.value) : statusOf(outcome.problem.code, outcome.problem.text),
-      ),
-    ),
-  )
-}
+export class ActorService {
+  readonly #options: ActorServiceOptions
+  readonly #shared = new SharedSession()
+  /** The names of the counters of calls, by kind and outcome. */
+  readonly #counters = new Map<string, Readonly<Record<string, string>>>()
 
-function countersOf(kind: string) {
-  const name = (outcome: string) => `plasma_actor_calls_total{kind="${kind}",outcome="${outcome}"}`
-  return { returned: name('returned'), threw: name('threw'), failed: name('failed') }
-}
-
-/** `projects` is undefined with `access: open`. */
-export function actorService(
-  deps: ActorServiceDeps,
-  projects: ProjectAccess | undefined,
-  meter: Meter,
-  tracer?: Tracer,
-): readonly Method[] {
-  const signer = new SessionSigner(deps.secrets)
-  const shared = new SharedSession()
-  const { catalog } = deps
-  const counters = new Map<string, ReturnType<typeof countersOf>>()
-  const publish = (kind: string, value: number): void => {
-    counters.set(kind, countersOf(kind))
-    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="durable"}`, value)
-    // Prometheus's increase() would miss the first one.
-    meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
-    meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`, 0)
+  /** By session and actor. Only the latest call is held, so that many waits do not fill their client's window. */
+  readonly #held = new Map<string, () => void>()
+  readonly #handlers: Handlers = {
+    openSession: (_, origin, done) => this.#openSession(origin, done),
+    call: (request, origin, done) => this.#admitCall(request, origin, done),
+    inspect: (request, origin, done) => this.#router(origin, done)?.inspect(request, done),
+    list: (request, origin, done) => this.#list(request, origin, done),
+    search: (request, origin, done) =>
+      this.#router(origin, done)?.search(request, this.#filterFor(request.kind, origin), done),
+    listKinds: (_request, _origin, done) => done({ ok: true, value: this.#listKinds() }),
   }
-  catalog.onChange = (before) => {
-    for (const kind of before.kinds.keys()) publish(kind, 0)
-    for (const kind of catalog.current.kinds.keys()) publish(kind, 1)
+
+  constructor(options: ActorServiceOptions) {
+    this.#options = options
   }
-  catalog.onChange(catalog.current)
+
+  /** Answers once, perhaps before it returns. */
+  request<Name extends RequestName>(
+    name: Name,
+    request: Requests[Name],
+    origin: Origin,
+    done: Answer<Replies[Name]>,
+  ): void {
+    this.#handlers[name](request, origin, done)
+  }
+
+  /** The sink may get pushes before it returns. The caller must close it, unless it has ended. */
+  attach(request: AttachRequest, origin: Origin, sink: Sink): Attached {
+    const { router } = this.#options
+    const { after = 0, input, type } = request
+    if (type === 'subscribe') this.#options.meter.count('plasma_actor_subscriptions_total')
+    // A call that waits keeps its input in memory, like one that runs.
+    const release =
+      input.length > MAX_DATA_BYTES ? origin.account?.beginCall(input.length) : undefined
+    const isRefused = release instanceof Status
+    const attachment = new ClientAttachment(request, origin, sink, () => isRefused || release?.(0))
+    if (isRefused) attachment.end(problemOf(release))
+    else if (router === undefined) attachment.end(DISABLED)
+    else if (!Number.isSafeInteger(after) || after < 0) attachment.end(INVALID_AFTER.problem)
+    else attachment.open(router)
+    return attachment
+  }
 
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
-  const routerFor = (call: Call): DurableRouter | Status =>
-    deps.durable?.within(budgetMsOf(call)) ?? DISABLED
-
-  function respondToCall(kind: string, trace: ActorCallTrace, start: Start<CallResult>) {
-    const counted: Start<CallResult> = (done) =>
-      start((outcome) => {
-        const result = outcome.ok ? outcome.value.type : 'failed'
-        // Only loaded kinds count, or clients could create any label.
-        const name = counters.get(kind)?.[result]
-        if (name !== undefined) meter.count(name)
-        trace.finish(outcome)
-        done(outcome)
-      })
-    return respond(counted, responseOf)
+  #router({ timeoutMs }: Origin, done: Answer<never>): ActorRouter | undefined {
+    const { router } = this.#options
+    if (router === undefined) done({ ok: false, problem: DISABLED })
+    return router?.within(timeoutMs)
   }
 
-  return service(ActorsDefinition, {
-    async openSession(_, call) {
-      const router = routerFor(call)
-      if (router instanceof Status) return router
-      const identity = identityOf(call)
-      const open: Start<Timestamp> = (done) => router.openSession(outcomesFor(identity, done))
-      return respond(open, (session) => ({ session: signer.sign(session, clientNameOf(identity)) }))
-    },
+  #openSession(origin: Origin, done: Answer<string>): void {
+    const { identity } = origin
+    this.#router(origin, done)?.openSession((opened) => {
+      if (!opened.ok) return done(outcomeFor(identity, opened))
+      done({ ok: true, value: this.#options.sessions.sign(opened.value, clientNameOf(identity)) })
+    })
+  }
 
-    async call({ kind, key, input, ...request }, call) {
-      const handler = handlerOf(catalog.get(kind), request.handler)
-      const router = routerFor(call)
-      if (router instanceof Status) return router
-      const identity = identityOf(call)
-      const session = signer.verify(request.session, clientNameOf(identity))
-      const sequence = toNumber(request.sequence)
-      // A caller that numbers its calls relies on a session of its own.
-      if (session === undefined && request.session.length + sequence > 0) return FOREIGN_SESSION
-      // The gate has not authorized any other call, and the time of the check reveals its result.
-      const iam = catalog.get(kind)?.iam
-      const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
-      const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
-      const claimsLength = identity.user?.claims.length ?? 0
-      const endCall = endUserCallerOf(call)?.account.beginCall(call.requestBytes + claimsLength)
-      if (endCall instanceof Status) return endCall
-      const actor = { kind, key }
-      const trace = new ActorCallTrace({ actor, handler })
-      call.trace = trace
-      const actorCall = {
-        actor,
+  #admitCall(request: CallRequest, origin: Origin, done: Answer<CallAnswer>): void {
+    const { kinds, projects } = this.#options
+    const definition = kinds().get(request.kind)
+    const handler = handlerOf(definition, request.handler)
+    const router = this.#router(origin, done)
+    if (router === undefined) return
+    const numbers = this.#numbersOf(request, origin.identity)
+    if (numbers === 'foreign') {
+      done(FOREIGN_SESSION)
+      return
+    }
+    const send = (lacksProject: boolean): void => {
+      const { kind, key, input, idempotencyKey, withdraws, traceparent } = request
+      const { principal, user } = origin.identity
+      const { id, order } = numbers ?? {}
+      const call = {
+        actor: { kind, key },
         handler,
         input,
+        id,
+        order,
+        idempotencyKey,
+        withdraws,
+        traceparent,
+        principal,
+        user,
         lacksProject,
-        ...identity,
-        idempotencyKey: request.idempotencyKey || undefined,
-        trace:
-          tracer &&
-          trace.start(tracer, request.traceparent || call.fields.traceparent, {
-            isKnown: roleOf(catalog.get(kind), handler) !== undefined,
-            isEndUser: identity.user !== undefined,
-          }),
+        trace: undefined,
       }
-      return respondToCall(kind, trace, (onOutcome) => {
-        const done = outcomesFor<CallResult>(identity, (outcome) => {
-          endCall?.(outcome.ok ? resultBytes(outcome.value) : 0)
-          onOutcome(outcome)
-        })
-        if (session === undefined) return shared.call(router, actorCall, call, done)
-        const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
-        router.call({ ...actorCall, id }, done)
-      })
-    },
-
-    callLocal: async () => statusOf('invalid', NODE_LOCAL_REMOVED),
-
-    async inspect(id, call) {
-      const router = routerFor(call)
-      if (router instanceof Status) return router
-      return respond(router.inspect.bind(router, id), (snapshot) => ({
-        actor: snapshot && storedActorOf(snapshot),
-      }))
-    },
-
-    async list({ kind, ...options }, call) {
-      const router = routerFor(call)
-      if (router instanceof Status) return router
-      const iam = catalog.get(kind)?.iam
-      const { prefix, after, withDeadLetters } = options
-      const filter = iam && projects?.readableKeys(call, kind, iam)
-      const page = await respond(
-        router.list.bind(router, kind, { prefix, after, withDeadLetters, filter }),
-        (page) => page,
-      )
-      // The actors of a deleted project can still be listed.
-      const isEmpty = !(page instanceof Status) && page.keys.length === 0 && after === undefined
-      if (!(iam && isEmpty && (await projects?.lacksProject(prefix)))) return page
-      const { code, text } = missingProject(prefix)
-      return statusOf(code, text)
-    },
-
-    async search(request, call) {
-      const router = routerFor(call)
-      if (router instanceof Status) return router
-      const filter = projects?.readableKeys(call, request.kind, catalog.get(request.kind)?.iam)
-      return respond(router.search.bind(router, request, filter), (page) => page)
-    },
-
-    subscribe: eventStreams(deps.durable ?? DISABLED, meter),
-
-    export: exportStreams(deps.durable ?? DISABLED, (call) => {
-      const { kinds } = catalog.current
-      return ({ kind, key }) =>
-        projects ? projects.readableKeys(call, kind, kinds.get(kind)?.iam)(key) : true
-    }),
-
-    listKinds: async () => {
-      const kinds = Array.from(catalog.current.kinds.values(), (each) => ({
-        kind: each.kind,
-        durable: true,
-        handlers: callableHandlers(each),
-        indexes: Object.keys(each.indexIds ?? {}),
-        role: each.role ?? '',
-      }))
-      return { kinds }
-    },
-  })
-}
-
-/** Per generation. A principal's name has at most 2 KiB. */
-const VERIFIED_SESSIONS = 1024
-
-/**
- * Binds sessions to principals. A session's ID is a timestamp, which anyone could guess in order to
- * read its stored replies, suppress its next calls, or evict it with a greater ID. Clients therefore
- * get the ID with a MAC over it and their principal.
- */
-export class SessionSigner {
-  /** A MAC takes a fifth of the time with a key object. */
-  readonly #keys: readonly KeyObject[]
-  /** The valid MACs by session ID and principal. The MAC is not in the key, so that it is compared in constant time. */
-  readonly #verified = new GenerationCache<Bytes>(VERIFIED_SESSIONS)
-
-  /** Signs with the first of the cluster secrets, and accepts all. */
-  constructor(secrets: readonly string[]) {
-    this.#keys = secrets.map((secret) =>
-      createSecretKey(deriveKey(keyOfSecret(secret), 'actor sessions')),
-    )
+      this.#call(router, call, origin, done)
+    }
+    // The gate has not authorized any other call, and the time of the check reveals its result.
+    const { iam } = definition ?? {}
+    const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(request.key)
+    if (projects && isAuthorized) void projects.lacksProject(request.key).then(send)
+    else send(false)
   }
 
-  sign(session: Timestamp, principal: string): Bytes {
-    const id = Buffer.alloc(SESSION_ID_BYTES)
-    id.writeBigUInt64BE(session)
-    return Buffer.concat([id, macOf(this.#keys[0] as KeyObject, id, principal)])
-  }
-
-  /** Returns undefined unless the session was signed for this principal. */
-  verify(signed: Bytes, principal: string): Timestamp | undefined {
-    if (signed.length !== SESSION_BYTES) return undefined
-    const id = signed.subarray(0, SESSION_ID_BYTES)
-    const mac = signed.subarray(SESSION_ID_BYTES)
-    const session = timestamp(new DataView(id.buffer, id.byteOffset).getBigUint64(0))
-    const name = `${session} ${principal}`
-    const known = this.#verified.get(name)
-    if (known !== undefined && timingSafeEqual(mac, known)) return session
-    if (!this.#keys.some((key) => timingSafeEqual(mac, macOf(key, id, principal)))) return undefined
-    // A view would keep the request's buffer.
-    this.#verified.set(name, Uint8Array.from(mac))
-    return session
-  }
-}
-
-const macOf = (key: KeyObject, id: Bytes, principal: string): Bytes =>
-  createHmac('sha256', key)
-    .update(id)
-    .update(principal)
-    .digest()
-    .subarray(0, SESSION_BYTES - SESSION_ID_BYTES)
-
-/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list or a search shows. */
-export class ProjectAccess {
-  readonly #authorizer: Authorizer
-  readonly #policy: PolicyCache
-
-  constructor(authorizer: Authorizer, policy: PolicyCache) {
-    this.#authorizer = authorizer
-    this.#policy = policy
-  }
-
-  /** Whether a key or prefix names a project that does not exist. Only for authorized callers. */
-  async lacksProject(key: string): Promise<boolean> {
-    const [, id] = /^([^/]+\/[^/]+)\//.exec(key) ?? []
-    if (id === undefined || this.#exists(id)) return false
-    // It may have just been created on another node.
-    await this.#policy.newest()
-    return !this.#exists(id)
-  }
-
-  /**
-   * A list can span projects, and each has its own restrictions. Denying the list instead would let one
-   * tenant stop a service that lists all of them.
-   */
-  readableKeys(call: InterceptedCall, kind: string, iam: ActorIam | undefined): KeyFilter {
-    return (key) => {
-      const required = readAccess(iam, { kind, key })
-      if (required === undefined) return false
-      if (this.#authorizer.allows(call, required)) return true
-      return this.#policy.snapshot === undefined ? undefined : false
+  /** Undefined for a call without a session. */
+  #numbersOf(request: CallRequest, identity: ClientIdentity): Numbers | 'foreign' | undefined {
+    const { session: signed = '', sequence = 0, ackedBelow = 0, order } = request
+    if (signed === '' && sequence === 0 && order === undefined) return undefined
+    const verify = (text: string) => this.#options.sessions.verify(text, clientNameOf(identity))
+    const session = verify(signed)
+    const place = order?.session === undefined ? session : verify(order.session)
+    if (session === undefined || place === undefined) return 'foreign'
+    return {
+      id: { session, sequence, ackedBelow },
+      order: order && {
+        session: place,
+        sequence: order.sequence ?? sequence,
+        earlier: order.earlier,
+      },
     }
   }
 
-  #exists(id: string): boolean {
-    return this.#policy.records.get('project', id) !== undefined
+  #call(
+    router: ActorRouter,
+    request: AdmittedCall,
+    origin: Origin,
+    done: Answer<CallAnswer>,
+  ): void {
+    const release = origin.account?.beginCall(
+      origin.requestBytes + (request.user?.claims.length ?? 0),
+    )
+    if (release instanceof Status) {
+      done({ ok: false, problem: problemOf(release) })
+      return
+    }
+    const trace = new ActorCallTrace(request)
+    request.trace = this.#startSpan(trace, request)
+    const finish: Answer<CallAnswer> = (outcome) => {
+      release?.(outcome.ok ? resultBytes(outcome.value) : 0)
+      this.#count(request.actor.kind, outcome.ok ? outcome.value.type : 'failed')
+      trace.finish(outcome)
+      done(outcomeFor(origin.identity, outcome))
+    }
+    const onAnswer: Answer<CallAnswer> = (outcome) => {
+      if (!outcome.ok || outcome.value.type !== 'deferred') return finish(outcome)
+      this.#hold(router, request, outcome.value, origin, (value) => finish({ ok: true, value }))
+    }
+    origin.onTrace?.(trace)
+    if (hasId(request)) router.call(request, onAnswer)
+    else this.#shared.call(router, request, origin, onAnswer)
   }
+
+  #hold(
+    router: ActorRouter,
+    { actor, handler: name, input, id }: AdmittedCall,
+    deferred: Deferred,
+    origin: Origin,
+    done: (answer: CallAnswer) => void,
+  ): void {
+    const line = `${id?.session} ${actor.kind}/${actor.key}`
+    let isDone = false
+    const finish = (answer: CallAnswer): void => {
+      if (isDone) return
+      isDone = true
+      this.#held.delete(line)
+      attachment.close()
+      done(answer)
+    }
+    const push = (each: ClientPush): void => finish(resultIn(each) ?? deferred)
+    const request = { ...actor, type: 'wait', name, input, wait: deferred.wait } as const
+    const attachment = new ClientAttachment(request, origin, { push, isCongested: false })
+    const release = (): void => finish(deferred)
+    this.#held.get(line)?.()
+    if (id !== undefined) this.#held.set(line, release)
+    if (router.after(HOLD_MS, release)) attachment.open(router)
+    else release()
+  }
+
+  #startSpan(trace: ActorCallTrace, { actor, handler, traceparent, user }: Omit<ClientCall, 'id'>) {
+    const { tracer, kinds } = this.#options
+    const isKnown = roleOf(kinds().get(actor.kind), handler) !== undefined
+    return tracer && trace.start(tracer, traceparent, { isKnown, isEndUser: user !== undefined })
+  }
+
+  /** Only loaded kinds count, or clients could create any label. */
+  #count(kind: string, outcome: CallAnswer['type'] | 'failed'): void {
+    if (!this.#options.kinds().has(kind)) return
+    const names = this.#counters.get(kind) ?? countersOf(kind)
+    this.#counters.set(kind, names)
+    this.#options.meter.count(names[outcome] as string)
+  }
+
+  #filterFor(kind: string, origin: Origin): KeyFilter | undefined {
+    return origin.readableKeys?.(kind, this.#options.kinds().get(kind)?.iam)
+  }
+
+  #list({ kind, ...options }: Requests['list'], origin: Origin, done: Answer<ActorPage>): void {
+    const { kinds, projects } = this.#options
+    const { prefix = '', after, withDeadLetters } = options
+    const hasIam = kinds().get(kind)?.iam !== undefined
+    const filter = hasIam ? this.#filterFor(kind, origin) : undefined
+    this.#router(origin, done)?.list(kind, { prefix, after, withDeadLetters, filter }, (page) => {
+      // The actors of a deleted project can still be listed.
+      const isEmpty = page.ok && page.value.keys.length === 0 && after === undefined
+      if (!(projects && hasIam && isEmpty)) return done(page)
+      const missing = { ok: false, problem: missingProject(prefix) } as const
+      void projects.lacksProject(prefix).then((isMissing) => done(isMissing ? missing : page))
+    })
+  }
+
+  #listKinds(): LoadedKind[] {
+    return Array.from(this.#options.kinds().values(), (each) => ({
+      kind: each.kind,
+      handlers: callableHandlers(each),
+      indexes: Object.keys(each.indexIds ?? {}),
+      role: each.role ?? '',
+    }))
+  }
+}
+
+type Numbers = Pick<ActorCall, 'id' | 'order'>
+
+/** Without an ID, it gets one in the thread's own session. */
+type AdmittedCall = Omit<ClientCall, 'id' | 'trace'> & {
+  readonly id: ClientCall['id'] | undefined
+  trace: string | undefined
+}
+
+const hasId = (call: AdmittedCall): call is AdmittedCall & ClientCall => call.id !== undefined
+
+/** The deferred reply, if a push to a wait has it. */
+export function resultIn(push: ClientPush): CallResult | undefined {
+  if (push.type === 'value') return { type: 'returned', reply: push.data }
+  return push.type === 'threw' ? push : undefined
+}
+
+function countersOf(kind: string): Record<string, string> {
+  const name = (outcome: string) => `plasma_actor_calls_total{kind="${kind}",outcome="${outcome}"}`
+  const outcomes = ['returned', 'threw', 'deferred', 'failed']
+  return Object.fromEntries(outcomes.map((outcome) => [outcome, name(outcome)]))
 }

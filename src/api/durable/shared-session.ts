@@ -4,11 +4,11 @@
  */
 
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
-import type { ActorOutcome, CallResult } from '../../core/durable/types.ts'
+import type { ActorOutcome, CallAnswer } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
-import type { Call } from '../../rpc/grpc/service.ts'
 import { type Done, problem } from './outcome.ts'
-import type { ClientCall, DurableRouter } from './router.ts'
+import type { ClientCall } from './requests.ts'
+import type { DurableRouter } from './router.ts'
 
 /** The calls that wait for their turn: of all actors, and of one. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
@@ -20,7 +20,7 @@ const TOO_MANY = problem('overloaded', 'too many calls are waiting for their tur
 const NO_TIME_LEFT = problem('overloaded', 'timed out behind earlier calls to the same actor')
 
 type Request = Omit<ClientCall, 'id'>
-type Origin = Pick<Call, 'requestBytes' | 'isClosed'>
+type Origin = { readonly requestBytes: number; readonly isClosed: boolean }
 
 export interface SessionRouter extends Pick<DurableRouter, 'timeoutMs' | 'openSession'> {
   within(timeoutMs: number): Pick<DurableRouter, 'call'>
@@ -38,7 +38,7 @@ export class SharedSession {
   }
 
   /** As `DurableRouter.call`, but never fails with `session-expired`. */
-  call(router: SessionRouter, request: Request, call: Origin, done: Done<CallResult>): void {
+  call(router: SessionRouter, request: Request, call: Origin, done: Done<CallAnswer>): void {
     const name = `${request.actor.kind}/${request.actor.key}`
     const bytes = CALL_BYTES + call.requestBytes
     if (
@@ -50,7 +50,7 @@ export class SharedSession {
     }
     this.#count(name, bytes)
     const deadlineMs = this.#nowMs() + router.timeoutMs
-    const send = async (number: CallNumber): Promise<ActorOutcome<CallResult>> => {
+    const send = async (number: CallNumber): Promise<ActorOutcome<CallAnswer>> => {
       this.#count(name, -bytes)
       // With little time left, the call would only end as undetermined.
       while (!call.isClosed && deadlineMs - this.#nowMs() > router.timeoutMs / 4) {
@@ -68,12 +68,12 @@ export class SharedSession {
     request: Request,
     { sequence, ackedBelow }: CallNumber,
     deadlineMs: number,
-  ): Promise<ActorOutcome<CallResult>> {
+  ): Promise<ActorOutcome<CallAnswer>> {
     this.#session ??= new Promise((resolve) => router.openSession(resolve))
     const opening = this.#session
     const opened = await opening
     const outcome = opened.ok
-      ? await new Promise<ActorOutcome<CallResult>>((resolve) => {
+      ? await new Promise<ActorOutcome<CallAnswer>>((resolve) => {
           const id = { session: opened.value, sequence, ackedBelow }
           router.within(Math.ceil(deadlineMs - this.#nowMs())).call({ ...request, id }, resolve)
         })

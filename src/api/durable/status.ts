@@ -1,9 +1,11 @@
-/** The gRPC statuses of the actor service. Their messages have the form `actor: CODE: text`. */
+/** The problems of the actor service as gRPC statuses, whose messages have the form `actor: CODE: text`. */
 
-import type { ActorErrorCode } from '../../core/durable/types.ts'
-import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import { abbreviate } from '../../core/durable/limits.ts'
+import type { ServiceProblem } from '../../core/durable/operations.ts'
+import type { CodeNumber } from '../../rpc/grpc/status.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 
-const CODES: Readonly<Record<ActorErrorCode | 'disabled', CodeNumber>> = {
+const CODES: Readonly<Record<ServiceProblem['code'], CodeNumber>> = {
   unavailable: Code.UNAVAILABLE,
   undetermined: Code.UNKNOWN,
   overloaded: Code.RESOURCE_EXHAUSTED,
@@ -14,14 +16,49 @@ const CODES: Readonly<Record<ActorErrorCode | 'disabled', CodeNumber>> = {
   'session-expired': Code.FAILED_PRECONDITION,
   'key-reused': Code.ALREADY_EXISTS,
   'fell-behind': Code.OUT_OF_RANGE,
+  early: Code.ABORTED,
+  withdrawn: Code.ABORTED,
   denied: Code.PERMISSION_DENIED,
+  unauthenticated: Code.UNAUTHENTICATED,
   disabled: Code.FAILED_PRECONDITION,
+}
+
+/** Of the gates, which serve all services. They have not let the request pass. */
+const GATE_CODES: Partial<Record<CodeNumber, ServiceProblem['code']>> = {
+  [Code.INVALID_ARGUMENT]: 'invalid',
+  [Code.UNAUTHENTICATED]: 'unauthenticated',
+  [Code.PERMISSION_DENIED]: 'denied',
+  [Code.RESOURCE_EXHAUSTED]: 'overloaded',
 }
 
 /** A text may quote the request, and clients accept only 8 KiB of metadata, percent-encoded. */
 const MAX_TEXT_LENGTH = 600
 
-export function statusOf(code: keyof typeof CODES, text: string): Status {
-  const short = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text
-  return new Status(CODES[code], `actor: ${code}: ${short.toWellFormed()}`)
+class ActorStatus extends Status {
+  readonly problem: ServiceProblem
+
+  constructor(problem: ServiceProblem) {
+    super(CODES[problem.code], `actor: ${problem.code}: ${problem.text}`)
+    this.problem = problem
+  }
+}
+
+export const codeOf = (problem: ServiceProblem): CodeNumber => CODES[problem.code]
+
+export const statusOf = (code: ServiceProblem['code'], text: string): Status =>
+  new ActorStatus({ code, text: abbreviate(text, MAX_TEXT_LENGTH) })
+
+/** Clients of gRPC know a gate's errors by their texts, so these get them unchanged. */
+const gateStatuses = new WeakMap<ServiceProblem, Status>()
+
+export const statusFor = (problem: ServiceProblem): Status =>
+  gateStatuses.get(problem) ?? statusOf(problem.code, problem.text)
+
+export function problemOf(status: Status): ServiceProblem {
+  if (status instanceof ActorStatus) return status.problem
+  // A gate words some errors for etcd's clients.
+  const text = status.message.replace(/^etcdserver: /, '')
+  const problem = { code: GATE_CODES[status.code] ?? 'unavailable', text }
+  gateStatuses.set(problem, status)
+  return problem
 }

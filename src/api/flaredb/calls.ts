@@ -18,7 +18,7 @@ export function routerFor(flare: AsyncFlareRouter, call: Call): AsyncFlareRouter
 }
 
 /** The time that a handler has for a call. It is infinite if the call has no deadline. */
-export function budgetMsOf(call: Call): number {
+export function budgetMsOf(call: Pick<Call, 'fields'>): number {
   const header = call.fields['grpc-timeout']
   const timeoutMs = header === undefined ? undefined : parseTimeout(header)
   if (timeoutMs === undefined) return Number.POSITIVE_INFINITY

@@ -15,6 +15,9 @@ import { WaitingCalls } from './waiting-calls.ts'
 
 const { fullName, methods } = ActorsDefinition
 
+/** An attachment is put to the gate again. */
+const UNCHECKED: readonly string[] = [methods.callLocal.name, methods.attach.name]
+
 export function withCatalog(gate: Gate, catalog: Catalog): Gate {
   const waiting = new WaitingCalls()
   const admit = (call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> => {
@@ -26,7 +29,7 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
   const isKnown = ({ method }: InterceptedCall, request: unknown): boolean => {
     const { kind, key = '', handler } = request as Partial<Record<string, string>>
     if (method.name === methods.listKinds.name) return catalog.isLoaded
-    if (kind === undefined || method.name === methods.callLocal.name) return true
+    if (kind === undefined || UNCHECKED.includes(method.name)) return true
     if (!catalog.isDeployable(kind)) return true
     const known = catalog.isLoaded ? catalog.get(kind) : undefined
     if (known === undefined || handler === undefined || handler === CONNECT || isRepair(handler))

@@ -41,7 +41,10 @@ export const USER_METHODS: readonly string[] = [
   methods.openSession,
   methods.call,
   methods.subscribe,
+  methods.attach,
 ].map(({ name }) => name)
+const CARRIERS: readonly string[] = [methods.openSession.name, methods.attach.name]
+
 /** Per generation. */
 const CACHED_TOKENS = 2048
 const SWEEP_MS = 1000
@@ -149,9 +152,9 @@ class EndUserGate implements Gate {
     const { handler = '' } = request as { readonly handler?: string }
     if (service !== fullName || !USER_METHODS.includes(name) || isRepair(handler))
       return this.#refuse('closed', CLOSED)
-    // Refusing a socket's login would end all that is open on it, and bring more logins.
-    const isSocket = isStream(call) && name === methods.openSession.name
-    const tooFast = isSocket ? undefined : caller.account.spend(call.requestBytes ?? 0)
+    // Refusing a socket's login would end all that is open on it, and bring more logins. What a carrier has on it pays.
+    const isCarrier = isStream(call) && CARRIERS.includes(name)
+    const tooFast = isCarrier ? undefined : caller.account.spend(call.requestBytes ?? 0)
     if (tooFast !== undefined) return tooFast
     call.caller = caller
     trustPeer(call.peer, caller.user.id)
@@ -161,10 +164,11 @@ class EndUserGate implements Gate {
   #addStream(id: string, call: InterceptedStream): Rejection {
     const { connections } = this.#options
     const streams = this.#streams.get(id) ?? new Set()
+    if (streams.has(call)) return undefined
     if (streams.size >= connections)
       for (const each of streams) if (each.isClosed) streams.delete(each)
     if (streams.size >= connections) {
-      const text = `a user may have ${connections} sockets, connections, subscriptions, watches and streams; see users.connections`
+      const text = `a user may have ${connections} sockets, connections, subscriptions, watches, streams and waiting calls; see users.connections`
       return this.#refuse('connections', statusOf('overloaded', text))
     }
     this.#streams.set(id, streams.add(call))

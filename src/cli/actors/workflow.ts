@@ -22,7 +22,7 @@ import {
 } from './session.ts'
 
 /** A workflow's other handlers are its signals. */
-const HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps']
+const HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps', 'result']
 const STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled']
 const PROGRESS_MS = 1000
 

@@ -1,128 +1,85 @@
 /**
- * The typed client of actors. It gets time and I/O from its transport, so the simulator runs
- * the same code as programs do.
+ * The typed client of actors. It gets time and I/O from its transport, so programs, web pages and the simulator
+ * all run this code.
  */
 
-import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable/definition.ts'
-import { parseJson, strictJson } from '../../base/json.ts'
-import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
-import type { RowKey } from '../../core/durable/collection-keys.ts'
-import { HISTORY } from '../../core/durable/history.ts'
-import type { DescribedEntry } from '../../core/durable/history-entry.ts'
-import { DELETE, DISCARD, REPLAY } from '../../core/durable/iam.ts'
-import type { IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
-import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
 import type {
-  ActorCall,
-  ActorId,
-  ActorSnapshot,
-  CallResult,
-  ListOptions,
-} from '../../core/durable/types.ts'
-import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
+  Calls,
+  DurableActor,
+  EventOf,
+  StateOf,
+  Watches,
+} from '../../actors/durable/definition.ts'
+import { parseJson } from '../../base/json.ts'
+import type { RowKey } from '../../core/durable/collection-keys.ts'
+import type { DescribedEntry } from '../../core/durable/history-entry.ts'
+import type { IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
+import type {
+  AttachRequest,
+  LoadedKind,
+  RequestName,
+  Requests,
+} from '../../core/durable/operations.ts'
+import {
+  DEAD_LETTERS,
+  DELETE,
+  DISCARD,
+  HISTORY,
+  REPLAY,
+  TASKS,
+} from '../../core/durable/reserved-names.ts'
+import type { ListOptions } from '../../core/durable/types.ts'
 import type { Workflow } from '../../workflows/types.ts'
-import { ActorError } from './error.ts'
-import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
+import type { ActorConnection } from './actor-connection.ts'
+import { JoinedActor } from './actor-connection.ts'
+import { checkIdempotencyKey, checkKey, checkName, encodeValue, kindOf } from './arguments.ts'
+import type { CallId, PlainCall } from './caller.ts'
+import { Caller, parseCallId } from './caller.ts'
+import { awaitReply } from './deferred-reply.ts'
+import { invalid, notApplied } from './error.ts'
+import { Follower } from './follower.ts'
+import { requestWithRetries, sleep } from './retries.ts'
+import type { StreamUpdate } from './stream-updates.ts'
+import { updatesOf } from './stream-updates.ts'
+import type { ActorTransport } from './transport.ts'
+import type {
+  ActorClientOptions,
+  ActorEvent,
+  ActorOptions,
+  ActorTask,
+  CallOptions,
+  FollowOptions,
+  InspectedActor,
+  InspectOptions,
+  SubscribeOptions,
+} from './types.ts'
 import { runOf, type WorkflowRun } from './workflow-run.ts'
 
-export interface ActorClientOptions {
-  /** The timeout per request, including retries. Default: 10 000. */
-  readonly timeoutMs?: number | undefined
-}
-
-export interface CallOptions {
-  /**
-   * Up to 256 bytes, such as the ID of a webhook. For 24 hours, this principal's calls to the actor with the same
-   * key are applied once, and get the same result. Another handler or input fails with `key-reused`.
-   */
-  readonly idempotencyKey?: string | undefined
-  /**
-   * The `callId` of an `undetermined` error, to repeat that call with the same actor, handler and
-   * input. Any client of the same principal may do so.
-   */
-  readonly callId?: string | undefined
-  /** Your span as a W3C `traceparent`, which the call's trace continues. An invalid one is ignored. */
-  readonly traceparent?: string | undefined
-  /** The handler is a query, so a call without a response is `unavailable`, not `undetermined`. */
-  readonly isQuery?: boolean | undefined
-}
-
-/** Selects a page of a collection's rows. */
-export interface InspectOptions {
-  readonly collection: string | undefined
-  /** The last key of the previous page. */
-  readonly after?: RowKey | undefined
-  /** Default: 100; at most 1000. A page also ends at about 1 MiB. */
-  readonly limit?: number | undefined
-}
-
-/** The committed state of an actor, its timers, its unsent messages and its latest failures. */
-export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state' | 'page'> {
-  /** As stored, so it has an older format if `stateVersion` is below the definition's version. */
-  readonly state: State
-  /** Only with `InspectOptions`. Each row is as the actor's `version` stored it, and may be newer than the state. */
-  readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
-}
-
-export interface SubscribeOptions {
-  /** The number of the last event that you have, or a handler's `lastEvent`. Default: only new events. */
-  readonly after?: number | undefined
-  /** Ends the iteration. */
-  readonly signal?: AbortSignal | undefined
-}
-
-export interface ActorEvent {
-  readonly number: number
-  readonly name: string
-  readonly data: unknown
-}
-
-/** An effect or request without a result, a handler that waits for a retry, or a dead letter. */
-export interface ActorTask {
-  readonly id: number
-  readonly type: 'effect' | 'request' | 'result' | 'message' | 'timer'
-  /** The handler that will run, or has failed. */
-  readonly handler: string
-  /** Of the effect, or else of the handler. */
-  readonly input?: unknown
-  /** What was attached to the effect or the request. */
-  readonly data?: unknown
-  /** The sender of a message, or the receiver of a request. */
-  readonly peer?: ActorId
-  readonly attempts: number
-  /** Why the last attempt failed, or empty. */
-  readonly error: string
-  /** In Unix milliseconds, like `dueMs`. */
-  readonly createdMs: number
-  /** The next attempt, or the timeout. */
-  readonly dueMs?: number
-}
-
-type Request = Omit<ActorCall, 'id'>
-
-/** Every method rejects with `ActorError`. */
+/**
+ * Each method takes the definition of a kind, or its name, as in `actor<typeof cart>('cart', key)`. Requests reject with
+ * `ActorError`. What follows an actor reconnects for as long as the cluster is unavailable, and throws any other error.
+ */
 export class ActorClient {
   readonly #transport: ActorTransport
   readonly #timeoutMs: number
-  readonly #sequencer = new Sequencer()
-  #session: Timestamp | undefined
-  #sessionSinceMs = 0
-  #opening: Promise<TransportOutcome<Timestamp>> | undefined
+  readonly #caller: Caller
+  readonly #follower: Follower
 
-  constructor(transport: ActorTransport, { timeoutMs = 10_000 }: ActorClientOptions = {}) {
+  constructor(transport: ActorTransport, options: ActorClientOptions = {}) {
+    const { timeoutMs = 10_000, onWarning = () => {} } = options
     this.#transport = transport
     this.#timeoutMs = timeoutMs
+    this.#caller = new Caller(transport, timeoutMs)
+    this.#follower = new Follower(transport, onWarning)
   }
 
-  /** Returns an actor's handlers as methods, without a request. Concurrent calls are not ordered. */
-  actor<A extends DurableActor>(
-    definition: A,
-    key: string,
-    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
-  ): Calls<A> {
-    return methodsFor(definition.handlers, (handler, input) => {
-      const isQuery = definition.handlers[handler]?.role === 'query'
-      return this.call(definition.kind, key, handler, input, { ...options, isQuery })
+  /** Returns an actor's handlers as methods, without a request. The calls to one actor apply in the order in which you make them. */
+  actor<A extends DurableActor>(of: A | string, key: string, options?: ActorOptions): Calls<A> {
+    const handlers = typeof of === 'string' ? undefined : of.handlers
+    const kind = typeof of === 'string' ? of : of.kind
+    return methodsFor(handlers, (handler, input) => {
+      const isQuery = handlers?.[handler]?.role === 'query'
+      return this.call(kind, key, handler, input, { ...options, isQuery })
     }) as Calls<A>
   }
 
@@ -130,15 +87,12 @@ export class ActorClient {
   workflow<W extends Workflow>(
     of: W | string,
     key: string,
-    options?: Pick<CallOptions, 'idempotencyKey' | 'traceparent'>,
+    options?: ActorOptions,
   ): WorkflowRun<W> {
-    const kind = kindOf(of)
+    const kind = typeof of === 'string' ? of : of.kind
     return runOf({
-      name: `${kind}/${key}`,
-      call: (handler, input, isQuery) =>
-        this.call(kind, key, handler, input, { ...options, isQuery }),
-      subscribe: (position) => this.subscribe(kind, key, position),
-      error: (code, message, thrown) => new ActorError(code, message, thrown && { thrown }),
+      call: (handler, input, more) => this.call(kind, key, handler, input, { ...options, ...more }),
+      sleep: (ms) => sleep(this.#transport.clock, ms),
     })
   }
 
@@ -148,41 +102,39 @@ export class ActorClient {
     key: string,
     handler: string,
     input?: unknown,
-    { callId, idempotencyKey, traceparent, isQuery = false }: CallOptions = {},
+    options: CallOptions = {},
   ): Promise<unknown> {
-    const actor = { kind, key: checkKey(key) }
-    const once = idempotencyKey !== undefined && {
-      idempotencyKey: checkIdempotencyKey(idempotencyKey),
+    const { callId, traceparent, waitMs = 0, signal } = options
+    if (!(waitMs >= 0)) throw invalid('waitMs must be a number of milliseconds, or Infinity')
+    const plain = {
+      kind: checkName(kind),
+      key: checkKey(key),
+      handler: checkName(handler),
+      input: encodeValue(input, 'input'),
+      idempotencyKey: checkIdempotencyKey(options.idempotencyKey),
+      traceparent: traceparent || undefined,
     }
-    const request = {
-      actor,
-      handler,
-      input: encodeInput(input),
-      ...once,
-      ...(traceparent && { traceparent }),
-    }
-    if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
-    const deadlineMs = this.#deadlineMs()
-    return this.#sequencer.run(`${kind}/${key}`, (number) =>
-      this.#send(request, number, deadlineMs, isQuery),
-    )
+    const repeats = callId === undefined ? undefined : parseCallId(callId)
+    return unlessAborted(signal, () => this.#call(plain, options, repeats))
   }
 
   /** Reads an actor without running it. Returns undefined if it has never committed anything. */
-  inspect<A extends DurableActor>(
-    definition: A,
+  async inspect<A extends DurableActor>(
+    of: A | string,
     key: string,
     options?: InspectOptions,
-  ): Promise<InspectedActor<StateOf<A>> | undefined>
-  inspect(kind: string, key: string, options?: InspectOptions): Promise<InspectedActor | undefined>
-  async inspect(of: DurableActor | string, key: string, options?: InspectOptions) {
+  ): Promise<InspectedActor<StateOf<A>> | undefined> {
     const { collection, after, limit = 0 } = options ?? {}
-    const rows = collection ? { collection, after: encodeInput(after), limit } : undefined
+    const rows = collection ? { collection, after: encodeValue(after, 'after'), limit } : undefined
     const actor = { kind: kindOf(of), key: checkKey(key), rows }
-    const snapshot = await this.#read((timeoutMs) => this.#transport.inspect(actor, timeoutMs))
+    const snapshot = await this.#read('inspect', actor)
     if (snapshot === undefined) return undefined
     const { state, page, ...rest } = snapshot
-    return { state: parseJson(state), ...rest, ...(page && { page: parseJson(page) }) }
+    return {
+      state: parseJson(state),
+      ...rest,
+      ...(page && { page: parseJson(page) }),
+    } as InspectedActor<StateOf<A>>
   }
 
   /** Yields the keys of a kind's actors in order. Each page is a separate read. */
@@ -192,9 +144,7 @@ export class ActorClient {
   ): AsyncGenerator<string, void, void> {
     const prefix = checkKey(options.prefix ?? '')
     for (let { after } = options, more = true; more; ) {
-      const page = await this.#read((ms) =>
-        this.#transport.list(kindOf(of), { ...options, prefix, after }, ms),
-      )
+      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, after })
       yield* page.keys
       after = page.keys.at(-1) ?? after
       more = page.more
@@ -230,41 +180,71 @@ export class ActorClient {
   }
 
   /**
-   * Yields an actor's events in order, each once. It reconnects for as long as the cluster is unavailable, and fails
-   * with `fell-behind` if the next event is no longer kept.
+   * Yields an actor's events in order, each once, from the one after `after`; by default only new ones. It fails with
+   * `fell-behind` if the next event is no longer kept.
    */
-  subscribe<A extends DurableActor>(
-    definition: A,
-    key: string,
-    options?: SubscribeOptions,
-  ): AsyncGenerator<EventOf<A>, void, void>
-  subscribe(
-    kind: string,
-    key: string,
-    options?: SubscribeOptions,
-  ): AsyncGenerator<ActorEvent, void, void>
-  async *subscribe(
-    of: DurableActor | string,
+  async *subscribe<A extends DurableActor>(
+    of: A | string,
     key: string,
     { after, signal }: SubscribeOptions = {},
-  ) {
-    const actor = { kind: kindOf(of), key: checkKey(key) }
-    let isResumed = false
-    for (let backoffMs = FIRST_BACKOFF_MS; !signal?.aborted; ) {
-      for await (const page of this.#transport.subscribe({ ...actor, after, isResumed }, signal)) {
-        if (!page.ok && !isTransient(page.problem)) throw notApplied(page.problem)
-        if (!page.ok) break
-        for (const event of page.value.events) {
-          if (signal?.aborted) return
-          yield { ...event, data: parseJson(event.data) }
-        }
-        after = page.value.last
-        isResumed = true
-        backoffMs = FIRST_BACKOFF_MS
+  ): AsyncGenerator<EventOf<A>, void, void> {
+    if (after !== undefined && !Number.isSafeInteger(after))
+      throw invalid('"after" must be the number of an event, or 0')
+    let request = { ...attachment('subscribe', of, key), after, isResumed: false }
+    for await (const { data } of this.#follower.follow({ request: () => request, signal })) {
+      const { events, last } = data as { events: ActorEvent[]; last: number }
+      for (const { number, name, data } of events) {
+        if (signal?.aborted) return
+        yield { number, name, data } as EventOf<A>
       }
-      if (!signal?.aborted) await this.#transport.sleep(backoffMs)
-      backoffMs = Math.min(2 * backoffMs, MAX_RESUBSCRIBE_MS)
+      request = { ...request, after: last, isResumed: true }
     }
+  }
+
+  /**
+   * Returns an actor's queries as methods, which yield the result, and then each new one. Results in between may be
+   * skipped, and one may be repeated after a failure.
+   */
+  watch<A extends DurableActor>(
+    of: A | string,
+    key: string,
+    { signal }: FollowOptions = {},
+  ): Watches<A> {
+    const follower = this.#follower
+    return methodsFor(undefined, async function* (name, input) {
+      const request = attachment('watch', of, key, name, input)
+      for await (const { data } of follower.follow({ request: () => request, signal })) yield data
+    }) as Watches<A>
+  }
+
+  /** Yields an update whenever the actor's effects of this name publish chunks, beginning with those that are running. */
+  async *stream<Chunk = unknown>(
+    of: DurableActor | string,
+    key: string,
+    effect: string,
+    { signal }: FollowOptions = {},
+  ): AsyncGenerator<StreamUpdate<Chunk>, void, void> {
+    const request = attachment('stream', of, key, effect)
+    const pushes = this.#follower.follow({ request: () => request, signal })
+    yield* updatesOf(pushes) as AsyncGenerator<StreamUpdate<Chunk>, void, void>
+  }
+
+  /** Connects to an actor, and resolves after its `onConnect`. It rejects with `invalid` if it is ended before that. */
+  join<A extends DurableActor>(
+    of: A | string,
+    key: string,
+    { signal }: FollowOptions = {},
+  ): Promise<ActorConnection<A>> {
+    return new Promise((resolve, reject) => {
+      const connection = new JoinedActor(this.#follower, signal)
+      const onJoined = (): void => resolve(connection as ActorConnection as ActorConnection<A>)
+      connection.run(attachment('connect', of, key), onJoined).then(reject)
+    })
+  }
+
+  /** Lists the kinds that the responding node has loaded. */
+  kinds(): Promise<readonly LoadedKind[]> {
+    return this.#read('listKinds', {})
   }
 
   /** Yields an actor's tasks, oldest first. */
@@ -294,9 +274,9 @@ export class ActorClient {
 
   async *#pages(kind: string, index: string, selection: SearchOptions, countOnly: boolean) {
     for (let { after } = selection, more = true; more; ) {
-      const options = encodeInput({ ...selection, after })
-      const request = { kind, index, options, limit: 0, countOnly }
-      const page = await this.#read((timeoutMs) => this.#transport.search(request, timeoutMs))
+      const options = encodeValue({ ...selection, after }, 'options')
+      const request = { kind, index: checkName(index), options, limit: 0, countOnly }
+      const page = await this.#read('search', request)
       const entries = parseJson(page.entries) as IndexEntry[]
       yield { entries, count: page.count }
       after = entries.at(-1)
@@ -313,178 +293,54 @@ export class ActorClient {
     }
   }
 
-  #deadlineMs(): number {
-    return this.#transport.nowMs() + this.#timeoutMs
-  }
-
-  async #read<T>(attempt: (timeoutMs: number) => Promise<TransportOutcome<T>>): Promise<T> {
-    const outcome = await withRetries(this.#transport, this.#deadlineMs(), attempt)
+  async #read<Name extends RequestName>(name: Name, request: Requests[Name]) {
+    const outcome = await requestWithRetries(this.#transport, name, request, this.#timeoutMs)
     if (!outcome.ok) throw notApplied(outcome.problem)
     return outcome.value
   }
 
-  async #send(
-    request: Request,
-    number: CallNumber,
-    deadlineMs: number,
-    isQuery: boolean,
-  ): Promise<unknown> {
-    // With little time left after waiting for its turn, the call would only end as undetermined.
-    if (deadlineMs - this.#transport.nowMs() < this.#timeoutMs / 4) {
-      throw new ActorError('overloaded', 'timed out behind earlier calls to the same actor')
-    }
-    const { sequence, ackedBelow } = number
-    // Set once an attempt may have been applied. The call must then keep this ID.
-    let pending: IdempotencyKey | undefined
-    const attempt = async (timeoutMs: number): Promise<TransportOutcome<CallResult>> => {
-      if (this.#transport.nowMs() - this.#sessionSinceMs > MAX_SESSION_MS) this.#session = undefined
-      let session = pending?.session ?? this.#session
-      let leftMs = timeoutMs
-      if (session === undefined) {
-        const opened = await this.#openSession(timeoutMs)
-        if (!opened.ok) return opened
-        session = opened.value
-        leftMs = Math.min(timeoutMs, Math.ceil(deadlineMs - this.#transport.nowMs()))
-        if (leftMs <= 0) return { ok: false, problem: NO_TIME_LEFT }
-      }
-      const id = { session, sequence, ackedBelow }
-      const outcome = await this.#transport.call({ ...request, id }, leftMs)
-      if (!outcome.ok && outcome.problem.code === 'undetermined' && !isQuery) pending = id
-      if (!outcome.ok && outcome.problem.code === 'session-expired') this.#retire(session)
-      return outcome
-    }
-    const shouldRetry = (problem: TransportProblem): boolean =>
-      isTransient(problem) || (problem.code === 'session-expired' && pending === undefined)
-    const outcome = await withRetries(this.#transport, deadlineMs, attempt, shouldRetry)
-    if (outcome.ok) return decodeResult(outcome.value)
-    if (pending === undefined) throw notApplied(outcome.problem)
-    // Later calls in this session would acknowledge the result that a retry needs.
-    this.#retire(pending.session)
-    throw this.#undetermined(request, pending, outcome.problem)
-  }
-
-  async #repeat(request: Request, id: IdempotencyKey): Promise<unknown> {
-    const outcome = await withRetries(this.#transport, this.#deadlineMs(), (timeoutMs) =>
-      this.#transport.call({ ...request, id }, timeoutMs),
-    )
-    if (!outcome.ok) throw this.#undetermined(request, id, outcome.problem)
-    return decodeResult(outcome.value)
-  }
-
-  #undetermined(request: Request, id: IdempotencyKey, last: TransportProblem): ActorError {
-    const { actor, handler } = request
-    return new ActorError(
-      'undetermined',
-      `the call of ${handler} on ${actor.kind}/${actor.key} may or may not have been applied: ${last.text}`,
-      // Without its session, a call's result can no longer be learned.
-      last.code === 'session-expired'
-        ? {}
-        : { callId: formatCallId(id), retry: () => this.#repeat(request, id) },
-    )
-  }
-
-  /** Concurrent calls share one request. */
-  #openSession(timeoutMs: number): Promise<TransportOutcome<Timestamp>> {
-    this.#opening ??= this.#transport.openSession(timeoutMs).then((outcome) => {
-      this.#opening = undefined
-      if (outcome.ok) this.#session = outcome.value
-      this.#sessionSinceMs = this.#transport.nowMs()
-      return outcome
-    })
-    return this.#opening
-  }
-
-  #retire(session: Timestamp): void {
-    if (this.#session === session) this.#session = undefined
+  async #call(plain: PlainCall, options: CallOptions, repeats: CallId | undefined) {
+    const { isQuery = false, waitMs = this.#timeoutMs, signal } = options
+    const retryOf = (id: CallId) => (): Promise<unknown> => this.#call(plain, options, id)
+    const delivery = { isQuery, repeats, signal, retryOf }
+    const { request, answer } = await this.#caller.deliver(plain, delivery)
+    if ('reply' in answer) return answer.reply
+    return awaitReply(this.#transport, this.#follower, { request, ...answer, waitMs, signal })
   }
 }
 
-const NO_TIME_LEFT: TransportProblem = {
-  code: 'unavailable',
-  text: 'timed out while opening a session',
+function attachment(
+  type: AttachRequest['type'],
+  of: DurableActor | string,
+  key: string,
+  name = '',
+  input?: unknown,
+): AttachRequest {
+  const actor = { kind: kindOf(of), key: checkKey(key) }
+  return { ...actor, type, name: checkName(name), input: encodeValue(input, 'input') }
 }
 
-/** Returns one method per handler, except for `then`, which `await` would call. */
+/** Without the handlers, it has a method of every name. `await` would call `then`, so it lacks that. */
 function methodsFor(
-  handlers: object,
-  call: (handler: string, input: unknown) => Promise<unknown>,
+  handlers: object | undefined,
+  run: (name: string, input: unknown) => unknown,
 ): object {
-  const names = Object.keys(handlers).filter((name) => name !== 'then')
-  return Object.fromEntries(names.map((name) => [name, (input: unknown) => call(name, input)]))
+  const methodOf = (name: string | symbol) =>
+    typeof name === 'string' && name !== 'then' ? (input: unknown) => run(name, input) : undefined
+  if (handlers === undefined) return new Proxy({}, { get: (_, name) => methodOf(name) })
+  const names = Object.keys(handlers).filter(methodOf)
+  return Object.fromEntries(names.map((name) => [name, methodOf(name)]))
 }
 
-const kindOf = (of: DurableActor | string): string => (typeof of === 'string' ? of : of.kind)
-
-/** UTF-8 would replace a lone surrogate, and so map different keys to one actor. */
-function checkKey(key: string): string {
-  if (typeof key === 'string' && !/\p{Surrogate}/u.test(key)) return key
-  throw new ActorError('invalid', "an actor's key must be a string of valid Unicode")
-}
-
-function checkIdempotencyKey(key: string): string {
-  if (typeof key === 'string' && key !== '' && !/\p{Surrogate}/u.test(key)) return key
-  throw new ActorError('invalid', 'an idempotency key must be a non-empty string of valid Unicode')
-}
-
-const formatCallId = ({ session, sequence }: IdempotencyKey): string =>
-  `${session.toString(16)}-${sequence}`
-
-function parseCallId(callId: string): IdempotencyKey {
-  const [, session, sequence] = /^([0-9a-f]{1,48})-(\d{1,15})$/.exec(callId) ?? []
-  if (session === undefined) {
-    throw new ActorError('invalid', `"${callId}" is not the ID of an undetermined call`)
-  }
-  return { session: timestamp(BigInt(`0x${session}`)), sequence: Number(sequence), ackedBelow: 0 }
-}
-
-/** Throws an `ActorError` with the code `invalid` if JSON would change the input. */
-function encodeInput(input: unknown): string {
-  try {
-    return strictJson(input, 'input')
-  } catch (error) {
-    throw new ActorError('invalid', (error as Error).message)
-  }
-}
-
-/** Returns the handler's reply, or throws its exception as an `ActorError`. */
-function decodeResult(result: CallResult): unknown {
-  if (result.type === 'returned') return parseJson(result.reply)
-  const { name, message, code, data = '' } = result
-  const thrown = { name, message, ...(code && { code, data: parseJson(data) }) }
-  throw new ActorError('threw', message, { thrown })
-}
-
-/** Fails over from a node that is paused or partitioned. */
-const ATTEMPT_TIMEOUT_MS = 4000
-/** A deleted actor forgets an old session. If it said so and that reply were lost, the call would stay undetermined. */
-const MAX_SESSION_MS = 600_000
-const FIRST_BACKOFF_MS = 25
-const MAX_BACKOFF_MS = 400
-const MAX_RESUBSCRIBE_MS = 2000
-/** With less time left, another attempt would only hide why the last one failed. */
-const MIN_ATTEMPT_MS = 100
-
-const isTransient = ({ code }: TransportProblem): boolean =>
-  code === 'unavailable' || code === 'undetermined' || code === 'overloaded'
-
-/** Repeats a request with exponential backoff. Makes at least one attempt, and returns the outcome of the last. */
-export async function withRetries<T>(
-  clock: Pick<ActorTransport, 'nowMs' | 'sleep'>,
-  deadlineMs: number,
-  attempt: (timeoutMs: number) => Promise<TransportOutcome<T>>,
-  shouldRetry: (problem: TransportProblem) => boolean = isTransient,
-): Promise<TransportOutcome<T>> {
-  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS)) {
-    const leftMs = Math.max(Math.ceil(deadlineMs - clock.nowMs()), 1)
-    const outcome = await attempt(Math.min(leftMs, ATTEMPT_TIMEOUT_MS))
-    if (outcome.ok || !shouldRetry(outcome.problem)) return outcome
-    if (clock.nowMs() + backoffMs + MIN_ATTEMPT_MS > deadlineMs) return outcome
-    await clock.sleep(backoffMs)
-  }
-}
-
-/** The error of a request that certainly had no effect. */
-export function notApplied({ code, text }: TransportProblem): ActorError {
-  const inconclusive = code === 'undetermined' || code === 'session-expired'
-  return new ActorError(inconclusive ? 'unavailable' : code, text)
+/** The work goes on after an abort, until it has withdrawn its wait. */
+function unlessAborted<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+  if (signal === undefined) return work()
+  signal.throwIfAborted()
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason)
+    signal.addEventListener('abort', abort)
+    void work()
+      .then(resolve, reject)
+      .finally(() => signal.removeEventListener('abort', abort))
+  })
 }

@@ -1,10 +1,12 @@
 /** Turns the responses of `Actors.Export` into the file of an export. */
 
 import { keyText } from '../../base/bytes.ts'
+import { isTransient } from '../../core/durable/operations.ts'
 import { ExportWriter } from '../../formats/actor-export.ts'
 import type { ExportActorsResponse } from '../../rpc/proto/plasma/v1/actors.ts'
-import { notApplied, withRetries } from './client.ts'
-import type { ActorTransport, TransportOutcome } from './transport.ts'
+import { notApplied } from './error.ts'
+import { withRetries } from './retries.ts'
+import type { ClientClock, TransportOutcome } from './transport.ts'
 
 /** One actor, or with `isPrefix` those whose keys start with `key`. */
 export interface ActorSelection {
@@ -31,7 +33,7 @@ const INTERRUPTED = {
 
 /** Only the start is retried, because another stream would have another timestamp. */
 export async function* exportChunks(
-  clock: Pick<ActorTransport, 'nowMs' | 'sleep'>,
+  clock: ClientClock,
   timeoutMs: number,
   open: () => Pages,
 ): AsyncGenerator<ExportChunk, void, void> {
@@ -39,11 +41,13 @@ export async function* exportChunks(
   let pages: Pages | undefined
   const next = async () => (await pages?.next())?.value ?? INTERRUPTED
   try {
-    let page = await withRetries(clock, clock.nowMs() + timeoutMs, async () => {
+    const deadlineMs = clock.nowMs() + timeoutMs
+    const start = async () => {
       await pages?.return()
       pages = open()
       return next()
-    })
+    }
+    let page = await withRetries(clock, start, (problem) => isTransient(problem) && deadlineMs)
     for (let isFirst = true; ; isFirst = false, page = await next()) {
       if (!page.ok) throw notApplied(page.problem)
       const { rows, timeMs, isLast } = page.value

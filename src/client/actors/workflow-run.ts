@@ -1,6 +1,8 @@
-/** The client of a workflow's run, on top of calls and events. Browsers run this file too. */
+/** The client of a workflow's run, on top of calls. */
 
 import type { Calls, StateOf } from '../../actors/durable/definition.ts'
+import { NOT_FINALIZED } from '../../core/durable/limits.ts'
+import { isTransient } from '../../core/durable/operations.ts'
 import type {
   RunNote,
   RunOutcome,
@@ -9,13 +11,14 @@ import type {
   StepStatus,
 } from '../../workflows/status.ts'
 import type { Workflow } from '../../workflows/types.ts'
-import type { ActorError } from './error.ts'
+import { ActorError } from './error.ts'
+import type { CallOptions } from './types.ts'
 
 /** `start`, `cancel`, `resume`, `status`, a method for each signal, and these. */
-export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps'> & {
+export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps' | 'result'> & {
   /**
    * Waits until the run has ended, also while it is parked, and returns its value. It rejects with the code `threw` if
-   * the run has failed or was cancelled, with `not-found` if there is none, and with the signal's reason.
+   * the run has failed or was cancelled, with `not-found` if there is none or it is deleted, and with the signal's reason.
    */
   result(options?: {
     readonly signal?: AbortSignal
@@ -25,11 +28,14 @@ export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps'> & {
 }
 
 interface RunActor {
-  readonly name: string
-  call(handler: string, input: unknown, isQuery: boolean): Promise<unknown>
-  subscribe(position: { after: number; signal?: AbortSignal }): AsyncIterable<{ data: unknown }>
-  error(code: 'threw' | 'not-found', message: string, thrown?: ActorError['thrown']): Error
+  call(handler: string, input: unknown, options: CallOptions): Promise<unknown>
+  sleep(ms: number): Promise<void>
 }
+
+const QUERY = { isQuery: true }
+const POLL_MS = 500
+/** The run's library is that of Plasma 0.3.0, or the call cannot be stored, or its reply could not. */
+const CANNOT_WAIT = ['not-found', 'denied', NOT_FINALIZED, 'no-space', 'undetermined']
 
 export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
   const own = {
@@ -40,40 +46,54 @@ export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
   const get = (_: object, name: string | symbol) => {
     // `await` looks for `then`.
     const isHandler = typeof name === 'string' && !(name in own) && !/^(then|toJSON)$/.test(name)
-    return isHandler ? (input: unknown) => actor.call(name, input, false) : Reflect.get(own, name)
+    return isHandler ? (input: unknown) => actor.call(name, input, {}) : Reflect.get(own, name)
   }
   return new Proxy(own, { get }) as never
 }
 
-const statusOf = (actor: RunActor) =>
-  actor.call('status', undefined, true) as Promise<RunStatus & { lastEvent: number }>
+const statusOf = (actor: RunActor, signal?: AbortSignal) =>
+  actor.call('status', undefined, { ...QUERY, ...(signal && { signal }) }) as Promise<RunStatus>
 
 async function resultOf(actor: RunActor, options: { signal?: AbortSignal }): Promise<unknown> {
-  let outcome: RunOutcome | undefined
-  while (outcome === undefined) outcome = await awaitOutcome(actor, options)
+  const outcome = await awaitOutcome(actor, options)
   if (outcome.status === 'completed') return outcome.value
   const { message, code = outcome.status, data } = outcome.error
-  throw actor.error('threw', message, { name: 'ApplicationError', message, code, data })
+  throw new ActorError('threw', message, {
+    thrown: { name: 'ApplicationError', message, code, data },
+  })
 }
 
-/** Returns undefined if the subscription has ended early. */
-async function awaitOutcome(actor: RunActor, options: { signal?: AbortSignal }) {
-  options.signal?.throwIfAborted()
-  const { lastEvent, ...run } = await statusOf(actor)
-  if (run.status === 'none')
-    throw actor.error('not-found', `${actor.name} was not started, or has expired`)
-  if (run.endedMs !== undefined) return run as unknown as RunOutcome
-  try {
-    for await (const { data } of actor.subscribe({ ...options, after: lastEvent })) {
-      if ((data as RunOutcome).status === 'completed') return data as RunOutcome
-      // The event has only what end users may see of an error.
-      const ended = await statusOf(actor)
-      return (ended.startedMs === run.startedMs ? ended : data) as RunOutcome
+async function awaitOutcome(
+  actor: RunActor,
+  options: { signal?: AbortSignal },
+): Promise<RunOutcome> {
+  const waiting = { ...options, waitMs: Infinity, idempotencyKey: undefined }
+  for (let hasWaited = false; ; hasWaited = true) {
+    try {
+      return (await actor.call('result', undefined, waiting)) as RunOutcome
+    } catch (error) {
+      if (!(error instanceof ActorError)) throw error
+      const code = error.thrown?.code ?? error.code
+      if (code === 'not-started' || code === 'deleted')
+        throw new ActorError('not-found', error.message)
+      if (CANNOT_WAIT.includes(code)) return pollOutcome(actor, options.signal)
+      // The client was away for so long that the run has stopped waiting for it.
+      if (code !== 'withdrawn' && !(hasWaited && isTransient(error))) throw error
     }
-  } catch (error) {
-    if ((error as ActorError).code !== 'fell-behind') throw error
   }
-  return undefined
+}
+
+async function pollOutcome(actor: RunActor, signal: AbortSignal | undefined): Promise<RunOutcome> {
+  let run = await statusOf(actor, signal)
+  while (run.status === 'running' || run.status === 'parked') {
+    await actor.sleep(POLL_MS)
+    const known = run
+    run = await statusOf(actor, signal).catch((error) =>
+      isTransient(error) ? known : Promise.reject(error),
+    )
+  }
+  if (run.status !== 'none') return run as RunOutcome
+  throw new ActorError('not-found', 'the run was not started, or has expired')
 }
 
 export async function journalOf(actor: Pick<RunActor, 'call'>) {
@@ -81,7 +101,7 @@ export async function journalOf(actor: Pick<RunActor, 'call'>) {
   const notes: RunNote[] = []
   let page: StepPage | undefined
   do {
-    page = (await actor.call('steps', page?.next, true)) as StepPage
+    page = (await actor.call('steps', page?.next, QUERY)) as StepPage
     for (const step of page.steps) steps.set(step.id, step)
     notes.push(...page.notes)
     for (const end of page.ends) {

@@ -1,26 +1,21 @@
 /** What the browser's client needs of its surroundings. The simulator has its own. */
 
+import type { ClientClock } from '../actors/transport.ts'
+import { SYSTEM_CLOCK } from '../actors/transport.ts'
+
 export interface SocketEvents {
   onOpen(): void
   onMessage(text: string): void
   onClose(): void
 }
 
-export interface BrowserPlatform {
+export interface BrowserPlatform extends ClientClock {
   /** No event comes before it has returned. */
   openSocket(url: string, events: SocketEvents): { send(text: string): void; close(): void }
-  /** Returns a function that cancels the timer. */
-  after(ms: number, callback: () => void): () => void
-  /** Monotonic. */
-  nowMs(): number
-  /** Returns 32 random bits. */
-  random(): number
 }
 
-/** A longer delay would overflow, and end at once. */
-const MAX_DELAY_MS = 2 ** 31 - 1
-
 export const WEB_PLATFORM: BrowserPlatform = {
+  ...SYSTEM_CLOCK,
   openSocket(url, { onOpen, onMessage, onClose }) {
     const socket = new WebSocket(url)
     socket.onopen = onOpen
@@ -29,11 +24,4 @@ export const WEB_PLATFORM: BrowserPlatform = {
     socket.onerror = onClose
     return socket
   },
-  after(ms, callback) {
-    const timer = setTimeout(callback, Math.min(ms, MAX_DELAY_MS))
-    return () => clearTimeout(timer)
-  },
-  nowMs: () => performance.now(),
-  // `randomUUID` exists only in secure contexts.
-  random: () => crypto.getRandomValues(new Uint32Array(1))[0] as number,
 }

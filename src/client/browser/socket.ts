@@ -1,7 +1,7 @@
 /** One WebSocket to one node, with the operations that it carries. It does not reconnect. */
 
 import { parseJson } from '../../base/json.ts'
-import type { Problem } from './error.ts'
+import type { Message, Problem } from '../actors/transport.ts'
 import type { BrowserPlatform } from './platform.ts'
 
 /** The fields of a message other than its ID, and its value as JSON text. */
@@ -10,16 +10,20 @@ export interface Request {
   readonly body?: string
 }
 
-/** `error` is the last one of an operation, as is `reply`. */
-export type Message =
-  | {
-      readonly type: 'reply' | 'events' | 'value' | 'broadcast' | 'chunks'
-      readonly data?: unknown
-    }
-  | { readonly type: 'error'; readonly problem: Problem }
-  | { readonly type: 'refused'; readonly problem: Problem }
+/** `reply` and `deferred` are the last ones of their operations too. */
+export type SocketMessage =
+  | Message
+  | { readonly type: 'reply' | 'deferred'; readonly data?: unknown }
 
-type Received = (Message & { readonly id?: number }) | { type: 'ready'; expiresInMs?: number }
+/** As a node sends it. */
+type Received = { readonly id?: number } & (
+  | { readonly type: 'ready'; readonly expiresInMs?: number }
+  | Exclude<SocketMessage, { problem: Problem }>
+  | {
+      readonly type: 'error' | 'refused'
+      readonly problem: Omit<Problem, 'text'> & { detail: string }
+    }
+)
 
 export type Token = string | undefined
 
@@ -34,7 +38,7 @@ const MIN_RENEW_MS = 500
 
 export const noResponse = (reason: string): Problem => ({
   code: 'unavailable',
-  detail: `no node responded (${reason}); check the endpoints, and that client.allowedOrigins lists this page's origin`,
+  text: `no node responded (${reason}); check the endpoints, and that client.allowedOrigins lists this page's origin`,
 })
 
 export class Socket {
@@ -49,7 +53,10 @@ export class Socket {
   readonly #platform: BrowserPlatform
   readonly #socket: ReturnType<BrowserPlatform['openSocket']>
   readonly #nextToken: () => Promise<Token>
-  readonly #operations = new Map<number, { type: string; onMessage(message: Message): void }>()
+  readonly #operations = new Map<
+    number,
+    { type: string; onMessage(message: SocketMessage): void }
+  >()
   readonly #timers = new Map<'silence' | 'idle' | 'renewal', () => void>()
   #onReady: (problem?: Problem) => void = () => {}
   #isReady = false
@@ -83,7 +90,7 @@ export class Socket {
   }
 
   /** Returns the operation's ID. Call it only while the socket is ready. */
-  begin({ header, body }: Request, onMessage: (message: Message) => void): number {
+  begin({ header, body }: Request, onMessage: (message: SocketMessage) => void): number {
     const id = ++this.#lastId
     this.#operations.set(id, { type: header.type, onMessage })
     this.#timers.get('idle')?.()
@@ -115,8 +122,8 @@ export class Socket {
     const operations = [...this.#operations.values()]
     this.#operations.clear()
     for (const { type, onMessage } of operations) {
-      const code = type === 'call' ? 'undetermined' : problem.code
-      onMessage({ type: 'error', problem: { ...problem, code } })
+      const ended: Problem = type === 'call' ? { ...problem, code: 'undetermined' } : problem
+      onMessage({ type: 'error', problem: ended })
     }
   }
 
@@ -129,14 +136,18 @@ export class Socket {
     this.heardMs = this.#platform.nowMs()
     for (const message of parseJson(text) as Received[]) {
       if (message.type === 'ready') this.#onAccepted(message.expiresInMs)
-      else if (message.id !== undefined) this.#deliver(message.id, message)
-      else if (message.type === 'error') this.#onRejected(message.problem)
+      else if ('problem' in message) {
+        const { code, detail: text, thrown } = message.problem
+        const problem = { code, text, thrown }
+        if (message.id === undefined) this.#onRejected(problem)
+        else this.#deliver(message.id, { type: message.type, problem })
+      } else this.#deliver(message.id ?? 0, message)
     }
   }
 
-  #deliver(id: number, message: Message): void {
+  #deliver(id: number, message: SocketMessage): void {
     const operation = this.#operations.get(id)
-    if (message.type === 'reply' || message.type === 'error') this.#forget(id)
+    if (['reply', 'deferred', 'error'].includes(message.type)) this.#forget(id)
     operation?.onMessage(message)
   }
 

@@ -49,7 +49,7 @@ export async function* watch(
   const hasEnded = () => options.signal?.aborted || endpoints.isClosed
   while (!hasEnded()) {
     const { endpoint } = endpoints.current()
-    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
+    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch).stream
     const cancel = () => stream.cancel()
     options.signal?.addEventListener('abort', cancel)
     try {

@@ -25,7 +25,7 @@ export class ChangeStream {
   #wake = (): void => {}
 
   constructor(endpoints: Endpoints, startRevision: number) {
-    this.#stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
+    this.#stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch).stream
     const onEnd = (): void => {
       this.#hasEnded = true
       this.#wake()

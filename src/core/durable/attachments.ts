@@ -4,16 +4,17 @@
  */
 
 import type { CallAccess } from './iam.ts'
-import type { ActorId, ClientIdentity } from './types.ts'
+import type { ActorId, ClientIdentity, EventPage } from './types.ts'
 
 export interface AttachmentRequest extends ClientIdentity {
   readonly actor: ActorId
-  /** `subscribe` only guards an end user's subscription, whose events are read like any other's. */
-  readonly type: 'connect' | 'subscribe' | 'watch' | 'stream'
-  /** Of the query or the effect. Otherwise empty, like `input`. */
+  readonly type: 'connect' | 'subscribe' | 'watch' | 'stream' | 'wait'
+  /** Of the query, the effect or the call that waits. Otherwise empty, like `input`. */
   readonly name: string
   readonly input: string
   readonly access?: CallAccess | undefined
+  /** The ID of the wait. */
+  readonly wait?: string | undefined
 }
 
 /** `id` is unique for its router. */
@@ -30,15 +31,17 @@ export type AttachmentChange =
 /**
  * What `data` is depends on the type:
  *
- * - `value`: a connection's ID, the result of a query, or the last event that a subscriber may read. A later one replaces it.
+ * - `value`: a connection's ID, the result of a query, a deferred reply, or the last event that a subscriber may read. A later one replaces it.
+ * - `events`: empty. A subscriber may read up to the end of the `page`.
  * - `broadcast`: `{ name, data, from }`, and `chunks`: a `StreamUpdate`.
  * - `ended`: the `CallOutcome` that has ended the attachment, and `refused`: the one that has stopped its broadcast.
  */
 export interface Push {
   readonly to: readonly number[]
-  readonly type: 'value' | 'broadcast' | 'chunks' | 'refused' | 'ended'
+  readonly type: 'value' | 'broadcast' | 'chunks' | 'refused' | 'ended' | 'events'
   /** JSON text. */
   readonly data: string
+  readonly page?: EventPage | undefined
 }
 
 /** A handler's broadcast, to one connection or to all. */
@@ -59,5 +62,6 @@ export const attachmentId = (router: bigint, id: number): string =>
 export const MAX_CHANGES = 512
 export const MAX_PUSHES = 1024
 export const MAX_RECEIVERS = 16_384
+export const MAX_PUSHED_EVENTS = 1024
 /** Above the largest reply of a query, and the chunks of a stream. */
 export const MAX_PUSH_BYTES = 1280 * 1024

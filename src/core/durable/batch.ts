@@ -1,18 +1,18 @@
 /**
  * The changes of one commit. It also maintains the wake-up index: an actor with work to do has an entry
  * there that is due no later than that work. An entry may be early or unnecessary, so most commits leave it alone.
- * It does the same for the presence index, which has the actors with connections, and for the kinds' indexes.
+ * It does the same for the presence index, which has the actors with connections or waits, and for the kinds' indexes.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import type { Broadcast } from './attachments.ts'
-import { hasConnections } from './connections.ts'
 import { hasDroppedEntries } from './history.ts'
 import { type EntryRows, entriesPrefix, writeEntries } from './indexes.ts'
 import { presenceRow, wakeRow } from './keys.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
+import { isAttended } from './waits.ts'
 
 /** With the largest changes of one more handler, a commit stays below FlareDB's limit for it. */
 const BATCH_BYTES = 176 * 1024
@@ -47,8 +47,6 @@ export class Batch {
    * committed also when storage is short.
    */
   needsSpace = false
-  /** The actors that have emitted events. */
-  readonly emitters = new Set<LoadedActor>()
   /** The records that the changed actors had before it. */
   readonly before = new Map<LoadedActor, ActorRecord>()
   /** For the rows whose keys do not tell when they expire. */
@@ -80,11 +78,10 @@ export class Batch {
     this.#bytes += bytes - (this.changed.get(actor) ?? 0)
     this.changed.set(actor, bytes)
     if (!this.before.has(actor)) this.before.set(actor, actor.record)
-    if (hasConnections(record) !== hasConnections(actor.record))
-      this.write(presenceRow(this.#start, actor.row), hasConnections(record) ? EMPTY : undefined)
+    if (isAttended(record) !== isAttended(actor.record))
+      this.write(presenceRow(this.#start, actor.row), isAttended(record) ? EMPTY : undefined)
     if (record.indexed !== actor.record.indexed)
       writeEntries(this.#entryRows, actor.row, [actor.record.indexed, record.indexed], this.write)
-    if (record.lastEvent !== actor.record.lastEvent) this.emitters.add(actor)
     actor.record = record
   }
 
@@ -105,6 +102,11 @@ export class Batch {
     if (!this.#writes.has(row)) this.#bytes += ROW_BYTES + row.length
     this.#bytes += (value?.length ?? 0) - (this.#writes.get(row)?.length ?? 0)
     this.#writes.set(row, value)
+  }
+
+  /** The value that it writes to a row other than a record. */
+  written(row: KeyText): Bytes | undefined {
+    return this.#writes.get(row)
   }
 
   /** Uses up an actor's index entry. `isStalled`: none of its due timers could run. */

@@ -16,9 +16,8 @@ interface StateSchema {
   }
 }
 
-/** Newest first: `role` since 0.4, and the others since 0.3. */
+/** Since 0.3. */
 export const ADDED_OPTIONS = [
-  'role',
   'results',
   'check',
   'authorize',
@@ -29,6 +28,8 @@ export const ADDED_OPTIONS = [
   'history',
   'indexes',
 ]
+/** Since 0.4. */
+export const LATEST_OPTIONS = ['role', 'onWithdraw']
 const OPTIONS = [
   'kind',
   'state',
@@ -42,6 +43,7 @@ const OPTIONS = [
   'retry',
   'iam',
   ...ADDED_OPTIONS,
+  ...LATEST_OPTIONS,
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
@@ -107,7 +109,7 @@ export const takesConnections = (kind: {
   !!(kind.onConnect || kind.onDisconnect) || Object.keys(kind.broadcasts ?? {}).length > 0
 
 function checkHooks(options: Options): string | undefined {
-  for (const name of ['check', 'authorize', 'onConnect', 'onDisconnect'] as const) {
+  for (const name of ['check', 'authorize', 'onConnect', 'onDisconnect', 'onWithdraw'] as const) {
     const hook = options[name]
     if (hook === undefined) continue
     if (typeof hook !== 'function') return `${name} must be a function`

@@ -20,10 +20,14 @@ const PARTS = /n(.{8})|s((?:[^\0]|\0\xff)*)\0/gs
 
 /** Throws a `TypeError` or a `RangeError`. */
 export function encodeRowKey(key: RowKey): KeyText {
-  const text = Array.isArray(key) ? TUPLE + Array.from(key, encodePart).join('') : encodePart(key)
+  const text = encodeLongKey(key)
   if (text.length <= MAX_ROW_KEY_BYTES) return text
   throw new RangeError(`a row's key has ${text.length} bytes; the limit is ${MAX_ROW_KEY_BYTES}`)
 }
+
+/** Like `encodeRowKey`, without its limit. */
+export const encodeLongKey = (key: RowKey): KeyText =>
+  Array.isArray(key) ? TUPLE + Array.from(key, encodePart).join('') : encodePart(key)
 
 export function decodeRowKey(text: KeyText): RowKey {
   const parts = Array.from(text.matchAll(PARTS), ([, number, string = '']) =>

@@ -1,45 +1,50 @@
 /**
- * The requests whose replies an actor has deferred. They are rows of a hidden collection, so after a deletion the
+ * The requests whose replies an actor has deferred. Each is a row until it is answered or withdrawn. After a deletion the
  * sweep finds them, and fails each.
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { encodeLongKey } from './collection-keys.ts'
 import { newSend } from './outbox.ts'
-import { rowRecord, type Send } from './record.ts'
+import { OWN_VERSION, OwnCollection } from './own-collections.ts'
+import type { Send } from './record.ts'
+import { rowRecord } from './record.ts'
 import { failedOutcome } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
-/** The name of that collection. */
-export const DEFERRED = '$deferred'
+/** The name of their collection. */
+const DEFERRED = '$deferred'
+/** The message by which an actor withdraws the request with this task. */
+export const WITHDRAW = '$withdraw'
+/** The name under which `onWithdraw` runs. */
+export const WITHDRAWN = '$withdrawn'
 
-/** An actor that waits for a deferred reply. It is JSON, so you can store it. */
+/** An actor or a client that waits for a deferred reply. It is JSON, so you can store it. A client has the kind `$client`. */
 export interface Requester extends ActorId {
   /** What `request` has returned to that actor. */
   readonly id: number
-  /** Unique among the requests to this actor. */
+  /** Unique among the requests to this actor, and increasing. */
   readonly number: number
 }
 
-/** No definition has it, so no row of a user does. */
-const VERSION = 0
+/** Each row has a `Requester`. */
+export const deferredRows = new OwnCollection(DEFERRED)
 
-const DELETED = failedOutcome({
-  reason: 'threw',
-  code: 'deleted',
-  message: 'the actor was deleted before it replied',
-  isUndetermined: true,
-})
+export const DELETED_EARLY = { code: 'deleted', message: 'the actor was deleted before it replied' }
+const DELETED = failedOutcome({ reason: 'threw', ...DELETED_EARLY, isUndetermined: true })
 
 /** A sweep no longer knows the names of collections, so the key repeats it. */
-export const deferredKey = ({ number }: Requester): string => `${DEFERRED} ${number}`
+export const deferredKey = ({ kind, key, id }: Omit<Requester, 'number'>): KeyText =>
+  encodeLongKey([DEFERRED, id, kind, key])
 
-export const deferredValue = (requester: Requester): Bytes =>
-  rowRecord.encode({ version: VERSION, json: JSON.stringify(requester) })
+/** The key before cluster version 23, by which no withdrawal can find the row. */
+export const oldDeferredKey = ({ number }: Requester): KeyText =>
+  encodeLongKey(`${DEFERRED} ${number}`)
 
 /** The reply that is owed when a sweep deletes this row, if any. */
 export function lastReply(actor: KeyText, row: KeyText, value: Bytes): Send[] {
   const stored = row.includes(DEFERRED, actor.length) ? rowRecord.decode(value) : undefined
-  if (stored?.version !== VERSION) return []
+  if (stored?.version !== OWN_VERSION) return []
   const { kind, key, id } = JSON.parse(stored.json) as Requester
   return [newSend({ kind, key }, '', DELETED, id)]
 }

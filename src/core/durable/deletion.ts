@@ -4,10 +4,12 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { VERSION_0_3 } from '../../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
 import { dropCollections } from './collections.ts'
 import { deadLetterRow } from './keys.ts'
 import { type ActorRecord, DELETED } from './record.ts'
+import type { RowEnvironment } from './row-environment.ts'
+import { abandonRequests } from './withdrawals.ts'
 
 /** A request that every actor answers without its code: whether the life that made a task still lasts. */
 export const PROBE = '$probe'
@@ -22,10 +24,12 @@ export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number
 
 /** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
 export function endLife(
-  record: ActorRecord,
-  host: { readonly rows: { readonly actor: KeyText }; hasClusterVersion(version: number): boolean },
+  before: ActorRecord,
+  host: Pick<RowEnvironment, 'rows' | 'nowMs' | 'hasClusterVersion' | 'keepRows'>,
 ): ActorRecord {
-  if (!host.hasClusterVersion(VERSION_0_3)) return record
+  if (!host.hasClusterVersion(VERSION_0_3)) return before
+  const record = host.hasClusterVersion(VERSION_0_4) ? abandonRequests(before, host) : before
+  if (record !== before) host.keepRows()
   const { lastSequence, overflowTo, lastEvent } = record
   return {
     ...record,
@@ -36,7 +40,3 @@ export function endLife(
     taskBytes: 0,
   }
 }
-
-/** Whether the task, dead letter or message with this number is from before the actor's last deletion. */
-export const isFormer = ({ formerLife }: ActorRecord, number: number): boolean =>
-  formerLife !== undefined && number <= formerLife.lastSequence

@@ -26,6 +26,8 @@ export interface KindManifest extends KindAccess {
   readonly indexIds?: Readonly<Record<string, string>> | undefined
   /** Of a deployed kind: why Plasma 0.2.0 cannot load its bundle. */
   readonly addition?: string | undefined
+  /** Likewise for 0.3.0. */
+  readonly latestAddition?: string | undefined
   /** Its part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }
 }

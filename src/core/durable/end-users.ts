@@ -1,11 +1,10 @@
 /** End users, whom a kind's `authorize` function admits instead of IAM. */
 
+import type { Missed, Rejected } from './outcomes.ts'
 import type { ActorRecord } from './record.ts'
-import type { Missed, Rejected } from './run.ts'
 import type {
   ActorCall,
   ActorId,
-  CallResult,
   ClientIdentity,
   DurableCaller,
   EndUser,
@@ -42,8 +41,6 @@ export interface Authorizer {
   checkTime(call: Pick<ActorCall, 'input'> & ClientIdentity): Rejected | undefined
   /** A hash of a call's handler and input. */
   checksumOf(call: Pick<ActorCall, 'handler' | 'input'>): string
-  /** Charges the user for storing a result for this long, or returns false. */
-  mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean
 }
 
 /** Returns why a client's request cannot run now. IAM has already decided for those of principals. */

@@ -4,11 +4,12 @@
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { MAX_PUSHED_EVENTS } from './attachments.ts'
 import { eventRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
 import { SEQUENCES_PER_MS } from './outbox.ts'
 import { type ActorRecord, eventRecord } from './record.ts'
-import type { ActorOutcome, ActorProblem, SubscribeRequest } from './types.ts'
+import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './types.ts'
 
 /** No event has this name. Its row follows the last event before a jump, and has the position after the jump. */
 const JUMP = ''
@@ -74,4 +75,28 @@ export function firstPosition(
   if (first === 0 || after >= first) return { ok: true, value: after }
   if (after === 0 && !isResumed) return { ok: true, value: first }
   return fellBehind(`the actor was deleted, and its events up to ${first} with it`)
+}
+
+const EVENT_BYTES = 64
+const MAX_PUSHED_BYTES = 256 * 1024
+
+export const pageBytes = ({ events }: EventPage): number =>
+  events.reduce((sum, { name, data }) => sum + EVENT_BYTES + name.length + data.length, 0)
+
+/** The events that a batch has written. Undefined if they are too many for one push, or follow a jump. */
+export function emittedPage(
+  actor: KeyText,
+  after: number,
+  last: number,
+  batch: { written(row: KeyText): Bytes | undefined },
+): EventPage | undefined {
+  if (last - after > MAX_PUSHED_EVENTS) return undefined
+  const events: EventPage['events'][number][] = []
+  for (let number = after + 1; number <= last; number++) {
+    const value = batch.written(eventRow(actor, number))
+    const event = value && eventRecord.decode(value)
+    if (event === undefined || event.name === JUMP) return undefined
+    events.push({ number, ...event })
+  }
+  return pageBytes({ events, last }) <= MAX_PUSHED_BYTES ? { events, last } : undefined
 }

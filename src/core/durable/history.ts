@@ -10,9 +10,6 @@ import { historyRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import { type ActorRecord, historyRecord, type Task } from './record.ts'
 
-/** What `inspect` takes in place of the name of a collection. */
-export const HISTORY = '$history'
-
 export type KeptHistory = Required<HistoryOptions>
 
 const SLOW_ATTEMPT_MS = 1000

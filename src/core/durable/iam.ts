@@ -1,6 +1,8 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
+import type { CallPlace } from './order.ts'
 import type { ActorRecord } from './record.ts'
+import { DELETE, DISCARD, REPLAY } from './reserved-names.ts'
 import type {
   ActorCall,
   ActorIam,
@@ -34,7 +36,7 @@ export interface CallAccess {
 }
 
 export interface RoutedCall
-  extends Omit<ActorCall, 'idempotencyKey' | 'traceparent'>,
+  extends Omit<ActorCall, 'idempotencyKey' | 'traceparent' | 'order'>,
     ClientIdentity {
   /** Hashes of the principal with its idempotency key, and for releases before 0.4, of the handler with its input. */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
@@ -44,6 +46,7 @@ export interface RoutedCall
   readonly deployment?: number | undefined
   /** The trace context of a sampled call. */
   readonly trace?: string | undefined
+  readonly place?: CallPlace | undefined
 }
 
 /** An action, a space and a kind of resource. */
@@ -76,10 +79,15 @@ export function permissionOf({ kind, iam }: KindAccess, handler: string): string
   return action && `${action} ${iam?.resource ?? kind}`
 }
 
-/** The handlers that every actor has for operators. */
-export const REPLAY = '$replay'
-export const DISCARD = '$discard'
-export const DELETE = '$delete'
+export function permissionOfAttachment(
+  definition: KindAccess,
+  { type, name }: { readonly type: string; readonly name: string },
+): string | undefined {
+  const { kind, iam } = definition
+  if (type === 'watch' || type === 'wait') return permissionOf(definition, name)
+  return iam && `${iam.read} ${iam.resource ?? kind}`
+}
+
 export const isRepair = (handler: string): boolean =>
   handler === REPLAY || handler === DISCARD || handler === DELETE
 
@@ -97,7 +105,7 @@ export const handlerOf = (definition: KindAccess | undefined, name: string): str
     ? 'steps'
     : name
 
-function isCallable(definition: KindAccess, handler: string): boolean {
+export function isCallable(definition: KindAccess, handler: string): boolean {
   const role = roleOf(definition, handler)
   if (role !== 'call' && role !== 'query') return false
   return definition.iam === undefined || actionOf(definition.iam, handler) !== undefined
@@ -128,12 +136,15 @@ export function checkAccess(
   const { actor, handler, access } = call
   const problem = checkCallable(definition, call)
   if (problem !== undefined) return problem
-  if (access?.permission !== permissionOf(definition, handler)) {
-    const text = `two nodes require different permissions for ${actor.kind}.${handler}; ${DEPLOY}`
-    return { code: 'incompatible', text }
-  }
+  if (access?.permission !== permissionOf(definition, handler))
+    return otherPermission(`${actor.kind}.${handler}`)
   return access?.lacksProject && record.stateVersion === 0 ? missingProject(actor.key) : undefined
 }
+
+export const otherPermission = (subject: string): ActorProblem => ({
+  code: 'incompatible',
+  text: `two nodes require different permissions for ${subject}; ${DEPLOY}`,
+})
 
 /** `key` starts with `ORG/PROJECT/`. */
 export const missingProject = (key: string): ActorProblem => ({

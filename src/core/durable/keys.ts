@@ -7,7 +7,9 @@
  *     kind/key \0 e number           an event
  *     kind/key \0 k hash             the result of a call with an idempotency key
  *     kind/key \0 k $ call           the large reply of any other call
+ *     kind/key \0 k wait             a deferred reply to a client
  *     kind/key \0 l number           an entry of the actor's history
+ *     kind/key \0 m number           the input of a large message
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
  *     kind/key \0 q name \0 due id   an entry of a queue of tasks
  *     kind/key \0 r id key           a row of one of the actor's collections
@@ -16,7 +18,7 @@
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 i                     the kinds' indexes that are complete in that region
  *     start \0 j                     those that it shares with the other part of a recent split
- *     start \0 p kind/key            an entry of that region's presence index: an actor with connections
+ *     start \0 p kind/key            an entry of that region's presence index: an actor with connections or waits
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *     start \0 x generation/id value \0 key   an entry of one of the kinds' indexes
  *
@@ -43,6 +45,7 @@ const TYPES = {
   e: 'event',
   k: 'key',
   l: 'history',
+  m: 'message',
   o: 'overflow',
   q: 'queue',
   r: 'row',
@@ -85,6 +88,8 @@ export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
 export const overflowRow = (actor: KeyText, number: number): KeyText => `${actor}\0o${number}`
 
 const hex = (number: number): string => number.toString(16).padStart(NUMBER_DIGITS, '0')
+
+export const messageRow = (actor: KeyText, id: number): KeyText => `${actor}\0m${hex(id)}`
 
 export const deadLetterRow = (actor: KeyText, id: number): KeyText => `${actor}\0d${hex(id)}`
 

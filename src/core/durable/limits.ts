@@ -6,13 +6,15 @@ const MIB = 1024 * KIB
 /** Kinds, handlers and timers. */
 export const MAX_NAME_LENGTH = 63
 export const MAX_ACTOR_KEY_BYTES = 512
-/** Of calls and effects, as JSON text. */
+/** Of calls, messages and effects, as JSON text. */
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
-/** A larger value never enters a record, and needs cluster version 22. */
-const SMALL_VALUE_BYTES = 64 * KIB
-/** An input or a reply between actors. It waits in its sender's record, which every commit rewrites. */
-export const MAX_MESSAGE_BYTES = 64 * KIB
+/** A larger value never enters a record. It needs cluster version 22, or between actors 23. */
+export const SMALL_VALUE_BYTES = 64 * KIB
+/** The input of a larger message has a row of its own, because every commit rewrites its sender's record. */
+export const INLINE_MESSAGE_BYTES = 4 * KIB
+/** Those rows, for the messages in half of an outbox. */
+export const MAX_STORED_MESSAGE_BYTES = 16 * MIB
 /** What a handler attaches to an effect or a request, and the data of an `ApplicationError`. */
 export const MAX_DATA_BYTES = 16 * KIB
 /** What a result adds to its value: that data, and its other fields. */
@@ -55,13 +57,15 @@ export const MAX_COLLECTIONS = 32
 export const MAX_ROW_KEY_BYTES = 512
 /** A row's value as JSON text. */
 export const MAX_ROW_BYTES = MIB
-/** What one handler may touch in its collections, tasks, events and large reply. Keys count as bytes too. */
+/** What one handler may touch in its collections, tasks, events and large values. Keys count as bytes too. */
 export const ROW_LIMITS = {
   read: { rows: 10_000, bytes: 4 * MIB },
   write: { rows: 2048, bytes: 2 * MIB + 256 * KIB },
 } as const
 /** What it may write before cluster version 22. */
 export const SMALL_WRITE_BYTES = 256 * KIB
+/** What the ID of a wait has at most. */
+export const MAX_WAIT_LENGTH = 24
 /** How often a handler is run in order to find out which rows it needs. */
 export const MAX_RUNS = 256
 
@@ -69,6 +73,8 @@ export const MAX_RUNS = 256
 export const MAX_SESSION_RESULTS = 256
 export const MAX_RESULTS = 2048
 
+/** Those that a call names as being before it. */
+export const MAX_EARLIER_CALLS = 256
 export const MAX_CALLS_PER_REQUEST = 48
 /** The replies to one request must fit in a frame, so they end with the one that reaches this size. */
 export const RESPONSE_BYTES = 2 * MIB
@@ -116,6 +122,8 @@ export interface DurableLimits {
   readonly attachmentBytes: number
   /** An effect is started again, and a connection ends, if its thread has not reported on it for this long. */
   readonly leaseMs: number
+  /** A wait is withdrawn if no client has followed it for this long, which is enough to reconnect. */
+  readonly waitGraceMs: number
   /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
   readonly retryMs: number
   /** After a split, the left part keeps the entries of the right part's actors for this long. */
@@ -150,6 +158,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   sharedEntriesMs: SPLIT_ROW_MS / 2,
   attachmentBytes: 64 * MIB,
   leaseMs: 10_000,
+  waitGraceMs: 15_000,
   retryMs: 1000,
   userMsPerSecond: 250,
   userStoredBytes: 16 * MIB,
@@ -179,9 +188,11 @@ export function checkSize(what: string, text: string, maxBytes: number): string 
 export const isLarge = (text: string): boolean =>
   3 * text.length > SMALL_VALUE_BYTES && utf8Length(text) > SMALL_VALUE_BYTES
 
+/** The code of the `ApplicationError` for a call that cannot wait yet. */
+export const NOT_FINALIZED = 'not-finalized'
 export const UNTIL_FINALIZED = 'until the upgrade is finalized; run plasma upgrade finalize'
 
-/** Like `checkSize`, for a cluster in which Plasma 0.2.0 may still run. */
+/** Like `checkSize`, for a cluster in which an earlier release may still run. */
 export function checkOldSize(what: string, text: string): string | undefined {
   const error = checkSize(what, text, SMALL_VALUE_BYTES)
   return error && `${error} ${UNTIL_FINALIZED}`

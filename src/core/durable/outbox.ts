@@ -5,15 +5,18 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { actorRow } from './keys.ts'
+import { actorRow, messageRow } from './keys.ts'
+import { sumStoredBytes } from './large-messages.ts'
 import {
   type DurableLimits,
   MAX_MESSAGES_PER_DELIVERY,
   MAX_SEND_BYTES,
+  MAX_STORED_MESSAGE_BYTES,
   REQUEST_BYTES,
   utf8Length,
 } from './limits.ts'
 import { type ActorRecord, type OutboxMessage, type Send, sumBytes } from './record.ts'
+import type { TaskRows } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
 /** Consecutive messages from one actor to another. */
@@ -59,8 +62,7 @@ export function placeSends(
 ): 'outbox' | 'overflow' | 'wait' | 'fail' {
   if (sends.length === 0) return 'outbox'
   const { outbox } = record
-  const fits = outbox.length === 0 || fitsHalves(outbox, sends, isMessage ? 2 : 1, limits)
-  if (fits && !hasOverflow(record)) return 'outbox'
+  if (fitsOutbox(record, sends, limits, isMessage ? 2 : 1)) return 'outbox'
   const waitedMs = nowMs - (outbox[0]?.sentMs ?? nowMs)
   if (!isMessage || waitedMs < STALLED_RETRIES * limits.retryMs) return 'wait'
   if (record.overflowBytes + overflowRowBytes(sends) <= limits.overflowBytes) return 'overflow'
@@ -74,7 +76,8 @@ export function placeSends(
 export const canRefuseRequest = (record: ActorRecord, limits: DurableLimits): boolean =>
   record.overflowBytes < (1 + REFUSAL_FACTOR) * limits.overflowBytes
 
-const overflowRowBytes = (sends: readonly Send[]): number => OVERFLOW_KEY_BYTES + sumBytes(sends)
+const overflowRowBytes = (sends: readonly Send[]): number =>
+  OVERFLOW_KEY_BYTES + sumBytes(sends) + sumStoredBytes(sends)
 
 /** Accounts for a new overflow row. */
 export const addOverflow = (record: ActorRecord, sends: readonly Send[]): ActorRecord => ({
@@ -90,7 +93,19 @@ const fitsHalves = (
   limits: DurableLimits,
 ): boolean =>
   outbox.length + sends.length <= halves * limits.outboxMessages &&
-  sumBytes(outbox) + sumBytes(sends) <= halves * MAX_SEND_BYTES
+  sumBytes(outbox) + sumBytes(sends) <= halves * MAX_SEND_BYTES &&
+  sumStoredBytes(outbox) + sumStoredBytes(sends) <= halves * MAX_STORED_MESSAGE_BYTES
+
+/** Whether a handler may send these without waiting. */
+export function fitsOutbox(
+  record: ActorRecord,
+  sends: readonly Send[],
+  limits: DurableLimits,
+  halves = 1,
+): boolean {
+  const { outbox } = record
+  return !hasOverflow(record) && (outbox.length === 0 || fitsHalves(outbox, sends, halves, limits))
+}
 
 /** Whether there is an overflow row, and space for it. Nothing else can take that space. */
 export const canRefill = (record: ActorRecord, limits: DurableLimits): boolean =>
@@ -109,7 +124,9 @@ export function refill(
     return enqueue(after, sends, nowMs)
   // They get numbers of the new life, so those to the actor itself become replies, which nothing awaits.
   const harmless = sends.map((send) =>
-    actorRow(send.to) === actor ? newSend(send.to, '', '{}', send.task) : send,
+    actorRow(send.to) === actor
+      ? { ...newSend(send.to, '', '{}', send.task), stored: send.stored }
+      : send,
   )
   return enqueue(after, harmless, nowMs)
 }
@@ -132,11 +149,19 @@ export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: num
 }
 
 /** Removes the messages to one receiver up to the sequence number `applied`. */
-export function acknowledge(record: ActorRecord, receiver: ActorId, applied: number): ActorRecord {
-  const outbox = record.outbox.filter(
-    ({ to, sequence }) =>
-      sequence > applied || to.key !== receiver.key || to.kind !== receiver.kind,
-  )
+export function acknowledge(
+  record: ActorRecord,
+  receiver: ActorId,
+  applied: number,
+  rows: Pick<TaskRows, 'actor' | 'set'>,
+): ActorRecord {
+  const outbox: OutboxMessage[] = []
+  for (const message of record.outbox) {
+    const { to, sequence, stored } = message
+    if (sequence > applied || to.key !== receiver.key || to.kind !== receiver.kind)
+      outbox.push(message)
+    else if (stored !== undefined) rows.set(messageRow(rows.actor, stored.id), undefined)
+  }
   return outbox.length === record.outbox.length ? record : { ...record, outbox }
 }
 
@@ -147,7 +172,7 @@ export function nextMessages(outbox: readonly OutboxMessage[]): Map<KeyText, Out
     let count = 0
     let bytes = 0
     for (const message of messages) {
-      bytes += message.bytes
+      bytes += message.bytes + (message.stored?.bytes ?? 0)
       if (++count === MAX_MESSAGES_PER_DELIVERY || bytes >= REQUEST_BYTES) break
     }
     messages.length = count

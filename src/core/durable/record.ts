@@ -27,7 +27,6 @@ import {
   MAX_FAILURES,
   MAX_INDEX_ENTRIES,
   MAX_INPUT_BYTES,
-  MAX_MESSAGE_BYTES,
   MAX_NAME_LENGTH,
   MAX_QUEUES,
   MAX_REPEAT_BYTES,
@@ -40,9 +39,10 @@ import {
   MAX_STATE_BYTES,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
+  MAX_WAIT_LENGTH,
   RESULT_EXTRA_BYTES,
 } from './limits.ts'
-import type { ActorId, ActorSnapshot, CallResult, Exception } from './types.ts'
+import type { ActorId, ActorSnapshot, CallAnswer, Exception } from './types.ts'
 
 /** Sampled work has a trace context from cluster version 22 on. See `traces.ts`. */
 export interface Traced {
@@ -73,30 +73,42 @@ export const callResults = {
     data: optional(text(MAX_DATA_BYTES)),
   }),
 }
-const callResultSchema: Schema<CallResult> = union('type', callResults)
+export const waitSchema = text(MAX_WAIT_LENGTH)
+export const deferred = struct({ wait: waitSchema })
+const callResultSchema: Schema<CallAnswer> = union('type', { ...callResults, deferred })
 
 export const messageFields = {
-  /** Empty for a reply. Its input is then the outcome of the request. */
   handler: nameSchema,
-  input: text(MAX_MESSAGE_BYTES + RESULT_EXTRA_BYTES),
-  /** Of a request and its reply: the ID of the requester's task. Otherwise 0. */
+  input: resultSchema,
   task: count,
 }
 
-const send = {
-  to: actorIdSchema,
-  ...messageFields,
-  /** An upper bound on its stored size. */
-  bytes: count,
+const send = { to: actorIdSchema, ...messageFields, bytes: count }
+export interface Send extends Traced {
+  readonly to: ActorId
+  /** Empty for a reply. Its input is then the outcome of the request. */
+  readonly handler: string
+  readonly input: string
+  /** Of a request and its reply: the ID of the requester's task. Otherwise 0. */
+  readonly task: number
+  /** An upper bound on its size in the record. */
+  readonly bytes: number
+  /** The row that has its input instead. See `large-messages.ts`. */
+  readonly stored?: { readonly id: number; readonly bytes: number } | undefined
 }
-export type Send = Omit<OutboxMessage, 'sequence' | 'sentMs'>
 
-export interface OutboxMessage extends Infer<typeof outboxMessage> {}
-const outboxMessage = traced({
-  ...send,
+const extras = { trace: added(traceSchema), stored: added(struct({ id: count, bytes: count })) }
+
+export interface OutboxMessage extends Send {
   /** Increases with each message of the sender, whatever its receiver. */
+  readonly sequence: number
+  readonly sentMs: number
+}
+const outboxMessage = struct<OutboxMessage>({
+  ...send,
   sequence: count,
   sentMs: count,
+  ...extras,
 })
 
 const storedResult = struct({
@@ -113,6 +125,8 @@ const session = struct({
   /** Calls below this sequence number are no longer run. */
   ackedBelow: count,
   results: list(storedResult, MAX_SESSION_RESULTS),
+  /** The place of the latest call that has had its turn. See `order.ts`. */
+  last: added(count),
 })
 
 /** A session that has left its actor's record, and the round in which it did. */
@@ -301,7 +315,7 @@ export const builtRecord = recordCodec(
 export interface Split extends Infer<typeof splitRecord> {}
 export const splitRecord = recordCodec(struct({ version: count, isLeft: bool, ids: indexIds }))
 
-/** The result of the call with an idempotency key, unless that `isDropped`. `checksum` covers its handler and input. */
+/** The result of a call, unless that `isDropped`. `checksum` covers its handler and input, and for a deferred one its caller. */
 export const keyRecord = recordCodec(
   struct({ checksum: nameSchema, result: callResultSchema, atMs: count, isDropped: added(bool) }),
 )
@@ -310,7 +324,10 @@ export const keyRecord = recordCodec(
 export const rowRecord = recordCodec(struct({ version: count, json: text(MAX_ROW_BYTES) }))
 
 /** The messages that one handler has sent. */
-export const overflowRecord = recordCodec(list(traced(send), MAX_SENDS))
+export const overflowRecord = recordCodec(list(struct<Send>({ ...send, ...extras }), MAX_SENDS))
+
+/** The input of a large message. */
+export const messageRecord = recordCodec(struct({ input: resultSchema }))
 
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */
 export const numberRecord: RecordCodec<number> = recordCodec(count)
@@ -346,3 +363,7 @@ export function snapshotOf(record: ActorRecord, withHistory = false): ActorSnaps
   const lists = { timers, outbox: messages, failures, collections }
   return { state: state || '{}', stateVersion, ...lists, tasks, deadLetters, lastEvent }
 }
+
+/** Whether the task, dead letter, message or wait with this number is from before the actor's last deletion. */
+export const isFormer = ({ formerLife }: ActorRecord, number: number): boolean =>
+  formerLife !== undefined && number <= formerLife.lastSequence

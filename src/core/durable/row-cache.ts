@@ -48,7 +48,12 @@ export class RowCache {
   takeMisses(): Misses | undefined {
     const misses = this.#misses
     this.#misses = undefined
-    return misses
+    return misses && misses.rows.size + misses.scans.length > 0 ? misses : undefined
+  }
+
+  /** Has the work that follows discarded, even if it finds all its rows. */
+  forceMiss(): void {
+    this.#miss()
   }
 
   /** Takes back what `takeMisses` has returned. */

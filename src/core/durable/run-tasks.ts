@@ -1,12 +1,14 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
+import { VERSION_0_4 } from '../../base/versions.ts'
 import type { ChunkRange } from './chunk-log.ts'
-import { isFormer } from './deletion.ts'
 import { leased } from './effects.ts'
 import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
+import type { Threw } from './outcomes.ts'
 import type { ActorRecord, Task } from './record.ts'
+import { isFormer } from './record.ts'
 import {
   type Applied,
   type Environment,
@@ -14,7 +16,6 @@ import {
   type Invocation,
   isFinal,
   run,
-  type Threw,
 } from './run.ts'
 import {
   addDeadLetter,
@@ -28,8 +29,10 @@ import {
   replaceTask,
   resultOf,
   setQueue,
+  waitUntilMs,
 } from './tasks.ts'
 import type { ActorId } from './types.ts'
+import { isOwnTask, runOwnTask, withdrawRequest } from './withdrawals.ts'
 
 /** What the thread that runs an attempt of an effect knows about it. */
 export interface AttemptReport {
@@ -49,8 +52,6 @@ export interface AttemptReport {
 
 /** The tasks of one queue that one job handles. */
 const QUEUE_STEPS = 16
-/** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
-export const MAX_WAIT_FACTOR = 30
 
 const REQUEST_TIMEOUT = failedOutcome({
   reason: 'timeout',
@@ -196,20 +197,15 @@ export function applyQueue(
   }
 }
 
-const waitUntilMs = (sinceMs: number, { nowMs, limits: { retryMs } }: Environment): number =>
-  nowMs + Math.min(MAX_WAIT_FACTOR * retryMs, Math.max(retryMs, nowMs - sinceMs))
-
 function applyDue(
   record: ActorRecord,
   actor: ActorId,
   task: Task,
   environment: Environment,
 ): ActorRecord | 'blocked' | undefined {
-  if (task.type === 'request') environment.mark('durable.request-timeout')
-  if (task.type !== 'effect') {
-    const outcome = task.type === 'request' ? REQUEST_TIMEOUT : undefined
-    return runTask(record, actor, task, outcome, environment)
-  }
+  if (isOwnTask(task)) return runOwnTask(record, task, environment)
+  if (task.type === 'request') return timeOut(record, actor, task, environment)
+  if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
   const claimed = leased(task, environment)
   const claim = environment.claim(actor, claimed)
   if (typeof claim === 'object')
@@ -223,6 +219,15 @@ function applyDue(
   if (!isLost || isFormer(record, task.id)) return after
   const lost = { attempt: task.attempts, error: 'it was lost with its thread or node' }
   return addAttempt(after, actor.kind, task, { ...lost, atMs: environment.nowMs }, environment)
+}
+
+function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment: Environment) {
+  environment.mark('durable.request-timeout')
+  const timedOut = runTask(before, actor, request, REQUEST_TIMEOUT, environment)
+  if (timedOut === undefined || !environment.hasClusterVersion(VERSION_0_4)) return timedOut
+  const record = withdrawRequest(timedOut, request, environment)
+  environment.keepRows()
+  return record
 }
 
 /** Makes a dead letter of an effect that the code has long been unable to start. */

@@ -2,20 +2,31 @@
 
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import type { Mark } from '../../base/marks.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
 import type { Broadcast } from './attachments.ts'
-import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
+import type { Requester } from './deferred.ts'
+import { deleteState, endLife, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
 import { addEntry, eraseHistory, type HistoryEnvironment, type KeptHistory } from './history.ts'
 import type { RunEntry } from './history-entry.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow } from './keys.ts'
+import { storeInputs, withoutInput } from './large-messages.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
-import { addOverflow, canRefuseRequest, enqueue, newSend, placeSends } from './outbox.ts'
+import {
+  addOverflow,
+  canRefuseRequest,
+  enqueue,
+  newSend,
+  nextSequence,
+  placeSends,
+} from './outbox.ts'
+import type { CallOutcome, Missed, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
-import type { RowCache } from './row-cache.ts'
-import { outcomeOf, type TaskRows } from './tasks.ts'
+import { isFormer } from './record.ts'
+import type { RowEnvironment } from './row-environment.ts'
+import { outcomeOf } from './tasks.ts'
 import { tracedRecord, tracedSends } from './traces.ts'
 import type {
   ActorCall,
@@ -25,6 +36,7 @@ import type {
   Exception,
   UserCodeLabel,
 } from './types.ts'
+import { waitOf, writeReplies } from './waits.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
@@ -36,6 +48,8 @@ export interface Invocation extends UserCodeLabel {
   readonly access?: CallAccess | undefined
   /** Of a call. */
   readonly id?: ActorCall['id'] | undefined
+  /** Of a call that may be deferred. */
+  readonly waiterOf?: (() => Waiter & { readonly hasKey: boolean }) | undefined
   /** Of a timer. */
   readonly dueMs?: number | undefined
   /** Since when a message, a request or a task has been waiting. */
@@ -47,14 +61,6 @@ export interface Invocation extends UserCodeLabel {
   /** Of a timer. */
   readonly isRepeating?: boolean | undefined
 }
-
-export type Threw = Extract<CallResult, { type: 'threw' }>
-/** The code did not run, or must be treated as if it had not. */
-export type Rejected = { readonly type: 'rejected' } & ActorProblem
-/** The code needs rows that are not in memory, and must be run again once they are. */
-export type Missed = { readonly type: 'missed' }
-
-export type CallOutcome = CallResult | Rejected
 
 /** `dead`: it has become a dead letter. `dropped`: it did not run, because its actor was deleted. */
 export type Observed = CallOutcome | { readonly type: 'dead' } | { readonly type: 'dropped' }
@@ -70,8 +76,9 @@ export type InvocationResult =
       readonly broadcasts: readonly Broadcast[]
       /** The IDs of its new effects, which are in no queue yet. */
       readonly effects: readonly number[]
-      /** A later handler replies to the request. */
-      readonly isDeferred?: boolean
+      /** A later handler replies to the request or the call. */
+      readonly deferred?: Requester | undefined
+      readonly waits?: readonly WaitChange[]
       /** Although it has deleted its actor. */
       readonly keepsHistory?: boolean
       /** An unexpected exception that it has caught. */
@@ -82,7 +89,7 @@ export type InvocationResult =
   | ((Threw | Rejected) & { readonly stack?: string; readonly errorId?: string })
   | Missed
 
-export interface Environment extends EffectEnvironment, HistoryEnvironment {
+export interface Environment extends EffectEnvironment, HistoryEnvironment, RowEnvironment {
   /** For how long this thread has had its code. 0 if that is known to be out of date. */
   codeAgeMs(): number
   /** As in the region's descriptor. */
@@ -91,8 +98,7 @@ export interface Environment extends EffectEnvironment, HistoryEnvironment {
   readonly hasBudget: boolean
   /** Between `invoke` and `settle`: the trace context to store with the work that the handler has started. */
   readonly trace?: string | undefined
-  /** The actor's rows. `settle` or `keepRows` must follow their changes. */
-  readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed'>
+  readonly rows: RowEnvironment['rows']
   /** Writes a row that the actor never reads. */
   write(row: KeyText, value: Bytes | undefined, ttlMs?: number): void
   /** Describes the last run, before it is settled. `record` is as the handler found it. */
@@ -109,8 +115,6 @@ export interface Environment extends EffectEnvironment, HistoryEnvironment {
   /** The state and the rows are changed in place, so `settle` must follow. A query has `answered`. */
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult
   settle(outcome: 'kept' | 'deleted' | 'undone'): void
-  /** Like `settle`, for rows that were changed without a handler. */
-  keepRows(): void
   /** The version of the kind's definition, if it has the `iam` option. */
   iamVersion(kind: string): number | undefined
   /** When a handler of the kind that has thrown so many times runs again. Undefined if it does not. */
@@ -119,7 +123,6 @@ export interface Environment extends EffectEnvironment, HistoryEnvironment {
   nextDueMs(timer: PendingTimer): number | undefined
   /** Reports what became of a handler that no client waits for. */
   observe(invocation: Invocation, outcome: Observed): void
-  mark(name: Mark): void
 }
 
 export interface Applied {
@@ -195,11 +198,11 @@ export function run(
     return { record: before, outcome }
   }
   const sends = result.type === 'returned' ? [...result.sends] : []
-  const isDeferred = result.type === 'returned' && result.isDeferred
-  if (source === 'request' && !isDeferred) sends.push(replyTo(invocation, outcome))
+  if (source === 'request' && outcome.type !== 'deferred') sends.push(replyTo(invocation, outcome))
+  const placed = asStored(sends, result.type === 'returned' ? result.record : before, environment)
   // A task can wait without keeping its sender's later messages out.
   const isIncoming = source === 'request' || (source === 'message' && task === undefined)
-  const place = placeSends(before, sends, isIncoming, environment)
+  const place = placeSends(before, placed, isIncoming, environment)
   if (place === 'wait' || place === 'fail') {
     environment.settle('undone')
     environment.mark('durable.outbox-full')
@@ -217,10 +220,17 @@ export function run(
     record = addFailure(record, invocation, { message, stack }, environment)
   }
   if (place === 'overflow') environment.mark('durable.outbox-overflow')
+  record = storeInputs(record, sends, placed, environment)
   record =
-    place === 'outbox' ? enqueue(record, sends, environment.nowMs) : addOverflow(record, sends)
+    place === 'outbox' ? enqueue(record, placed, environment.nowMs) : addOverflow(record, placed)
   if (result.type === 'returned' && record.stateVersion === 0) record = endLife(record, environment)
-  return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: sends }
+  return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: placed }
+}
+
+function asStored(sends: readonly Send[], record: ActorRecord, environment: Environment) {
+  if (sends.length === 0 || !environment.hasClusterVersion(VERSION_0_4)) return sends
+  const first = nextSequence(record, environment.nowMs)
+  return sends.map((send, index) => withoutInput(send, first + index))
 }
 
 function traced(before: ActorRecord, result: InvocationResult, { trace, rows }: Environment) {
@@ -262,6 +272,8 @@ export const concealed = (errorId: string): string =>
   `an unexpected error has occurred (ID ${errorId})`
 
 export function outcomeFor(result: InvocationResult, { source }: Invocation): Applied['outcome'] {
+  if (result.type === 'returned' && result.deferred)
+    return { type: 'deferred', wait: waitOf(result.deferred) }
   if (result.type === 'returned' || result.type === 'answered') {
     return { type: 'returned', reply: result.reply }
   }
@@ -287,7 +299,10 @@ function keep(
 ): ActorRecord {
   const record = startEffects(result.record, invocation, result.effects, environment)
   const isDeleted = record.stateVersion === 0
-  environment.announce(before, record, result.broadcasts)
+  const { broadcasts, waits = [] } = result
+  writeReplies(waits, environment)
+  environment.announce(before, record, broadcasts)
+  environment.onWaits(waits)
   environment.settle(isDeleted ? 'deleted' : 'kept')
   const lastEvent = writeEvents(record, result.events, environment)
   const iamVersion = environment.iamVersion(invocation.kind)

@@ -32,20 +32,24 @@ const sizeOf = ({ results }: Session): number => 16 + 8 * results.length + sumBy
 export const inlineBytes = ({ limits }: Environment): number =>
   (LATEST_FACTOR + 1) * limits.inlineSessionBytes
 
-/** Returns the record's table, with this session if it has a row. That row may be missed. */
+/** Returns the record's table, with those of these sessions that have a row. Such a row may be missed. */
 export function tableWith(
-  id: Timestamp,
+  ids: readonly Timestamp[],
   record: ActorRecord,
   environment: Environment,
 ): SessionTable {
-  const { sessions, evicted, sessionRows } = record
-  if (sessionRows === undefined || id > sessionRows.highest) return record
-  if (sessions.some((each) => each.id === id)) return record
+  const { evicted, sessionRows } = record
   const { rows } = environment
-  const value = rows.get(sessionRow(rows.actor, id))
-  if (value === undefined) return record
-  environment.mark('durable.session-loaded')
-  return { sessions: [...sessions, sessionRecord.decode(value).session], evicted }
+  let { sessions } = record
+  for (const id of ids) {
+    if (sessionRows === undefined || id > sessionRows.highest) continue
+    if (sessions.some((each) => each.id === id)) continue
+    const value = rows.get(sessionRow(rows.actor, id))
+    if (value === undefined) continue
+    environment.mark('durable.session-loaded')
+    sessions = [...sessions, sessionRecord.decode(value).session]
+  }
+  return { sessions, evicted }
 }
 
 /** Stores the table in the record, and what does not fit there in rows. */

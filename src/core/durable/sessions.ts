@@ -7,13 +7,13 @@ import { laterTs } from '../flaredb/region/timestamps.ts'
 import type { IdempotencyKey } from '../flaredb/region/types.ts'
 import { type DurableLimits, MAX_RESULTS, MAX_SESSION_RESULTS, utf8Length } from './limits.ts'
 import { type Session, type SessionTable, sumBytes } from './record.ts'
-import type { CallResult } from './types.ts'
+import type { CallAnswer } from './types.ts'
 
 /** `new`: the call was never applied. `expired`: it may have been. */
 export function lookUpResult(
   { sessions, evicted }: SessionTable,
   key: IdempotencyKey,
-): CallResult | 'new' | 'expired' {
+): CallAnswer | 'new' | 'expired' {
   const session = sessions.findLast(({ id }) => id === key.session)
   if (session === undefined) return key.session <= evicted ? 'expired' : 'new'
   const stored = session.results.find(({ sequence }) => sequence === key.sequence)
@@ -25,7 +25,7 @@ export function lookUpResult(
 export function addResult(
   table: SessionTable,
   key: IdempotencyKey,
-  result: CallResult | undefined,
+  result: CallAnswer | undefined,
   { sessionBytes }: DurableLimits,
   spareBytes = 0,
 ): SessionTable {
@@ -51,7 +51,7 @@ export function evict(table: SessionTable, maxSessions: number): SessionTable {
 function addToSession(
   known: Session | undefined,
   key: IdempotencyKey,
-  result: CallResult | undefined,
+  result: CallAnswer | undefined,
 ): Session {
   const bytes = result === undefined ? 0 : resultBytes(result)
   const all = [...(known?.results ?? []), { sequence: key.sequence, result, bytes }]
@@ -60,15 +60,14 @@ function addToSession(
     ackedBelow = Math.max(ackedBelow, Math.min(...all.map(({ sequence }) => sequence)) + 1)
   }
   const results = all.filter(({ sequence }) => sequence >= ackedBelow)
-  return { id: key.session, ackedBelow, results }
+  return { id: key.session, ackedBelow, results, last: known?.last }
 }
 
-export const resultBytes = (result: CallResult): number =>
-  utf8Length(
-    result.type === 'returned'
-      ? result.reply
-      : result.name + result.message + (result.code ?? '') + (result.data ?? ''),
-  )
+export function resultBytes(result: CallAnswer): number {
+  if (result.type === 'deferred') return 0
+  if (result.type === 'returned') return utf8Length(result.reply)
+  return utf8Length(result.name + result.message + (result.code ?? '') + (result.data ?? ''))
+}
 
 /** Drops the oldest replies but keeps their sequence numbers, so that other calls are unaffected. */
 function dropReplies(sessions: readonly Session[], maxBytes: number): readonly Session[] {

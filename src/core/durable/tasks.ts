@@ -5,9 +5,9 @@
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import { isFormer } from './deletion.ts'
 import { deadLetterRow, queueRow, taskRow } from './keys.ts'
-import { type ActorRecord, type Task, taskRecord } from './record.ts'
+import type { DurableLimits } from './limits.ts'
+import { type ActorRecord, isFormer, type Task, taskRecord } from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
@@ -16,10 +16,6 @@ export interface TaskRows {
   get(key: KeyText): Bytes | undefined
   set(key: KeyText, value: Bytes | undefined): void
 }
-
-/** The names under which `inspect` shows these rows. */
-export const TASKS = '$tasks'
-export const DEAD_LETTERS = '$dead-letters'
 
 /** The queue of all tasks other than effects. */
 export const HANDLER_QUEUE = ''
@@ -164,3 +160,11 @@ export function retryDelayMs(
   const delayMs = Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(made - 1, 40))
   return delayMs - random(Math.floor(delayMs / 2) + 1)
 }
+
+/** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
+export const MAX_WAIT_FACTOR = 30
+
+export const waitUntilMs = (
+  sinceMs: number,
+  { nowMs, limits: { retryMs } }: { readonly nowMs: number; readonly limits: DurableLimits },
+): number => nowMs + Math.min(MAX_WAIT_FACTOR * retryMs, Math.max(retryMs, nowMs - sinceMs))

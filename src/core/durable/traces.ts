@@ -3,7 +3,8 @@
  * checked, so that sampling never makes it fail.
  */
 
-import { MAX_SEND_BYTES } from './limits.ts'
+import { withoutInput } from './large-messages.ts'
+import { isLarge, MAX_SEND_BYTES } from './limits.ts'
 import { type ActorRecord, type Send, sumBytes } from './record.ts'
 import { readTask, replaceTask, type TaskRows } from './tasks.ts'
 
@@ -21,7 +22,8 @@ interface Started {
 /** A reply needs no context, because its requester's task has one. */
 export function tracedSends(sends: readonly Send[], trace: string): Send[] {
   const bytes = trace.length + FIELD_BYTES
-  let left = Math.min(MAX_TRACED, Math.floor((MAX_SEND_BYTES - sumBytes(sends)) / bytes))
+  const inline = sends.map((send) => (isLarge(send.input) ? withoutInput(send, 0) : send))
+  let left = Math.min(MAX_TRACED, Math.floor((MAX_SEND_BYTES - sumBytes(inline)) / bytes))
   return sends.map((send) =>
     send.handler !== '' && left-- > 0 ? { ...send, trace, bytes: send.bytes + bytes } : send,
   )

@@ -1,7 +1,7 @@
 /** The domain types of durable actors. Inputs, replies and states are JSON text. */
 
 import type { Result } from '../../base/result.ts'
-import type { IdempotencyKey } from '../flaredb/region/types.ts'
+import type { IdempotencyKey, Timestamp } from '../flaredb/region/types.ts'
 
 export interface ActorId {
   readonly kind: string
@@ -19,6 +19,25 @@ export interface ActorCall {
   readonly idempotencyKey?: string | undefined
   /** The caller's span, as a W3C header. */
   readonly traceparent?: string | undefined
+  /** Without it, the call may pass the other calls of its client. */
+  readonly order?: CallOrder | undefined
+  /** The ID of this call's wait. The request then only gives that up, and never runs the handler. */
+  readonly withdraws?: string | undefined
+}
+
+/** Where a call stands among its client's calls to the actor. A repeated call has a new place, and its old `id`. */
+export interface CallOrder {
+  readonly session: Timestamp
+  readonly sequence: number
+  /** For each handler, the latest earlier call that is open, and the latest that was given up and not passed yet. */
+  readonly earlier: readonly EarlierCall[]
+}
+
+/** It names its handler, because a client does not know which are queries, and those hold back nothing. */
+export interface EarlierCall {
+  readonly handler: string
+  readonly sequence: number
+  readonly isGivenUp: boolean
 }
 
 /** A user of your application, as the token of its identity provider says. */
@@ -101,12 +120,17 @@ export type CallResult =
   /** The handler threw, or left a state that does not match its schema. Nothing has changed. */
   | ({ readonly type: 'threw' } & Exception)
 
+/** The handler has returned, but has deferred its reply. `wait` is the ID by which the client gets that. */
+export type Deferred = { readonly type: 'deferred'; readonly wait: string }
+
+export type CallAnswer = CallResult | Deferred
+
 /** How an attempt of an effect has ended. */
 export type AttemptResult =
   | CallResult
   | { readonly type: 'invalid-output'; readonly message: string }
 
-/** Why a call has no result. It may have been applied only after `undetermined`. */
+/** Why a call has no result. Its handler may have run only after `undetermined` and `withdrawn`. */
 export type ActorErrorCode =
   /** No node that could serve the call was reached before the deadline. */
   | 'unavailable'
@@ -128,6 +152,10 @@ export type ActorErrorCode =
   | 'fell-behind'
   /** The kind's `authorize` does not admit this end user. */
   | 'denied'
+  /** An earlier call of this client has not been applied yet. */
+  | 'early'
+  /** The handler has deferred its reply, and the wait for that was given up. */
+  | 'withdrawn'
 
 export interface ActorProblem {
   readonly code: ActorErrorCode

@@ -8,7 +8,7 @@ import type { DurableActor } from '../../actors/durable/definition.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
-import { addedRole, additionInKind, additionInSource } from '../deploy/additions.ts'
+import { additionInKind, additionInSource, latestAdditionInKind } from '../deploy/additions.ts'
 import {
   addBundle,
   type Bundle,
@@ -58,10 +58,11 @@ export async function describeCode(code: Code): Promise<Description> {
     await setImmediate()
     const imported = code.deployed && additionInSource(sourceOf(code.deployed.bundle.bytes))
     const addition = deployed.map(additionInKind).find(Boolean) ?? imported
+    const latestAddition = deployed.map(latestAdditionInKind).find(Boolean)
     return {
       configured: JSON.stringify(configured.map(manifestOf)),
       deployed: JSON.stringify(
-        deployed.map((actor) => ({ ...manifestOf(actor), role: addedRole(actor), addition })),
+        deployed.map((actor) => ({ ...manifestOf(actor), addition, latestAddition })),
       ),
     }
   } catch (error) {

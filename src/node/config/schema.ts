@@ -328,7 +328,7 @@ const users = z
     connections: integer(2, 1_000_000)
       .default(128)
       .describe(
-        'Open sockets, connections, subscriptions, watches and streams per user on each thread',
+        'Open sockets, connections, subscriptions, watches, streams and waiting calls per user on each thread',
       ),
   })
   .describe("The identity provider of the end users, whom a kind's authorize function may admit")

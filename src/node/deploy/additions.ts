@@ -4,7 +4,6 @@
  */
 
 import type { DurableActor } from '../../actors/durable/definition.ts'
-import { inferRole } from '../../core/durable/inferred-role.ts'
 
 const ADDED_NAME = '(bytes|parseJson|strictJson|stringifyJson)'
 /** Both as esbuild prints them. */
@@ -24,15 +23,13 @@ export function additionInSource(source: string): string | undefined {
 
 export function additionInKind(actor: DurableActor): string | undefined {
   const { kind, addedOption, handlers } = actor
-  if (actor.role === 'workflow') return `the workflow ${kind}`
   if (addedOption !== undefined) return `the option ${addedOption} of ${kind}`
   const streaming = Object.values(handlers).find(({ effect }) => effect?.chunk !== undefined)
   return streaming?.effect && `the option chunk of ${streaming.effect.name}`
 }
 
-/**
- * The role in a deployment's manifest. All nodes must report the same text, so it is left out where a node of 0.3.0
- * loads the kind too, and the catalog infers the same.
- */
-export const addedRole = (actor: DurableActor) =>
-  actor.addedOption === 'role' || actor.role !== inferRole(actor) ? actor.role : undefined
+/** What Plasma 0.3.0 rejects. The functions above are for 0.2.0. */
+export function latestAdditionInKind({ kind, role, latestOption }: DurableActor) {
+  if (role !== undefined) return `the ${role} ${kind}, which is built with a later release`
+  return latestOption && `the option ${latestOption} of ${kind}`
+}

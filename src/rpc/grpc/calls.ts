@@ -91,11 +91,15 @@ const CODE_NAMES: Readonly<Record<CodeNumber, string>> = {
 
 const handledNames = new Map<string, string[]>()
 
-export function countStarted(context: CallContext, method: Method): void {
+export function countStarted(context: Pick<CallContext, 'meter'>, method: Method): void {
   context.meter.count(method.startedMetric)
 }
 
-export function countHandled(context: CallContext, method: Method, code: CodeNumber): void {
+export function countHandled(
+  context: Pick<CallContext, 'meter'>,
+  method: Method,
+  code: CodeNumber,
+): void {
   let names = handledNames.get(method.labels)
   if (!names) {
     names = []
@@ -152,6 +156,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   requestBytes = 0
   isAdmitted = false
   releasesRequest = false
+  onClosed: Call['onClosed']
   trace: CallTrace | undefined
   readonly #startMs = performance.now()
   readonly #context: CallContext
@@ -368,6 +373,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     const nowMs = performance.now()
     const durationMs = nowMs - this.#startMs
     this.#context.onCompleted({ method: this.method, code, durationMs, trace: this.trace }, nowMs)
+    this.onClosed?.()
   }
 }
 

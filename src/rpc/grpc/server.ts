@@ -110,7 +110,7 @@ function reject(stream: TransportStream, response: HeaderFields): StreamReceiver
 }
 
 /** The HTTP response to a request that is not gRPC. */
-function checkHttpRequest(fields: HeaderFields): HeaderFields | undefined {
+export function checkHttpRequest(fields: HeaderFields): HeaderFields | undefined {
   if (fields[':method'] !== 'POST') return NOT_POST
   const type = fields['content-type']
   if (type === 'application/grpc') return undefined

@@ -60,6 +60,8 @@ export interface Call {
   readonly caller: unknown
   /** The client has canceled the call, or its deadline has passed. */
   readonly isClosed: boolean
+  /** Set by a handler that must know when the call has ended. */
+  onClosed?: (() => void) | undefined
   /** The encoded size of the request message. */
   readonly requestBytes: number
   /**

@@ -1,15 +1,14 @@
 /**
  * The JSON gateway: serves gRPC methods over HTTP, by a table of routes. It only translates; the calls
- * run in a gRPC server, behind its interceptors. etcd's gateway, IAM's REST API and the actors' HTTP API
- * are such tables.
+ * run in a gRPC server, behind its interceptors. etcd's gateway and IAM's REST API are such tables.
  */
 
 import { Status } from '../grpc/status.ts'
-import { type HttpResponse, text } from '../http.ts'
-import { DISCARD, type StreamReceiver, type TransportStream } from '../transport.ts'
+import { text } from '../http.ts'
+import type { StreamReceiver, TransportStream } from '../transport.ts'
 import { TurnBudget } from '../turn-budget.ts'
 import { JsonCall, type JsonCallContext } from './call.ts'
-import { headersOf, type JsonApi, type JsonRoute, respond } from './route.ts'
+import { type JsonApi, type JsonRoute, reject, respond } from './route.ts'
 
 export interface JsonGatewayOptions extends Omit<JsonCallContext, 'budget'> {
   /** Matches the start of the gateway's paths. */
@@ -102,15 +101,7 @@ export class JsonGateway {
 function idOf({ path: pattern }: JsonRoute, path: string): string | undefined {
   const star = pattern.indexOf('*')
   if (star < 0) return path === pattern ? '' : undefined
-  const last = pattern.lastIndexOf('*')
-  const [start, end] = [pattern.slice(0, star), pattern.slice(last + 1)]
+  const [start, end] = [pattern.slice(0, star), pattern.slice(star + 1)]
   const isMatch = path.length >= pattern.length && path.startsWith(start) && path.endsWith(end)
-  const id = path.slice(star, path.length - end.length)
-  return isMatch && id.slice(1, -1).includes(pattern.slice(star + 1, last)) ? id : undefined
-}
-
-function reject(stream: TransportStream, response: HttpResponse): StreamReceiver {
-  if (stream.fields[':method'] === 'HEAD') stream.sendTrailersOnly(headersOf(response))
-  else respond(stream, response)
-  return DISCARD
+  return isMatch ? path.slice(star, path.length - end.length) : undefined
 }

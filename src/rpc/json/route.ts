@@ -3,7 +3,8 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { OK_TRAILERS, type Status } from '../grpc/status.ts'
 import type { HttpResponse } from '../http.ts'
-import type { HeaderFields, TransportStream } from '../transport.ts'
+import type { HeaderFields, StreamReceiver, TransportStream } from '../transport.ts'
+import { DISCARD } from '../transport.ts'
 import type { TurnBudget } from '../turn-budget.ts'
 
 export interface JsonApi {
@@ -16,7 +17,7 @@ export interface JsonApi {
 
 export interface JsonRoute {
   readonly verb: string
-  /** After the gateway's prefix. Up to two `*` each match any text that is not empty. The first route that matches is taken. */
+  /** After the gateway's prefix. One `*` may match any text that is not empty. The first route that matches is taken. */
   readonly path: string
   /** The gRPC method, such as `iam.v1.IamAdmin/List`. */
   readonly rpc: string
@@ -34,7 +35,7 @@ export interface JsonRoute {
 }
 
 export interface RoutedRequest {
-  /** The text from the route's first `*` to its last, not decoded, or empty. */
+  /** The text that the route's `*` has matched, not decoded, or empty. */
   readonly id: string
   /** Including `:path`, which has the query. */
   readonly headers: HeaderFields
@@ -75,4 +76,11 @@ export function respond(stream: TransportStream, response: HttpResponse): void {
   const body = Buffer.from(response.body)
   const headers = { ...headersOf(response), 'content-length': String(body.length) }
   stream.sendResponse(headers, body, OK_TRAILERS)
+}
+
+/** Answers a request without reading it. */
+export function reject(stream: TransportStream, response: HttpResponse): StreamReceiver {
+  if (stream.fields[':method'] === 'HEAD') stream.sendTrailersOnly(headersOf(response))
+  else respond(stream, response)
+  return DISCARD
 }

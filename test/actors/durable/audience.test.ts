@@ -4,12 +4,14 @@ import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import type { Attachment } from '../../../src/api/durable/attachments.ts'
-import { type ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
+import type { ClientCall } from '../../../src/api/durable/requests.ts'
+import { DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../../src/base/json.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
 import { probe, room, vault } from '../../support/room-actors.ts'
+import { subscribeThrough } from '../../support/subscriber.ts'
 
 const ACTOR = { kind: 'room', key: 'ada' }
 
@@ -58,14 +60,10 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
   }
   async function subscribe(user: string): Promise<unknown[]> {
     const got: unknown[] = []
-    routerOf(near).subscribe({ ...ACTOR, after: 0, user: userOf(user) }, (opened) => {
-      const read = (): void =>
-        (opened.ok ? opened.value : assert.fail()).read((page) => {
-          if (!page.ok) return void got.push(page.problem.code)
-          got.push(...page.value.events.map(({ data }) => parseJson(data)))
-          read()
-        })
-      read()
+    const identity = { user: userOf(user) }
+    subscribeThrough(routerOf(near), { ...ACTOR, after: 0 }, identity, {
+      onPage: ({ events }) => got.push(...events.map(({ data }) => parseJson(data))),
+      onEnd: (code) => got.push(code),
     })
     await advance()
     return got

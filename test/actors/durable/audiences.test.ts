@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { NOT_READY } from '../../../src/actors/durable/host/region-client.ts'
 import { handler, query, z } from '../../../src/actors/index.ts'
-import { hasConnections } from '../../../src/core/durable/connections.ts'
+import { connectionRows } from '../../../src/core/durable/connections.ts'
 import { MAX_RUNS } from '../../../src/core/durable/limits.ts'
 import { AudienceHost, ROOM, requestOf } from '../../support/audience-host.ts'
 import { jsonOf, times } from '../../support/one-handler.ts'
@@ -85,7 +85,7 @@ test('whatever has happened, all memory is free and each connection has ended on
         [host.memberBudget.bytes, host.pushBudget.bytes, host.audiences.size],
         [0, 0, 0],
       )
-      assert.ok(!hasConnections(host.actor().record))
+      assert.equal(connectionRows.count(host.actor().record), 0)
     }),
     { numRuns: 60 },
   )
@@ -173,8 +173,8 @@ test('after a failure, a connection is removed without its handler', () => {
   host.runJob(NOT_READY)
   host.advance(RETRY_MS)
   assert.deepEqual(
-    [logOf(host), hasConnections(host.actor().record), host.actor().record.tasks],
-    ['+ada', false, 1],
+    [logOf(host), connectionRows.count(host.actor().record), host.actor().record.tasks],
+    ['+ada', 0, 1],
   )
 })
 
@@ -303,18 +303,18 @@ test('a broadcast reaches only connections that were there when it was sent, and
   ])
 })
 
-test('a subscriber learns the last event, and is not set back by an earlier commit', () => {
+test('a subscriber gets the new events, and is not set back by an earlier commit', () => {
   const host = withGuest([requestOf('subscribe', 'ada'), requestOf('subscribe', 'bob')])
   host.call('write', 'no event')
   assert.deepEqual(host.settle(), [])
   host.call('say', 'x')
-  assert.deepEqual(host.settle().sort(), ['1 value 2', '2 value 2'])
+  assert.deepEqual(host.settle().sort(), ['1 events [2]', '2 events [2]'])
   host.call('share', ['bob'])
   host.runJob()
   host.call('say', 'x')
   host.jobs.reverse()
   times(2, () => host.runJob())
-  assert.deepEqual(host.settle().sort(), ['1 value 4', '2 value 4'])
+  assert.deepEqual(host.settle(), ['1 events [3]', '2 events [3]', '1 events [4]', '2 events [4]'])
 })
 
 test('a watch follows each change of the state, the rows and the events, and nothing else', () => {

@@ -19,6 +19,7 @@ import type { RowWrites } from '../../../src/core/durable/batch.ts'
 import type { ActorCall } from '../../../src/core/durable/types.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
+import { browserOf } from '../../support/world-browser.ts'
 
 const step = defineEffect({
   name: 'step',
@@ -34,6 +35,7 @@ const subject: DurableActor = defineDurableActor({
   state: z.object({ count: z.int().default(0) }),
   collections: { rows: collection(z.int()) },
   events: { done: z.int() },
+  authorize: () => true,
   timers: { ring: (state) => void state.count++ },
   handlers: {
     call: handler(z.void(), (state) => ++state.count),
@@ -48,6 +50,9 @@ const subject: DurableActor = defineDurableActor({
     }),
     effect: handler(z.void(), (_, __, { run }) => void run(step, 1, { onResult: 'next' })),
     chain: handler(z.void(), (_, __, { run }) => void run(step, 10, { onResult: 'next' })),
+    touch: handler(z.string(), (_, key, { collections: { rows } }) =>
+      rows.put(key, (rows.get(key) ?? 0) + 1),
+    ),
     page: handler(z.void(), () => 'x'.repeat(1000)),
     fill: handler(z.void(), (state, _, { collections }) => {
       collections.rows.put(`${state.count++}`, 1)
@@ -151,6 +156,43 @@ for (const key of ['new', 'old']) {
     }
   })
 }
+
+test("a browser's call costs what a program's does, however many it has made", async (t) => {
+  const world = new DurableWorld({ nodes: 1, actors: [subject] })
+  const browser = await browserOf(world, [subject], 'ada')
+  const program = clientOf(world, await world.newCall('subject/any', 'call'))
+  const calls = [
+    () => program('a', 'page'),
+    () => world.cluster.resolve(browser.call('subject', 'b', 'page')),
+  ]
+  for (const call of calls) for (let i = 0; i < 20; i++) await call()
+  const take = countCosts(t)
+  const loads = t.mock.method(RegionClient.prototype, 'get')
+  for (const call of calls) {
+    await call()
+    const costs = take()
+    assert.ok(
+      costs.every((cost, i) => cost <= ([1, 0, 2, 1300][i] as number)),
+      `it costs ${costs}`,
+    )
+  }
+  assert.equal(loads.mock.callCount(), 0)
+  assert.equal(await world.rowsOf('subject/b'), '')
+})
+
+test("a browser's ordered calls share a commit, also if they wait for rows", async (t) => {
+  const world = new DurableWorld({ nodes: 1, actors: [subject] })
+  await world.call('subject/a', 'fill')
+  await world.restartAll()
+  const browser = await browserOf(world, [subject], 'ada')
+  await world.cluster.resolve(browser.call('subject', 'a', 'call'))
+  const take = countCosts(t)
+  const loads = t.mock.method(RegionClient.prototype, 'get')
+  const calls = Array.from({ length: 40 }, (_, i) => browser.call('subject', 'a', 'touch', `${i}`))
+  await world.cluster.resolve(Promise.all(calls))
+  const [commits = 0] = take()
+  assert.ok(commits <= 2 && loads.mock.callCount() <= 2, `${commits} ${loads.mock.callCount()}`)
+})
 
 test('a history adds one row to a call, and an index two if its value changes', async (t) => {
   const define = (kind: string, options: object): DurableActor =>

@@ -13,13 +13,15 @@ import {
 } from 'plasma-cluster/actors'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
-import { type ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
+import type { ClientCall } from '../../../src/api/durable/requests.ts'
+import { DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import type { ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
+import { subscribeThrough } from '../../support/subscriber.ts'
 
 const SECRET = 'db-7.internal'
 const userOf = (id: string) => ({ id, claims: '{}' })
@@ -149,13 +151,10 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
 
   function subscribe(user: string, key: string): string[] {
     const got: string[] = []
-    router.subscribe({ kind: 'room', key, user: userOf(user) }, (opened) => {
-      const read = (): void =>
-        (opened.ok ? opened.value : assert.fail()).read((page) => {
-          got.push(...(page.ok ? page.value.events.map(({ data }) => data) : [page.problem.code]))
-          if (page.ok) read()
-        })
-      read()
+    const identity = { user: userOf(user) }
+    subscribeThrough(router, { kind: 'room', key }, identity, {
+      onPage: ({ events }) => got.push(...events.map(({ data }) => data)),
+      onEnd: (code) => got.push(code),
     })
     return got
   }

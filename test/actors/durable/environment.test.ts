@@ -18,11 +18,12 @@ import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { collection, defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
-import { deferredKey, deferredValue } from '../../../src/core/durable/deferred.ts'
+import { deferredKey } from '../../../src/core/durable/deferred.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, MAX_RUNS } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
-import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import { OWN_VERSION } from '../../../src/core/durable/own-collections.ts'
+import { type ActorRecord, NEW_RECORD, rowRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
 import { unused } from '../../support/unused.ts'
 import { KIB, recordingTracer, TimedContext, times } from './scripted-host.ts'
@@ -373,8 +374,9 @@ test('a sweep deletes 224 rows per commit, and waits while the outbox has no spa
   assert.deepEqual([step(actor), actor.record], [0, record])
   actor.rows.takeMisses()
   const requester = { kind: 'k', key: 'b', id: 1, number: 1 }
-  actor.rows.load(range.from + deferredKey(requester), deferredValue(requester))
-  times(300, (n) => actor.rows.load(`${range.from}${n}`, EMPTY))
+  const value = rowRecord.encode({ version: OWN_VERSION, json: JSON.stringify(requester) })
+  actor.rows.load(range.from + deferredKey(requester), value)
+  times(300, (n) => actor.rows.load(`${range.from}z${n}`, EMPTY))
   actor.rows.markComplete(range)
   actor.record = enqueue(record, [newSend(requester, 'h', '', 0)], 0)
   assert.equal(step(actor), 0)

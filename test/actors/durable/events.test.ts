@@ -7,7 +7,9 @@ import { defineDurableActor, handler, query, z } from '../../../src/actors/index
 import { DurableRouter } from '../../../src/api/durable/router.ts'
 import { Reader } from '../../../src/api/flaredb/router/reader.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
+import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
+import { type Subscriber, subscribeThrough } from '../../support/subscriber.ts'
 
 const room = defineDurableActor({
   kind: 'room',
@@ -52,22 +54,25 @@ function setUp(options: Partial<DurableWorldOptions> = {}) {
     })
   /** It stops reading after `pages`, until `read` is called. */
   function subscribe(router: DurableRouter, key: string, from?: number | Start, pages = Infinity) {
-    const seen = { numbers: [] as number[], problem: '', read() {}, close() {} }
+    const seen = { numbers: [] as number[], problem: '' }
     const start = typeof from === 'object' ? from : { after: from }
-    router.subscribe({ kind: 'room', key, ...start }, (opened) => {
-      assert.ok(opened.ok)
-      seen.close = opened.value.close
-      seen.read = () =>
-        opened.value.read((page) => {
-          if (!page.ok) seen.problem = page.problem.code
-          for (const { number, data } of page.ok ? page.value.events : []) {
-            seen.numbers.push([`{"n":${number}}`, '"counted"'].includes(data) ? number : -1)
-          }
-          if (page.ok && --pages !== 0) seen.read()
-        })
-      seen.read()
-    })
-    return seen
+    const subscriber: Subscriber = {
+      onPage({ events }) {
+        for (const { number, data } of events) {
+          seen.numbers.push([`{"n":${number}}`, '"counted"'].includes(data) ? number : -1)
+        }
+        subscriber.isCongested = --pages === 0
+      },
+      onEnd(code) {
+        seen.problem = code
+      },
+    }
+    const attached = subscribeThrough(router, { kind: 'room', key, ...start }, {}, subscriber)
+    const read = (): void => {
+      subscriber.isCongested = false
+      attached.drained()
+    }
+    return Object.assign(seen, { read, close: () => attached.close() })
   }
   return { world, routerOf, subscribe, advance: (ms: number) => world.cluster.world.advance(ms) }
 }
@@ -212,11 +217,18 @@ test('subscribers that are catching up take turns with the others', async () => 
 test('large events are not read many times over', async (t) => {
   const { world, routerOf, subscribe, advance } = setUp()
   for (let i = 0; i < 10; i++) await world.call('room/a', 'shout')
-  const get = t.mock.method(Reader.prototype, 'get')
+  const { scan } = Reader.prototype
+  let rows = 0
+  const counted: typeof scan = function (this: Reader, request, done) {
+    scan.call(this, request, (page) => {
+      if (page.ok) rows += unpackRows(page.value.rows).length
+      done(page)
+    })
+  }
+  t.mock.method(Reader.prototype, 'scan', counted)
   const { numbers } = subscribe(routerOf(), 'a', 0)
   await advance(1000)
-  const rows = get.mock.calls.flatMap((call) => call.arguments[0]).length
-  assert.ok(numbers.length === 40 && rows < 3 * 40, `${numbers.length} ${rows}`)
+  assert.ok(numbers.length === 40 && rows >= 40 && rows < 3 * 40, `${numbers.length} ${rows}`)
 })
 
 test('idle subscribers share one long poll, which ends with the last of them', async () => {
@@ -235,12 +247,12 @@ test('idle subscribers share one long poll, which ends with the last of them', a
   await advance(1000)
   requests.length = 0
   await advance(20_000)
-  assert.deepEqual(requests.splice(0), Array(4).fill('await-events'))
+  assert.deepEqual(requests.splice(0), Array(8).fill('await-pushes'))
   await world.call('room/500', 'say', 1)
   await advance(50)
   assert.deepEqual(subscribers.at(-1)?.numbers, [1])
   for (const { close } of subscribers) close()
   requests.length = 0
   await advance(20_000)
-  assert.deepEqual(requests, [])
+  assert.deepEqual(requests, ['change-attachments'])
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RunNotes } from '../../../src/actors/durable/code/run-notes.ts'
-import { declareDurableActor, resultHandler, z } from '../../../src/actors/index.ts'
+import { declareDurableActor, type Requester, resultHandler, z } from '../../../src/actors/index.ts'
 import { eventRecord } from '../../../src/core/durable/record.ts'
 import type { InvocationResult } from '../../../src/core/durable/run.ts'
 import { readTask } from '../../../src/core/durable/tasks.ts'
@@ -26,6 +26,7 @@ const REQUEST = {
   caller: { actor: { kind: 'peer', key: 'p' } },
 } as const
 const UPGRADING = { services: { isUpgrading: true } }
+const BEFORE_0_4 = { services: { isBefore0_4: true } }
 const [WORKED, REPLIED] = [{ onResult: 'worked' }, { onResult: 'replied' }]
 
 const verdict = (body: Body, options?: RunOptions) => verdictOf(openActor().run(body, options))
@@ -41,13 +42,12 @@ type Limit = readonly [
   RunOptions?,
 ]
 
-/** Sends messages that count this many bytes together. Each counts 65 besides its input. */
+/** Sends messages that count this many bytes together. Each counts 65 besides its input, which is too small for a row. */
 const sendBytes =
   (bytes: number): Body =>
   ({ send }) => {
-    const count = Math.floor(bytes / 50_000)
-    times(count, () => send(peer, 'p').take(jsonOf(50_000 - 65)))
-    send(peer, 'p').take(jsonOf((bytes % 50_000) - 65))
+    times(Math.floor(bytes / 4000), () => send(peer, 'p').take(jsonOf(4000 - 65)))
+    send(peer, 'p').take(jsonOf((bytes % 4000) - 65))
   }
 const sendCount =
   (count: number): Body =>
@@ -63,18 +63,46 @@ const LIMITS: readonly Limit[] = [
     /finalize/,
     UPGRADING,
   ],
-  ["a request's reply", 64 * KIB, (n) => () => jsonOf(n), /between actors/, REQUEST],
-  ['a deferred reply', 64 * KIB, (n) => (c) => c.reply(REQUESTER, jsonOf(n)), /between actors/],
+  ["a request's reply", KIB * KIB, (n) => () => jsonOf(n), /the reply has/, REQUEST],
+  [
+    "a request's reply before an upgrade is finalized",
+    64 * KIB,
+    (n) => () => jsonOf(n),
+    /finalize/,
+    { ...REQUEST, ...BEFORE_0_4 },
+  ],
+  ['a deferred reply', KIB * KIB, (n) => (c) => c.reply(REQUESTER, jsonOf(n)), /the reply has/],
+  [
+    'a deferred reply before an upgrade is finalized',
+    64 * KIB,
+    (n) => (c) => c.reply(REQUESTER, jsonOf(n)),
+    /finalize/,
+    BEFORE_0_4,
+  ],
   [
     "a message's input",
+    KIB * KIB,
+    (n) => (c) => c.send(peer, 'p').take(jsonOf(n)),
+    /the input has/,
+  ],
+  [
+    "a message's input before an upgrade is finalized",
     64 * KIB,
     (n) => (c) => c.send(peer, 'p').take(jsonOf(n)),
-    /between actors/,
+    /finalize/,
+    BEFORE_0_4,
   ],
   ['the number of messages', 1024, sendCount, /at most 1024 messages/],
   ['the number of messages beside a reply', 1023, sendCount, /at most 1024 messages/, REQUEST],
   ['the size of all messages', 192 * KIB, sendBytes, /196608 bytes/],
-  ['the size of the messages beside a reply', 127 * KIB, sendBytes, /196608 bytes/, REQUEST],
+  ['the size of the messages beside a reply', 187 * KIB, sendBytes, /196608 bytes/, REQUEST],
+  [
+    'the size of the messages beside a reply before an upgrade is finalized',
+    127 * KIB,
+    sendBytes,
+    /196608 bytes/,
+    { ...REQUEST, ...BEFORE_0_4 },
+  ],
   ["an effect's input", KIB * KIB, (n) => (c) => c.run(work, jsonOf(n), WORKED), /the input has/],
   [
     "an effect's input before an upgrade is finalized",
@@ -193,8 +221,7 @@ test('a method rejects invalid arguments, and says what it needs', () => {
     { cron: '2030-01-01T00:00:00' },
   ]
   const cases: (readonly [Body, RegExp, RunOptions?])[] = [
-    [(c) => c.defer(), /an actor must request it/],
-    [(c) => c.defer(), /an actor must request it/, { ...REQUEST, source: 'message' }],
+    [(c) => c.defer(), /must be called or requested/, { ...REQUEST, source: 'message' }],
     [(c) => [c.defer(), c.defer()], /deferred its reply already/, REQUEST],
     [(c) => c.reply(undefined, 1), /what defer has returned/],
     [(c) => c.probe({}, REPLIED), /what defer has returned/],
@@ -310,27 +337,30 @@ test('events and broadcasts have only what their schema lets through', () => {
 
 test('a deferred request has a row until it gets its reply or its error', () => {
   const { run, active } = openActor()
-  const deferred = [1, 2].map(() => returned(run((c) => c.defer(), REQUEST)))
-  const [first, second] = deferred.map(({ reply }) => JSON.parse(reply))
-  assert.deepEqual(
-    [deferred[0]?.isDeferred, second],
-    [true, { ...REQUESTER, number: first.number + 1 }],
-  )
+  const defer = (task: number): Requester => {
+    let requester: Requester | undefined
+    const { deferred } = returned(run((c) => (requester = c.defer()), { ...REQUEST, task }))
+    assert.deepEqual(deferred, requester)
+    return requester ?? assert.fail()
+  }
+  const [first, second] = [defer(5), defer(6)]
+  assert.deepEqual(second, { ...REQUESTER, id: 6, number: first.number + 1 })
   assert.equal(active.record.collections[0]?.count, 2)
-  const { sends, isDeferred } = returned(
-    run(({ reply }) => {
-      reply(first, 7)
-      reply({ ...second, id: 1 }, new Error('no'))
-    }),
+  const { sends, deferred, reply } = returned(
+    run(({ reply }) => [reply(first, 7), reply(second, new Error('no'))]),
   )
   assert.deepEqual(
     sends.map(({ task, input }) => [task, JSON.parse(input)]),
     [
       [5, { ok: true, value: 7 }],
-      [1, { ok: false, error: { reason: 'threw', message: 'no', isUndetermined: false } }],
+      [6, { ok: false, error: { reason: 'threw', message: 'no', isUndetermined: false } }],
     ],
   )
-  assert.deepEqual([isDeferred, active.record.collections[0]?.count], [false, 0])
+  assert.deepEqual(
+    [deferred, reply, active.record.collections[0]?.count],
+    [undefined, '[true,true]', 0],
+  )
+  assert.equal(returned(run(({ reply }) => reply(first, 7))).reply, 'false')
 })
 
 test('a cancelled task gets one result, which says whether the work may take place', () => {

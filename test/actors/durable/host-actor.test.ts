@@ -21,6 +21,7 @@ import {
   NEW_RECORD,
   numberRecord,
 } from '../../../src/core/durable/record.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { initialRoster } from '../../../src/core/membership/roster.ts'
 import type { Actor } from '../../../src/runtime/index.ts'
 import { UNUSED_DEPS } from '../../support/node-deps.ts'
@@ -169,25 +170,23 @@ test('a host is opened again after 50 ms if it is stale or its header cannot be 
   assert.deepEqual([serves(), open(descriptorOf(), 2)], [false, [true]])
 })
 
-test('a call that has not started, and a poll, are answered 500 ms before their request times out', () => {
+test('a call that has not started is answered 500 ms before its request times out, and a poll sooner', () => {
   const { context, region, handlers, id, ask, open, call } = setUp()
   const waitMs = NODE_OPTIONS.limits.requestTimeoutMs - 500
-  const poll = {
-    kind: 'await-events',
-    region: id,
-    after: { host: 0, position: 0 },
-    waitMs: 60_000,
-  } as const
-  const awaitEvents = () => ask((caller) => handlers['await-events'](poll, caller))
+  const lease = { region: id, router: timestamp(1n), lease: 1 }
+  const first = { kind: 'change-attachments', ...lease, isFirst: true, changes: [] } as const
+  const poll = { kind: 'await-pushes', ...lease, waitMs: 60_000 } as const
+  const awaitPushes = () => ask((caller) => handlers['await-pushes'](poll, caller))
   open()
+  ask((caller) => handlers['change-attachments'](first, caller))
   region.faults = { get: 'held' }
-  const [answers, notices] = [call('k/a'), awaitEvents()]
+  const [answers, pushes] = [call('k/a'), awaitPushes()]
   context.advance(waitMs - 1)
   assert.deepEqual(answers, [])
   context.advance(1)
   region.faults = {}
-  assert.deepEqual([answers, call('k/a'), notices.length], [[[undefined]], returned('1'), 1])
-  const last = awaitEvents()
+  assert.deepEqual([answers, call('k/a'), pushes], [[[undefined]], returned('1'), [[]]])
+  const last = awaitPushes()
   open(descriptorOf(), 2)
   assert.deepEqual(last, [NOT_READY])
 })

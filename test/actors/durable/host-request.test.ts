@@ -8,7 +8,6 @@ import {
   type QueuedJob,
 } from '../../../src/actors/durable/host/active-actor.ts'
 import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
-import { EventNotices } from '../../../src/actors/durable/host/event-notices.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { HostRequest, type Item } from '../../../src/actors/durable/host/host-request.ts'
 import { loadRows } from '../../../src/actors/durable/host/loader.ts'
@@ -454,53 +453,4 @@ test('the replies to a request end at 2 MiB, not counting short ones or those of
   )
   size.add(next, 'x'.repeat(2 * KIB))
   assert.ok(!size.hasSpaceFor({}))
-})
-
-function setUpNotices() {
-  const context = new TimedContext()
-  const jobs: Job[] = []
-  context.random = () => 1
-  const notices = new EventNotices(context, (job) => jobs.push(job))
-  const host = 2 ** 26 + 1
-  const emit = (...rows: string[]) =>
-    notices.add(new Set(rows.map((row) => ({ row, record: NEW_RECORD, state: undefined }))))
-  const poll = (position: number, from = host) => {
-    const caller = recordingCaller()
-    notices.poll({ host: from, position }, 1000, caller)
-    return caller.answers
-  }
-  const reply = (position: number, rows?: string[]) => [
-    { next: { host, position }, notices: rows?.map((actor) => ({ actor, lastEvent: 0 })) },
-  ]
-  return { context, jobs, notices, emit, poll, reply }
-}
-
-test('a poll gets the notices after its position, or learns that it may have missed some', () => {
-  const { context, emit, poll, reply } = setUpNotices()
-  emit('before')
-  assert.deepEqual([poll(0), poll(1, 99)], [reply(1), reply(1)])
-  const waiting = poll(1)
-  emit()
-  emit('a', 'b')
-  emit('c')
-  assert.deepEqual([waiting, poll(2)], [reply(3, ['a', 'b']), reply(4, ['b', 'c'])])
-  const many = times(1023, String)
-  emit(...many)
-  assert.deepEqual([poll(2), poll(3)], [reply(1027), reply(1027, ['c', ...many])])
-  // They are kept for 10 s beyond the time of the last poll.
-  assert.deepEqual(context.delays, [11_000])
-  context.advance(11_000)
-  assert.deepEqual(poll(1026), reply(1027))
-})
-
-test('a poll hears that nothing has happened only from a host that still leads', () => {
-  const { context, jobs, notices, poll, reply } = setUpNotices()
-  const polls = times(3, () => poll(0))
-  context.advance(1000)
-  assert.deepEqual([polls.flat(), jobs[0]?.isQuery], [[], true])
-  jobs[0]?.done(undefined)
-  jobs[1]?.done(BUSY)
-  notices.close()
-  jobs[2]?.done(undefined)
-  assert.deepEqual(polls, [reply(0, []), [BUSY], [NOT_READY]])
 })

@@ -67,6 +67,8 @@ const peer: DurableActor = defineDurableActor({
 })
 
 const actors = [log, relay]
+/** The 40 first messages fill it. */
+const SMALL_OUTBOX = { outboxMessages: 8 }
 const codeOf = (outcome: ActorOutcome<unknown>) => (outcome.ok ? 'ok' : outcome.problem.code)
 const returned = (reply: string) => ({ ok: true, value: { type: 'returned', reply } })
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
@@ -239,7 +241,12 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
 })
 
 test('actors whose full outboxes wait for each other continue, also after a crash', async () => {
-  const world = new DurableWorld({ nodes: 1, actors: [peer], region: { splitBytes: 2 ** 30 } })
+  const world = new DurableWorld({
+    nodes: 1,
+    actors: [peer],
+    durable: SMALL_OUTBOX,
+    region: { splitBytes: 2 ** 30 },
+  })
   const { cluster } = world
   await world.sendAll([
     await world.newCall('peer/a', 'start', 'b'),
@@ -249,6 +256,7 @@ test('actors whose full outboxes wait for each other continue, also after a cras
   for (let ms = 0; (cluster.marks.get('durable.outbox-overflow') ?? 0) < 5 && ms < 9000; ms++) {
     await cluster.world.advance(1)
   }
+  assert.ok(cluster.marks.has('durable.outbox-overflow'))
   await world.restartAll()
   await cluster.world.advance(30_000)
   for (const each of ['a', 'b', 'self']) {
@@ -260,7 +268,7 @@ test('actors whose full outboxes wait for each other continue, also after a cras
 })
 
 test('actors that also fill their overflow rows set messages aside instead of waiting forever', async () => {
-  const durable = { overflowBytes: 100_000, retryMs: 100 }
+  const durable = { ...SMALL_OUTBOX, overflowBytes: 100_000, retryMs: 100 }
   const world = new DurableWorld({ nodes: 1, actors: [peer], durable })
   await world.call('peer/self', 'start', 'self')
   await world.cluster.world.advance(30_000)
@@ -285,7 +293,7 @@ test('a cycle of requests that fills the overflow rows ends with a result for ea
       answered: { of: z.string(), run: (state, { ok }) => state.results.push(ok) },
     },
   })
-  const durable = { overflowBytes: 100_000, retryMs: 100 }
+  const durable = { ...SMALL_OUTBOX, overflowBytes: 100_000, retryMs: 100 }
   const world = new DurableWorld({ nodes: 1, actors: [asker], durable })
   await world.sendAll([
     await world.newCall('asker/a', 'start', 'b'),

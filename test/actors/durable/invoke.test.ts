@@ -109,7 +109,8 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
     // @ts-expect-error: not a definition
     [(_, { send }) => send('sink', 's'), /result of defineDurableActor/],
     [(_, { send }) => times(1025, () => send(sink, 's').take('')), /at most 1024 messages/],
-    [(_, { send }) => times(4, () => send(sink, 's').take('x'.repeat(60_000))), /196608 bytes/],
+    [(_, { send }) => times(50, () => send(sink, 's').take('x'.repeat(4000))), /196608 bytes/],
+    [(_, { send }) => times(3, () => send(sink, 's').take('x'.repeat(1e6))), /write at most/],
     // @ts-expect-error: unknown timer
     [(_, { setTimer }) => setTimer('other', 1), /no timer other/],
     [(_, { setTimer }) => setTimer('ring', Number.NaN), /delay of timer ring is NaN/],

@@ -22,7 +22,7 @@ import { DurableWorld } from '../../support/durable-world.ts'
 /** With its quotes, such a string has 1 MiB. */
 const MAX = 2 ** 20 - 2
 /** About all that one handler may write and send. */
-const MOST = { rows: [MAX, 261_000], reply: MAX, message: 65_000 }
+const MOST = { rows: [MAX, 261_000], reply: MAX, message: 4000, messages: 48 }
 const text = (length: number): string => 'x'.repeat(length)
 
 const produce = defineEffect({
@@ -39,6 +39,7 @@ const lengths = z
     input: z.int(),
     output: z.int(),
     message: z.int(),
+    messages: z.int(),
   })
   .partial()
 
@@ -47,12 +48,13 @@ const sizes = defineDurableActor({
   state: z.object({ padding: z.string().default(''), result: z.string().default('') }),
   collections: { rows: collection(z.string()) },
   handlers: {
-    make: handler(lengths, (state, { rows = [], reply = 0, input, output, message }, context) => {
+    make: handler(lengths, (state, wanted, context) => {
+      const { rows = [], reply = 0, input, output, message, messages = 1 } = wanted
       state.padding = text(260_000)
       for (const [i, length] of rows.entries()) context.collections.rows.put(`${i}`, text(length))
       if (input ?? output)
         context.run(produce, [output ?? 0, text(input ?? 0)], { onResult: 'produced' })
-      for (let i = 0; message && i < 3; i++) context.send(self, 'other').take(text(message))
+      for (let i = 0; message && i < messages; i++) context.send(self, 'other').take(text(message))
       return text(reply)
     }),
     take: handler(z.string(), () => {}),
@@ -119,10 +121,16 @@ test('a handler commits all that is within its limits, and fails clearly beyond 
   assert.equal(await attempt('make', { output: MAX }), '""')
   assert.equal(await result(), `${MAX}`)
   assert.match(await attempt('take', text(MAX + 1)), /^invalid: .* the limit is 1048576$/)
-  for (const input of [{ rows: [MAX + 1] }, { reply: MAX + 1 }, { input: MAX }])
+  for (const input of [
+    { rows: [MAX + 1] },
+    { reply: MAX + 1 },
+    { input: MAX },
+    { message: MAX + 1 },
+  ])
     assert.match(await attempt('make', input), /the limit is 1048576$/)
   assert.match(await attempt('make', { rows: [MAX, MAX], reply: MAX }), /may write at most/)
-  assert.match(await attempt('make', { message: 70_000 }), /limit is 65536 between actors/)
+  assert.equal(await attempt('make', { message: MAX, messages: 2 }), '""')
+  assert.match(await attempt('make', { message: MAX, messages: 3 }), /may write at most/)
 })
 
 test('retries get their large replies after a failover, until those expire', async () => {

@@ -101,7 +101,7 @@ test('a poll returns what waits at once, and otherwise all pushes of the next tu
   host.settle()
   assert.deepEqual(answers, [])
   settle()
-  assert.deepEqual([answers, host.timers.length], [[['1 value "shared with "', '2 value 1']], 1])
+  assert.deepEqual([answers, host.timers.length], [[['1 value "shared with "', '2 events [1]']], 1])
 })
 
 test("a push answers no other router's poll", () => {

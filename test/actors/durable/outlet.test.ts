@@ -103,9 +103,9 @@ test('a reply has the values, then the queue in order, then the chunks', () => {
   const { budget, outlet, member, members, signals, take } = createOutlet()
   outlet.setChunks(member(0), streamOf(7)('1'))
   assert.ok(!outlet.isEmpty)
-  outlet.offer('broadcast', members, 'hello')
+  outlet.offer(members, { type: 'broadcast', data: 'hello' })
   assert.equal(budget.bytes, PUSH_BYTES + 2 * 8 + 5)
-  outlet.offer('broadcast', [], 'to nobody')
+  outlet.offer([], { type: 'broadcast', data: 'to nobody' })
   outlet.end(2, denied('no'))
   outlet.setValue(member(1), shortValue('v'))
   assert.equal(signals.count, 4)
@@ -138,7 +138,7 @@ test('chunks that do not fit into a reply come with the next', () => {
 
 test('broadcasts take half of the budget at most, but an end is never dropped', () => {
   const { budget, outlet, member, take } = createOutlet(2 * (PUSH_BYTES + 3))
-  for (const data of ['four', 'two', '']) outlet.offer('broadcast', [member(0)], data)
+  for (const data of ['four', 'two', '']) outlet.offer([member(0)], { type: 'broadcast', data })
   assert.deepEqual([outlet.isEmpty, take()], [false, ['broadcast 0 two']])
   for (const number of [0, 1, 2]) outlet.end(number, denied(''))
   assert.equal(take().length, 3)
@@ -151,7 +151,7 @@ test('4 MiB wait for one router, and a reply ends at 256 KiB', () => {
   const { budget, outlet, member } = createOutlet()
   const data = 'x'.repeat(64 * KIB - PUSH_BYTES)
   for (const _ of [1, 2]) {
-    for (let i = 0; i < 70; i++) outlet.offer('broadcast', [member(0)], data)
+    for (let i = 0; i < 70; i++) outlet.offer([member(0)], { type: 'broadcast', data })
     assert.equal(budget.bytes, 4 * KIB * KIB)
     assert.equal(outlet.take().length, 4)
   }
@@ -160,10 +160,10 @@ test('4 MiB wait for one router, and a reply ends at 256 KiB', () => {
 test('no reply has more pushes, and no push more receivers, than the protocol allows', () => {
   const { outlet, members, member } = createOutlet(undefined, MAX_RECEIVERS + 1)
   const counts = () => outlet.take().map(({ to }) => to.length)
-  outlet.offer('broadcast', members, '')
+  outlet.offer(members, { type: 'broadcast', data: '' })
   assert.deepEqual(counts(), [MAX_RECEIVERS, 1])
   for (const each of members) outlet.setValue(each, shortValue(''))
   assert.deepEqual([...counts(), ...counts()], [MAX_RECEIVERS, 1])
-  for (let i = 0; i <= MAX_PUSHES; i++) outlet.offer('refused', [member(0)], '')
+  for (let i = 0; i <= MAX_PUSHES; i++) outlet.offer([member(0)], { type: 'refused', data: '' })
   assert.deepEqual([counts().length, counts().length], [MAX_PUSHES, 1])
 })

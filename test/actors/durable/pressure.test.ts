@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { collection, defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
-import type { ActorCall, ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
+import type { ActorCall, ActorOutcome, CallAnswer } from '../../../src/core/durable/types.ts'
 import type { RoutedRegion } from '../../../src/core/flaredb/region/types.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
 import { SeededRandom } from '../../support/inline-world.ts'
@@ -52,7 +52,7 @@ async function sendAll(world: DurableWorld, steps: readonly Step[]): Promise<str
       id: { ...id, sequence },
     }),
   )
-  const outcomes: ActorOutcome<CallResult>[] = []
+  const outcomes: ActorOutcome<CallAnswer>[] = []
   await world.request<void>((router, done) => {
     let pending = calls.length
     const send = (call: ActorCall, index: number): void =>
@@ -67,6 +67,7 @@ async function sendAll(world: DurableWorld, steps: readonly Step[]): Promise<str
   })
   return outcomes.map((each) => {
     if (!each.ok) return each.problem.code
+    assert.ok(each.value.type !== 'deferred')
     return each.value.type === 'threw' ? each.value.message : each.value.reply
   })
 }

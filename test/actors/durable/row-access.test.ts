@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RowAccess } from '../../../src/actors/durable/code/row-access.ts'
 import { collection, z } from '../../../src/actors/index.ts'
-import { addConnection } from '../../../src/core/durable/connections.ts'
+import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { connectionRows } from '../../../src/core/durable/connections.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { rowRecord } from '../../../src/core/durable/record.ts'
 import { jsonOf, runHandler, times, verdictOf } from '../../support/one-handler.ts'
@@ -178,6 +179,11 @@ test('a handler counts, finds and pages through the connections', () => {
   assert.deepEqual(seen(), [0, null, [], []])
   const all = [...'abc'].map((id) => ({ id }))
   for (const each of all)
-    active.record = addConnection(active.record, rows, each.id, JSON.stringify(each))
+    active.record = connectionRows.add(
+      active.record,
+      rows,
+      encodeRowKey(each.id),
+      JSON.stringify(each),
+    )
   assert.deepEqual(seen(), [3, all[1], all, [all[1]]])
 })

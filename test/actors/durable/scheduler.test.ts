@@ -239,8 +239,7 @@ test('time that is measured within other work counts only once', () => {
 
 test('a user stores up to its share for each time to live, and results up to 256 bytes are free', () => {
   const { context, usage, refusals } = setUpUsage()
-  const store = (bytes: number, ttlMs = 1000, id = 'a') =>
-    usage.store({ id, claims: '' }, bytes, ttlMs)
+  const store = (bytes: number, ttlMs = 1000, id = 'a') => usage.store(id, bytes, ttlMs)
   assert.deepEqual([store(1001), store(1000), store(257), store(256)], [false, true, false, true])
   assert.ok(store(1000, 2000) && store(980, 1000, 'b'))
   context.skip(1000)

@@ -18,8 +18,10 @@ import {
 } from '../../../src/actors/index.ts'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
-import { BrowserClient, connect } from '../../../src/client/browser/index.ts'
+import { ActorClient } from '../../../src/client/actors/client.ts'
+import { connect } from '../../../src/client/browser/index.ts'
 import { WEB_PLATFORM } from '../../../src/client/browser/platform.ts'
+import { SocketTransport } from '../../../src/client/browser/transport.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
 import { TestCertificates } from '../../support/certificates.ts'
@@ -528,9 +530,13 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       const far = new WebSocket(`ws://${open}/v1/socket`)
       const opened = once(far, 'open')
       closers.push(() => far.terminate())
-      near.on('message', (text) => opened.then(() => far.send(`${text}`)))
+      let hasCalled = false
+      near.on('message', (text) => {
+        hasCalled ||= `${text}`.includes('"type":"call"')
+        void opened.then(() => far.send(`${text}`))
+      })
       far.on('message', (text) => {
-        if (!`${text}`.includes('"reply"')) return near.send(`${text}`)
+        if (!hasCalled || !`${text}`.includes('"reply"')) return near.send(`${text}`)
         lost++
         near.terminate()
         onLost()
@@ -550,15 +556,13 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       nowMs = 60_000
     }
     const platform = { ...WEB_PLATFORM, nowMs: () => nowMs }
-    const hopeless = new BrowserClient({ endpoints: [proxy], timeoutMs: 60_000 }, platform)
-    const { code, idempotencyKey } = await hopeless
+    const transport = new SocketTransport({ endpoints: [proxy] }, platform)
+    closers.push(() => transport.close())
+    const { code, callId } = await new ActorClient(transport, { timeoutMs: 60_000 })
       .actor<typeof diary>('diary', 'a/lost?')
       .note('x')
       .catch((error) => error)
     assert.deepEqual([code, lost], ['undetermined', 2])
-    assert.equal(
-      await client.actor<typeof diary>('diary', 'a/lost?', { idempotencyKey }).note('x'),
-      3,
-    )
+    assert.equal(await client.call('diary', 'a/lost?', 'note', 'x', { callId }), 3)
   })
 })

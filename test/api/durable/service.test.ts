@@ -5,12 +5,15 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Client, credentials } from '@grpc/grpc-js'
 import type { Gate } from '../../../src/api/access/gate.ts'
-import { BATCH_PATH, CallBatch } from '../../../src/api/durable/call-batch.ts'
+import type { Answer } from '../../../src/api/durable/contracts.ts'
+import { BATCH_PATH, CallBatch } from '../../../src/api/durable/grpc/call-batch.ts'
+import type { ActorPort } from '../../../src/api/durable/port.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { connect } from '../../../src/client/index.ts'
 import { PasswordLogin } from '../../../src/client/password-login.ts'
+import type { CallAnswer } from '../../../src/core/durable/types.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../../src/formats/actors.ts'
-import { Code, OK_TRAILERS, Status } from '../../../src/rpc/grpc/status.ts'
+import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
 import {
   ActorBatchesDefinition,
@@ -21,7 +24,6 @@ import type {
   TransportOptions,
   TransportStream,
 } from '../../../src/rpc/transport.ts'
-import { DISCARD } from '../../../src/rpc/transport.ts'
 import { bankAccount } from '../../support/bank-actors.ts'
 import { startServer } from '../../support/client-server.ts'
 import { collect } from '../../support/collect.ts'
@@ -104,7 +106,14 @@ describe('the actor service', { timeout: 120_000 }, () => {
       Buffer.from((await grpc.call(fullName, methods.openSession, {}, metadata(name))).session)
     const deposit = async (name: string, session: Uint8Array) => {
       const call = { kind: 'account', key: 'shared', handler: 'deposit', input: '{"amount":1}' }
-      const request = { ...call, session, sequence: 1n, ackedBelow: 1n }
+      const request = {
+        ...call,
+        session,
+        sequence: 1n,
+        ackedBelow: 1n,
+        idempotencyKey: '',
+        withdraws: '',
+      }
       return (await grpc.call(fullName, methods.call, request, metadata(name))).reply
     }
     const [roots, tellers] = [await open('root'), await open('teller')]
@@ -234,20 +243,19 @@ describe('the actor service', { timeout: 120_000 }, () => {
 })
 
 it('a batch is charged for its calls, and for results that are not read', async () => {
-  const streams: TransportStream[] = []
-  const server = {
-    identify() {},
-    open(stream: TransportStream) {
-      streams.push(stream)
-      return DISCARD
+  const answers: Answer<CallAnswer>[] = []
+  const port: Pick<ActorPort, 'call'> = {
+    call(_request, _client, done) {
+      answers.push(done)
+      return { isAdmitted: false, close() {} }
     },
   }
-  const batch = new CallBatch(server, { ...UNUSED_STREAM, sendHeaders() {}, sendData: () => false })
+  const batch = new CallBatch(port, { ...UNUSED_STREAM, sendHeaders() {}, sendData: () => false })
   // Two empty calls.
   batch.data(Buffer.from('00000000040a000a00', 'hex'))
   batch.end()
   assert.ok(batch.heldBytes > 2 * 16_000)
-  streams[0]?.sendResponse({}, Buffer.alloc(60_000), OK_TRAILERS)
+  answers[0]?.({ ok: true, value: { type: 'returned', reply: '1'.repeat(60_000) } })
   await setImmediate()
   assert.ok(batch.heldBytes > 16_000 + 60_000)
   batch.drained()

@@ -3,21 +3,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  applyCall,
   applyConnect,
   applyDisconnect,
   applyMessages,
   applyTimers,
 } from '../../../src/core/durable/apply.ts'
+import { applyCall } from '../../../src/core/durable/apply-call.ts'
 import {
   CONNECT,
+  connectionRows,
   DISCONNECT,
-  hasConnections,
   readConnection,
 } from '../../../src/core/durable/connections.ts'
 import { denied, OUT_OF_TIME, RESULT_NOT_KEPT } from '../../../src/core/durable/end-users.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
-import { DELETE, DISCARD, REPLAY, type RoutedCall } from '../../../src/core/durable/iam.ts'
+import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { LARGE_REPLY_MS, MAX_COLLECTIONS, RETENTION_MS } from '../../../src/core/durable/limits.ts'
 import { type Delivery, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
 import {
@@ -25,6 +25,7 @@ import {
   NEW_RECORD,
   type PendingTimer,
 } from '../../../src/core/durable/record.ts'
+import { DELETE, DISCARD, REPLAY } from '../../../src/core/durable/reserved-names.ts'
 import { addDeadLetter, addTask } from '../../../src/core/durable/tasks.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import {
@@ -268,7 +269,7 @@ test('a connection runs onConnect once, and leaves one task for onDisconnect', (
   assert.equal(actor.connect('x'), 'missed')
   actor.loadRows()
   for (const id of ['x', 'x', 'z']) actor.record = applyDisconnect(actor.record, id, actor)
-  assert.deepEqual([actor.tasks().length, hasConnections(actor.record)], [1, true])
+  assert.deepEqual([actor.tasks().length, connectionRows.count(actor.record)], [1, 1])
   assertHas(actor.tasks()[0], {
     type: 'message',
     handler: DISCONNECT,
@@ -276,7 +277,7 @@ test('a connection runs onConnect once, and leaves one task for onDisconnect', (
     dueMs: NOW,
   })
   actor.record = applyDisconnect(actor.record, 'y', actor)
-  assert.deepEqual([actor.valuesOf('r'), hasConnections(actor.record)], [[], false])
+  assert.deepEqual([actor.valuesOf('r'), connectionRows.count(actor.record)], [[], 0])
   actor.forgetRows()
   assert.deepEqual(
     [readConnection(actor.record, actor.rows, 'x'), actor.rows.hasMissed],

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
-import { applyCall, applyMessages, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyMessages, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyCall } from '../../../src/core/durable/apply-call.ts'
 import type { Authorizer } from '../../../src/core/durable/end-users.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
@@ -34,14 +35,23 @@ const environment: Environment & Authorizer = {
   historyOf: () => undefined,
   effectNameOf: () => '',
   describe: () => assert.fail('no history is kept'),
-  rows: { actor: 'a/k', hasMissed: false, get: () => undefined, set() {}, scan() {} },
+  rows: {
+    actor: 'a/k',
+    hasMissed: false,
+    get: () => undefined,
+    set() {},
+    scan() {},
+    takeMisses: () => undefined,
+    forceMiss() {},
+  },
   write() {},
   keepRows() {},
   checkAudience: () => true,
   announce() {},
+  onWaits() {},
   checksumOf: () => assert.fail('no call has a key'),
   checkTime: () => undefined,
-  mayStore: () => assert.fail('no call is from an end user'),
+  mayStore: (user) => user === undefined || assert.fail('no call is from an end user'),
   authorize: () => assert.fail('no call is from an end user'),
   retryDelayMs: () => undefined,
   nextDueMs: () => undefined,

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EMPTY } from '../../../src/base/bytes.ts'
 import { MAX_TRACE_BYTES } from '../../../src/base/tracer.ts'
 import { Batch, dataBytes, type LoadedActor } from '../../../src/core/durable/batch.ts'
 import { CONNECTIONS } from '../../../src/core/durable/connections.ts'
@@ -175,17 +176,18 @@ test('a batch counts the last version of each record and row, and its broadcasts
   )
 })
 
-test('a batch knows the first record of each actor, who has emitted, and the lifetimes of rows', () => {
+test('a batch knows the first record of each actor, and the values and lifetimes of rows', () => {
   const [quiet, emitter] = [loaded('a/1'), loaded('a/2')]
   const batch = new Batch('')
   for (const tasks of [1, 2]) batch.setRecord(quiet, { ...NEW_RECORD, tasks })
   batch.setRecord(emitter, { ...NEW_RECORD, lastEvent: 1 })
   for (const row of 'ab') batch.write(row, undefined, 5)
-  batch.write('a', undefined)
+  batch.write('a', EMPTY)
   assert.deepEqual(
-    [batch.before.get(quiet), [...batch.emitters], [...batch.ttlsMs]],
-    [NEW_RECORD, [emitter], [['b', 5]]],
+    [batch.before.get(quiet), batch.before.get(emitter), [...batch.ttlsMs]],
+    [NEW_RECORD, NEW_RECORD, [['b', 5]]],
   )
+  assert.deepEqual([batch.written('a'), batch.written('b')], [EMPTY, undefined])
 })
 
 test('a batch writes only the changes of the presence index and of the entries', () => {

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { dropCollections, sweep } from '../../../src/core/durable/collections.ts'
-import { deferredKey, deferredValue, lastReply } from '../../../src/core/durable/deferred.ts'
+import { deferredKey, lastReply, oldDeferredKey } from '../../../src/core/durable/deferred.ts'
 import { endLife } from '../../../src/core/durable/deletion.ts'
 import {
   collectionRange,
@@ -12,6 +12,7 @@ import {
   eventRow,
   taskRow,
 } from '../../../src/core/durable/keys.ts'
+import { OWN_VERSION } from '../../../src/core/durable/own-collections.ts'
 import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
 import { assertHas, LIVE, OTHER, ROW, TestHost } from './test-host.ts'
 
@@ -71,11 +72,14 @@ test('a sweep waits for its first row, but not for a full page', () => {
 
 test('a deferred request that is swept fails, and no row of a user looks like one', () => {
   const requester = { ...OTHER, id: 7, number: 1 }
-  const row = rowOf(1, deferredKey(requester))
-  const [reply] = lastReply(ROW, row, deferredValue(requester))
-  assertHas(reply, { to: OTHER, handler: '', task: 7 })
-  assertHas(JSON.parse(reply?.input ?? '').error, { code: 'deleted', isUndetermined: true })
-  assert.deepEqual(lastReply(ROW, row, rowRecord.encode({ version: 1, json: '{}' })), [])
+  const value = rowRecord.encode({ version: OWN_VERSION, json: JSON.stringify(requester) })
+  for (const key of [deferredKey(requester), oldDeferredKey(requester)]) {
+    const row = collectionRange(ROW, 1).from + key
+    const [reply] = lastReply(ROW, row, value)
+    assertHas(reply, { to: OTHER, handler: '', task: 7 })
+    assertHas(JSON.parse(reply?.input ?? '').error, { code: 'deleted', isUndetermined: true })
+    assert.deepEqual(lastReply(ROW, row, rowRecord.encode({ version: 1, json: '{}' })), [])
+  }
   assert.deepEqual(lastReply('a/$deferred', deadLetterRow('a/$deferred', 1), EMPTY), [])
 })
 

@@ -14,7 +14,7 @@ import {
   sentMsOf,
 } from '../../../src/core/durable/outbox.ts'
 import type { ActorRecord, Send } from '../../../src/core/durable/record.ts'
-import { ACTOR, assertHas, LIVE, NOW, OTHER, ROW } from './test-host.ts'
+import { ACTOR, assertHas, LIVE, NOW, OTHER, ROW, TestHost } from './test-host.ts'
 
 const limits = { ...DURABLE_LIMITS, outboxMessages: 2, overflowBytes: 2000 }
 const sends = (...sizes: number[]): Send[] =>
@@ -96,11 +96,12 @@ test("an acknowledgement removes only its receiver's messages up to its number",
     receivers.map((to) => newSend(to, 'h', '')),
     0,
   )
+  const { rows } = new TestHost()
   assert.deepEqual(
-    acknowledge(record, ACTOR, 4).outbox.map(({ sequence }) => sequence),
+    acknowledge(record, ACTOR, 4, rows).outbox.map(({ sequence }) => sequence),
     [2, 3, 5],
   )
-  assert.equal(acknowledge(record, OTHER, 1), record)
+  assert.equal(acknowledge(record, OTHER, 1, rows), record)
 })
 
 test('a delivery has up to 64 messages, and ends with the one that reaches its size', () => {

@@ -25,7 +25,7 @@ test('every part that can grow counts towards the size of a record', () => {
     [{ failures: [failure] }, 256 + 3000 + 1500],
     [{ indexed: { signature: '', entries: ['abc'] } }, 38],
     [{ timers: [{ ...timer, trace: 'trace' }] }, 128 + 6 + 4 + 5],
-    [{ sessions: [{ id: timestamp(1n), ackedBelow: 0, results }] }, 1256],
+    [{ sessions: [{ id: timestamp(1n), ackedBelow: 0, results, last: undefined }] }, 1256],
   ]
   for (const [part, bytes] of cases)
     assert.equal(recordBytes({ ...NEW_RECORD, ...part }), 256 + bytes)

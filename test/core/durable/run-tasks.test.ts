@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FIRST_VERSION } from '../../../src/base/versions.ts'
+import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
 import { queueRow, taskRow } from '../../../src/core/durable/keys.ts'
@@ -195,17 +196,21 @@ test('an effect whose lease has ended gets another attempt, unless its thread st
 })
 
 test('a request without a reply, and an effect whose attempts were lost, time out as undetermined', () => {
-  for (const [type, queue, message] of [
-    ['request', '', /no reply/],
-    ['effect', 'done', /every attempt/],
+  for (const [type, queue, message, sent] of [
+    ['request', '', /no reply/, [[OTHER, WITHDRAW, '1']]],
+    ['effect', 'done', /every attempt/, []],
   ] as const) {
-    const actor = new Actor([taskOf(1, { type })])
+    const actor = new Actor([taskOf(1, { type, peer: OTHER })])
     actor.claim = () => 'exhausted'
     actor.advance(queue)
     const [{ error }] = actor.results()
     assertHas(error, { reason: 'timeout', isUndetermined: true })
     assert.match(error.message, message)
     assert.deepEqual(actor.tasks(), [])
+    assert.deepEqual(
+      actor.record.outbox.map(({ to, handler, input }) => [to, handler, input]),
+      sent,
+    )
   }
 })
 

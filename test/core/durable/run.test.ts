@@ -33,6 +33,7 @@ import {
 const CALL: Invocation = { ...ACTOR, handler: 'add', input: 'secret', source: 'call', caller: {} }
 const MESSAGE: Invocation = { ...CALL, source: 'message', caller: { actor: OTHER } }
 const REQUEST: Invocation = { ...MESSAGE, source: 'request', task: 7 }
+const REQUESTER = { ...OTHER, id: 7, number: 1 }
 const SEND = newSend(OTHER, 'take', '')
 
 function hostOf(result: InvocationResult, ...limits: ConstructorParameters<typeof TestHost>) {
@@ -139,7 +140,7 @@ test('a request is answered after the messages of its handler, unless the reply 
       ({ handler, task, input }) => handler || [task, JSON.parse(input).ok],
     )
   assert.deepEqual(sent(returned(LIVE, { sends: [SEND] })), ['take', [7, true]])
-  assert.deepEqual(sent(returned(LIVE, { sends: [SEND], isDeferred: true })), ['take'])
+  assert.deepEqual(sent(returned(LIVE, { sends: [SEND], deferred: REQUESTER })), ['take'])
   assert.deepEqual(sent(THREW), [[7, false]])
 })
 
@@ -161,14 +162,17 @@ test('a probe tells without code whether the life that made a task still lasts',
 test('only what another actor waits to deliver may use the second half of the outbox', () => {
   const full = enqueue(LIVE, [SEND], NOW)
   const outcomes = [CALL, MESSAGE, { ...MESSAGE, task: 1 }, REQUEST].map((invocation) => {
-    const host = hostOf(returned(full, { sends: [SEND], isDeferred: true }), { outboxMessages: 1 })
+    const deferred = invocation === REQUEST ? REQUESTER : undefined
+    const host = hostOf(returned(full, { sends: [SEND], deferred }), {
+      outboxMessages: 1,
+    })
     return `${run(full, invocation, host).outcome.type} ${host.settled}`
   })
   assert.deepEqual(outcomes, [
     'rejected undone',
     'returned kept',
     'rejected undone',
-    'returned kept',
+    'deferred kept',
   ])
 })
 
@@ -191,7 +195,13 @@ test("a deletion leaves the handler's own messages and events to the former life
   const last = { ...LIVE, stateVersion: 0, timers, tasks: 1, deadLetters: 1, taskBytes: 9 }
   const host = hostOf(returned(LIVE, { record: last, sends: [SEND], events: [Uint8Array.of(1)] }))
   const { record } = run(LIVE, CALL, host)
-  const formerLife = { lastSequence: record.outbox[0]?.sequence ?? -1, overflowTo: 0, lastEvent: 1 }
+  // The task that withdraws its requests has the last number.
+  const lastSequence = (record.outbox[0]?.sequence ?? -1) + 1
+  assert.deepEqual(
+    host.tasks().map(({ id, handler }) => [id, handler]),
+    [[lastSequence, '$abandon']],
+  )
+  const formerLife = { lastSequence, overflowTo: 0, lastEvent: 1 }
   assertHas(record, {
     state: '',
     timers: [],

@@ -30,12 +30,12 @@ class Actor extends TestHost {
 
   lookUp(session: number, sequence = 1) {
     const key = keyOf(session, sequence)
-    return lookUpResult(tableWith(key.session, this.record, this), key)
+    return lookUpResult(tableWith([key.session], this.record, this), key)
   }
 
   call(session: number, reply = '', sequence = 1): void {
     const key = keyOf(session, sequence)
-    const table = tableWith(key.session, this.record, this)
+    const table = tableWith([key.session], this.record, this)
     const added = addResult(table, key, { type: 'returned', reply }, this.limits)
     this.record = storeTable(added, this.record, this)
   }

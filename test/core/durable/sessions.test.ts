@@ -88,6 +88,7 @@ test('sessions are evicted until the results of all fit', () => {
     id: timestamp(BigInt(9 - index)),
     ackedBelow: 0,
     results: Array(length).fill({ sequence: 0, result: undefined, bytes: 0 }),
+    last: undefined,
   })
   const { sessions, evicted } = evict(
     { ...NEW_RECORD, sessions: [1, 1, 1, MAX_RESULTS - 1].map(sessionOf) },

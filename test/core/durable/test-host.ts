@@ -90,7 +90,7 @@ export class TestHost implements Environment, Authorizer {
   authorize: Authorizer['authorize'] = () => ({ type: 'decided', denial: undefined, reads: [] })
   checkTime: Authorizer['checkTime'] = () => undefined
   checksumOf: Authorizer['checksumOf'] = ({ handler, input }) => `${handler} ${input}`
-  mayStore: Authorizer['mayStore'] = () => true
+  mayStore: Environment['mayStore'] = () => true
 
   constructor(limits: Partial<DurableLimits> = {}) {
     this.limits = { ...DURABLE_LIMITS, ...limits }
@@ -124,6 +124,7 @@ export class TestHost implements Environment, Authorizer {
   historyOf = () => this.history
   effectNameOf = (_: string, handler: string): string => `effect of ${handler}`
   mark(): void {}
+  onWaits(): void {}
 
   write = (row: KeyText, value: Bytes | undefined, ttlMs?: number): void => {
     if (value === undefined) this.stored.delete(row)

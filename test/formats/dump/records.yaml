@@ -305,8 +305,12 @@ deployments:
             message: text 500
             code: { (optional): text 63 }
             data: { (optional): text 16384 }
+          deferred: { (tag): 2, wait: text 24 }
       atMs: count
       isDropped: { (added): bool }
+"durable actor: large message":
+  (sample): { (key): "kind/kÃ©\0m0000000000000c", (value): "0x0191a27431" }
+  (schemas): [ { input: text 1081344 } ]
 "durable actor: large reply":
   (sample): { (key): "kind/kÃ©\0k$c-13", (value): "0x0193a274319200a2743203" }
   (schemas):
@@ -320,6 +324,7 @@ deployments:
             message: text 500
             code: { (optional): text 63 }
             data: { (optional): text 16384 }
+          deferred: { (tag): 2, wait: text 24 }
       atMs: count
       isDropped: { (added): bool }
 "durable actor: number": { (sample): "0x01cd012c" }
@@ -337,10 +342,11 @@ deployments:
     - (list 1024):
         to: { kind: text 63, key: text 512 }
         handler: text 63
-        input: text 98304
+        input: text 1081344
         task: count
         bytes: count
         trace: { (added): text 72 }
+        stored: { (added): { id: count, bytes: count } }
 "durable actor: record":
   (sample):
     (key): kind/kÃ©
@@ -364,12 +370,13 @@ deployments:
         (list 2048):
           to: { kind: text 63, key: text 512 }
           handler: text 63
-          input: text 98304
+          input: text 1081344
           task: count
           bytes: count
           sequence: count
           sentMs: count
           trace: { (added): text 72 }
+          stored: { (added): { id: count, bytes: count } }
       lastSequence: count
       overflowFrom: count
       overflowTo: count
@@ -400,7 +407,9 @@ deployments:
                       message: text 500
                       code: { (optional): text 63 }
                       data: { (optional): text 16384 }
+                    deferred: { (tag): 2, wait: text 24 }
               bytes: count
+          last: { (added): count }
       evicted: id
       iamVersion: { (optional): count }
       collections: { (list 32): { name: text 63, id: count, count: count } }
@@ -454,7 +463,9 @@ deployments:
                     message: text 500
                     code: { (optional): text 63 }
                     data: { (optional): text 16384 }
+                  deferred: { (tag): 2, wait: text 24 }
             bytes: count
+        last: { (added): count }
       round: count
 "durable actor: shared indexes":
   (sample): { (key): "start\0j", (value): "0x019301c391a27433" }

@@ -286,8 +286,13 @@
       (optional):
         (list 1024):
           to: { (list 16384): count }
-          type: { (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4 } }
+          type:
+            (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4, events: 5 }
           data: text 1310720
+          page:
+            (added):
+              events: { (list 1024): { number: count, name: text 63, data: text 65536 } }
+              last: count
     (error):
       (sample): "0xc0"
       (schemas):
@@ -341,6 +346,8 @@
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
           trace: { (added): text 72 }
+          place: { (added): { session: id, sequence: count, after: count, passes: bool } }
+          withdraws: { (added): text 24 }
     (reply):
       (list 48):
         (optional):
@@ -365,7 +372,10 @@
                   unavailable: 6
                   denied: 7
                   undetermined: 8
+                  early: 9
+                  withdrawn: 10
               text: text 500
+            deferred: { (tag): 3, wait: text 24 }
     (error):
       (sample): "0xc0"
       (schemas):
@@ -418,12 +428,13 @@
               id: count
               request:
                 actor: { kind: text 63, key: text 512 }
-                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3 } }
+                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3, wait: 4 } }
                 name: text 63
-                input: text 16384
+                input: text 1048576
                 access: { (optional): { permission: text 256, lacksProject: bool } }
                 principal: { (optional): text 2048 }
                 user: { (optional): { id: text 2048, claims: text 12288 } }
+                wait: { (added): text 24 }
             detach: { (tag): 1, id: count }
             broadcast: { (tag): 2, id: count, name: text 63, data: text 65536 }
     (reply): bool
@@ -477,7 +488,7 @@
             (list 64):
               sequence: count
               handler: text 63
-              input: text 98304
+              input: text 1081344
               task: count
               trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }
@@ -3705,8 +3716,13 @@
       (optional):
         (list 1024):
           to: { (list 16384): count }
-          type: { (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4 } }
+          type:
+            (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4, events: 5 }
           data: text 1310720
+          page:
+            (added):
+              events: { (list 1024): { number: count, name: text 63, data: text 65536 } }
+              last: count
     (error):
       (sample): "0xc0"
       (schemas):
@@ -3813,6 +3829,8 @@
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
           trace: { (added): text 72 }
+          place: { (added): { session: id, sequence: count, after: count, passes: bool } }
+          withdraws: { (added): text 24 }
     (reply):
       (list 48):
         (optional):
@@ -3837,7 +3855,10 @@
                   unavailable: 6
                   denied: 7
                   undetermined: 8
+                  early: 9
+                  withdrawn: 10
               text: text 500
+            deferred: { (tag): 3, wait: text 24 }
     (error):
       (sample): "0xc0"
       (schemas):
@@ -3892,12 +3913,13 @@
               id: count
               request:
                 actor: { kind: text 63, key: text 512 }
-                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3 } }
+                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3, wait: 4 } }
                 name: text 63
-                input: text 16384
+                input: text 1048576
                 access: { (optional): { permission: text 256, lacksProject: bool } }
                 principal: { (optional): text 2048 }
                 user: { (optional): { id: text 2048, claims: text 12288 } }
+                wait: { (added): text 24 }
             detach: { (tag): 1, id: count }
             broadcast: { (tag): 2, id: count, name: text 63, data: text 65536 }
     (reply): bool
@@ -4260,7 +4282,7 @@
             (list 64):
               sequence: count
               handler: text 63
-              input: text 98304
+              input: text 1081344
               task: count
               trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }
@@ -4313,7 +4335,7 @@
             (list 64):
               sequence: count
               handler: text 63
-              input: text 98304
+              input: text 1081344
               task: count
               trace: { (added): text 72 }
       clock: { (optional): { maxTs: id, issuedTs: id } }
@@ -5266,7 +5288,7 @@
             (list 64):
               sequence: count
               handler: text 63
-              input: text 98304
+              input: text 1081344
               task: count
               trace: { (added): text 72 }
     (reply): { (list 128): { (optional): count } }

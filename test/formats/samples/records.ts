@@ -8,7 +8,7 @@ import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/
 import * as auth from '../../../src/api/chainfire/auth/records.ts'
 import { creatorOf, ownerOf } from '../../../src/api/chainfire/lease-access.ts'
 import * as deploy from '../../../src/api/deploy/store.ts'
-import { onceOf } from '../../../src/api/durable/idempotency.ts'
+import { onceOf } from '../../../src/api/durable/requests.ts'
 import { recordKey } from '../../../src/api/iam/state/policy-rows.ts'
 import { hashOfBootstrap } from '../../../src/api/iam/tokens/bootstrap.ts'
 import { newApiKey, parseApiKey } from '../../../src/api/iam/tokens/opaque-tokens.ts'
@@ -30,6 +30,7 @@ import {
   eventRecord,
   historyRecord,
   keyRecord,
+  messageRecord,
   numberRecord,
   overflowRecord,
   rowRecord,
@@ -161,6 +162,7 @@ records.sample(
 const actor = durableKeys.actorRow({ kind: 'kind', key: 'ké' })
 row('durable actor: record', actor, actorRecord)
 row('durable actor: overflow', durableKeys.overflowRow(actor, 12), overflowRecord)
+row('durable actor: large message', durableKeys.messageRow(actor, 12), messageRecord)
 row(
   'durable actor: row',
   durableKeys.collectionRange(actor, 12).from + encodeRowKey(['é\0', -1.5, 2]),

@@ -1,6 +1,6 @@
 import { builtInActors } from '../../../src/actors/tree.ts'
 import { AuthTokens } from '../../../src/api/chainfire/auth/tokens.ts'
-import { SessionSigner } from '../../../src/api/durable/service.ts'
+import { SessionSigner } from '../../../src/api/durable/session-signer.ts'
 import { createMonitoringToken } from '../../../src/api/gate/monitoring.ts'
 import * as opaque from '../../../src/api/iam/tokens/opaque-tokens.ts'
 import {
@@ -198,8 +198,8 @@ const signer = new SessionSigner([secret])
 wire.sample(
   "session of an actor's client",
   timestamp(1n),
-  (session) => signer.sign(session, 'user/ada'),
-  (signed) => signer.verify(signed, 'user/ada'),
+  (session) => Buffer.from(signer.sign(session, 'user/ada'), 'hex'),
+  (signed) => signer.verify(Buffer.from(signed).toString('hex'), 'user/ada'),
 )
 const password = { salt: counting(16), hash: counting(32) }
 const user = { name: 'ada', password, noPassword: false, roles: [] }

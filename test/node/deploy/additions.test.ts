@@ -7,7 +7,11 @@ import { bundleActors } from '../../../src/cli/deploy/bundle.ts'
 import { callableHandlers } from '../../../src/core/durable/iam.ts'
 import { inferListedRole } from '../../../src/core/durable/inferred-role.ts'
 import { manifestOf } from '../../../src/node/actors/manifest.ts'
-import { addedRole, additionInKind, additionInSource } from '../../../src/node/deploy/additions.ts'
+import {
+  additionInKind,
+  additionInSource,
+  latestAdditionInKind,
+} from '../../../src/node/deploy/additions.ts'
 import { sourceOf } from '../../../src/node/deploy/bundles.ts'
 import { actorFile } from '../../releases/services.ts'
 import { note, order, trip } from '../../releases/workflows.ts'
@@ -26,22 +30,36 @@ test('finds the options that Plasma 0.2.0 rejects', () => {
     [
       undefined,
       'the option onConnect of note',
-      'the workflow trip',
+      'the option check of trip',
       'the option chunk of talk',
       'the option results of a',
     ],
   )
 })
 
-test('a manifest has a role only if Plasma 0.3.0 cannot load the kind, but the catalog has each', () => {
-  const limiter = defineLimiter({ kind: 'limiter', concurrency: 1 })
-  const own = defineDurableActor({ kind: 'a', role: 'limiter', state: z.object({}), handlers: {} })
-  const kinds = [order, trip, limiter, own]
-  assert.deepEqual(kinds.map(addedRole), [undefined, undefined, undefined, 'limiter'])
-  const catalog = new Catalog(kinds.map((each) => ({ ...manifestOf(each), role: addedRole(each) })))
+test('finds what Plasma 0.3.0 rejects', () => {
+  const limiter = defineLimiter({ kind: 'gate', concurrency: 1 })
+  const waiting = defineDurableActor({
+    kind: 'a',
+    state: z.object({}),
+    handlers: {},
+    onWithdraw() {},
+  })
+  assert.deepEqual([order, note, trip, limiter, waiting].map(latestAdditionInKind), [
+    undefined,
+    undefined,
+    'the workflow trip, which is built with a later release',
+    'the limiter gate, which is built with a later release',
+    'the option onWithdraw of a',
+  ])
+})
+
+test('the catalog infers the roles that a manifest of Plasma 0.3.0 lacks', () => {
+  const kinds = [order, trip, defineLimiter({ kind: 'limiter', concurrency: 1 })]
+  const catalog = new Catalog(kinds.map((each) => ({ ...manifestOf(each), role: undefined })))
   assert.deepEqual(
     kinds.map(({ kind }) => catalog.get(kind)?.role),
-    [undefined, 'workflow', 'limiter', 'limiter'],
+    [undefined, 'workflow', 'limiter'],
   )
 })
 

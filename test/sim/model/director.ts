@@ -12,14 +12,20 @@ import { Model } from '../../../sim/user/model/model.ts'
 import { CommittedStates, nameOf } from '../../../sim/user/states.ts'
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
-import { onceOf } from '../../../src/api/durable/idempotency.ts'
+import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
-import { isFormer } from '../../../src/core/durable/deletion.ts'
+import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { taskRow } from '../../../src/core/durable/keys.ts'
-import { type OutboxMessage, snapshotOf, taskRecord } from '../../../src/core/durable/record.ts'
+import {
+  isFormer,
+  type OutboxMessage,
+  snapshotOf,
+  taskRecord,
+} from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
 import { awaitsOutcome } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
+import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
 import { type History, outcomeOf, type Step } from './history.ts'
 
 const PAUSED = { type: 'rejected', code: 'unavailable', text: 'another timer is first' } as const
@@ -123,6 +129,7 @@ class Director {
   }
 
   end(cluster: CommittedStates): void {
+    for (const actor of this.#model.actors.values()) this.#runHiddenTasks(actor)
     this.#deliverLateReplies()
     assert.deepEqual([...this.#inFlight.keys()], [], 'the model has messages left')
     const [left, expected] = [this.#committed, cluster].map((committed) =>
@@ -166,20 +173,22 @@ class Director {
       actor.report({ actor: actor.id, task: task.id, attempt: 1, afterMs: undefined, text })
       return `effect with ${reason}`
     }
-    this.#runNextTask(actor)
+    this.#runHiddenTasks(actor)
+    actor.wake('')
     if (task.type === 'request') return 'timeout of a request'
     return task.attempts > 0
       ? `retry of a ${source}`
       : `cancelled ${task.peer ? 'request' : 'effect'}`
   }
 
-  /** The tasks of a former life may come first. They are dropped without a handler, so a history does not have them. */
-  #runNextTask(actor: ModelActor): void {
-    for (let left = actor.record.tasks; left > 0 && this.#expected !== undefined; left--) {
-      const first = actor.record.queues.find(({ name }) => name === '')
-      const isDropped = first !== undefined && isFormer(actor.record, first.firstId)
+  /** Withdrawals, and the tasks of a former life, run no handler, so a history does not have them. */
+  #runHiddenTasks(actor: ModelActor): void {
+    for (;;) {
+      const { record } = actor
+      const first = record.queues.find(({ name }) => name === '')
+      const task = first && first.firstMs <= this.#nowMs ? taskOf(actor, first.firstId) : undefined
+      if (task === undefined || !(isOwnTask(task) || isFormer(record, task.id))) return
       actor.wake('')
-      if (!isDropped) return
     }
   }
 
@@ -196,13 +205,14 @@ class Director {
     return kind
   }
 
-  /** No handler runs for these, nor for what a deleted actor has sent to itself, so a history does not have them. */
+  /** No handler runs for these, nor for withdrawals, nor for what a deleted actor has sent to itself, so a history does not have them. */
   #deliverLateReplies(): void {
     for (const [pair, { message }] of this.#inFlight) {
       const receiver = this.#model.actor(message.to)
       const isOwn = pair === pairOf(message.to, message.to)
       if (message.handler === '' && !awaitsOutcome(taskOf(receiver, message.task)))
         this.kinds.push(this.#deliver(pair, 'late reply'))
+      else if (message.handler === WITHDRAW) this.kinds.push(this.#deliver(pair, 'withdrawal'))
       else if (isOwn && isFormer(receiver.record, message.sequence)) this.#deliver(pair, 'dropped')
     }
   }

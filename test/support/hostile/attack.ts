@@ -84,6 +84,8 @@ const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
       session: Buffer.alloc(0),
       sequence: 0n,
       ackedBelow: 0n,
+      order: undefined,
+      withdraws: '',
     })
     const renew = () =>
       callGrpc(session, '/etcdserverpb.Lease/LeaseKeepAlive', Buffer.alloc(0), token)

@@ -7,10 +7,14 @@
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { emittedPage, pageBytes } from '../../../core/durable/events.ts'
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
+import type { CallOutcome, Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
-import type { CallOutcome, Rejected } from '../../../core/durable/run.ts'
+import type { EventPage } from '../../../core/durable/types.ts'
 import { rejected } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/environment.ts'
@@ -57,6 +61,8 @@ type HeldBroadcast = OutgoingBroadcast & { readonly step: number }
 class Round {
   hasChanges = false
   lastEvent: number | undefined
+  /** The new events, as far as there was memory. Subscribers read the others from the store. */
+  readonly pages: EventPage[] = []
   /** The members that are new, or whose request is. */
   readonly joined = new Set<Member>()
   readonly broadcasts: HeldBroadcast[] = []
@@ -159,9 +165,14 @@ export class Audience {
       this.#services.end(member, isCommitted ? denial : NOT_COMMITTED)
   }
 
-  onCommit(before: ActorRecord, after: ActorRecord): void {
+  onCommit(before: ActorRecord, after: ActorRecord, batch: Pick<Batch, 'written'>): void {
     const round = this.#nextRound()
-    if (before.lastEvent !== after.lastEvent) round.lastEvent = after.lastEvent
+    if (before.lastEvent !== after.lastEvent) {
+      round.lastEvent = after.lastEvent
+      const mayPush = this.#services.environment.hasClusterVersion(VERSION_0_4)
+      const page = mayPush && emittedPage(this.#row, before.lastEvent, after.lastEvent, batch)
+      if (page && this.#reserve(round, pageBytes(page))) round.pages.push(page)
+    }
     round.hasChanges ||=
       before.state !== after.state ||
       before.collections !== after.collections ||
@@ -196,16 +207,20 @@ export class Audience {
   }
 
   #hold(broadcasts: readonly HeldBroadcast[]): void {
-    const { pushBudget } = this.#services
     const round = this.#nextRound()
     for (const broadcast of broadcasts) {
-      const bytes = BROADCAST_BYTES + broadcast.data.length
-      if (!pushBudget.fits(bytes, LOSSY_SHARE)) break
-      pushBudget.bytes += bytes
-      round.bytes += bytes
+      if (!this.#reserve(round, BROADCAST_BYTES + broadcast.data.length)) break
       round.broadcasts.push(broadcast)
     }
     this.#advance()
+  }
+
+  #reserve(round: Round, bytes: number): boolean {
+    const { pushBudget } = this.#services
+    if (!pushBudget.fits(bytes, LOSSY_SHARE)) return false
+    pushBudget.bytes += bytes
+    round.bytes += bytes
+    return true
   }
 
   /** Returns the member's grant, unless `authorize` must decide again. */
@@ -252,7 +267,7 @@ export class Audience {
         this.#services.retry(() => this.#check(round, members))
         return
       }
-      for (const [member, verdict] of verdicts) this.#apply(member, verdict)
+      for (const [member, verdict] of verdicts) this.#apply(round, member, verdict)
       members.length -= verdicts.size
       this.#check(round, members)
     }
@@ -279,11 +294,13 @@ export class Audience {
     return verdicts
   }
 
-  #apply(member: Member, verdict: Verdict): void {
+  #apply(round: Round, member: Member, verdict: Verdict): void {
     if (!this.has(member)) return
     member.grant = verdict.grant
+    // A value would make a subscriber read the events that it is about to get.
+    const needsValue = member.request.type !== 'subscribe' || round.joined.has(member)
     if (verdict.grant === undefined) this.#services.end(member, verdict.outcome)
-    else this.#setValue(member, verdict.value)
+    else if (verdict.value !== undefined && needsValue) this.#setValue(member, verdict.value)
   }
 
   #setValue(member: Member, value: Value): void {
@@ -294,12 +311,7 @@ export class Audience {
   #finish(round: Round): void {
     this.#services.pushBudget.bytes -= round.bytes
     this.#running = undefined
-    if (round.lastEvent !== undefined) {
-      const value = shortValue(`${round.lastEvent}`)
-      // One that was checked has a value that is at least as new.
-      const unchecked = this.#admitted('subscribe').filter((member) => !round.checked.has(member))
-      for (const member of unchecked) this.#setValue(member, value)
-    }
+    if (round.lastEvent !== undefined) this.#pushEvents(round, round.lastEvent)
     this.#deliver(round.broadcasts)
     for (const member of round.views.size > 0 ? this.#admitted('stream') : []) {
       for (const view of round.views.values())
@@ -308,19 +320,31 @@ export class Audience {
     this.#advance()
   }
 
+  #pushEvents({ pages, joined }: Round, lastEvent: number): void {
+    // One that has just joined has a value that is at least as new.
+    const subscribers = this.#admitted('subscribe').filter((member) => !joined.has(member))
+    for (const [outlet, members] of Map.groupBy(subscribers, ({ outlet }) => outlet)) {
+      const pushed = pages.filter((page) =>
+        outlet.offer(members, { type: 'events', data: '', page }),
+      )
+      if (pushed.at(-1)?.last === lastEvent) continue
+      for (const member of members) this.#setValue(member, shortValue(`${lastEvent}`))
+    }
+  }
+
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
     let byOutlet: Map<Outlet<Member>, Member[]> | undefined
     for (const { data, to, except, step } of broadcasts) {
       if (to !== undefined) {
         const member = this.#members.get(to)
         if (member && this.#isAdmitted(member, 'connect') && member.since <= step)
-          member.outlet.offer('broadcast', [member], data)
+          member.outlet.offer([member], { type: 'broadcast', data })
         continue
       }
       byOutlet ??= Map.groupBy(this.#admitted('connect'), ({ outlet }) => outlet)
       for (const [outlet, members] of byOutlet) {
         const receivers = members.filter(({ id, since }) => id !== except && since <= step)
-        outlet.offer('broadcast', receivers, data)
+        outlet.offer(receivers, { type: 'broadcast', data })
       }
     }
   }

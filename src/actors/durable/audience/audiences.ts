@@ -1,6 +1,6 @@
 /**
  * The attachments of one host. Those that routers have declared are the truth, and the stored connections follow
- * them: one that lacks a row gets `onConnect`, and a row that lacks one gets `onDisconnect`.
+ * them: one that lacks a row gets `onConnect`, and a row that lacks one gets `onDisconnect`. Waits follow them too.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -14,10 +14,12 @@ import {
 import type { Batch } from '../../../core/durable/batch.ts'
 import { denied } from '../../../core/durable/end-users.ts'
 import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import type { CallOutcome, WaitChange } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
-import type { Applied, CallOutcome } from '../../../core/durable/run.ts'
+import type { Applied } from '../../../core/durable/run.ts'
 import { type AttemptReport, applyQueue } from '../../../core/durable/run-tasks.ts'
 import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
+import { withdrawWait } from '../../../core/durable/withdrawals.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
 import type { AudienceHooks, HostEnvironment } from '../host/environment.ts'
@@ -29,6 +31,7 @@ import { checkBroadcast } from './check.ts'
 import type { Member } from './member.ts'
 import type { Outlet } from './outlet.ts'
 import { Streams } from './streams.ts'
+import { Waits } from './waits.ts'
 
 const MEMBER_BYTES = 768
 const RETRY_MS = 200
@@ -51,6 +54,7 @@ const bytesOf = ({ actor, input, user }: AttachmentRequest): number =>
   MEMBER_BYTES + actor.key.length + input.length + (user?.claims.length ?? 0)
 
 export class Audiences implements AudienceHooks {
+  readonly waits: Waits
   readonly #options: AudiencesOptions
   readonly #services: AudienceServices
   readonly #streams: Streams
@@ -59,6 +63,8 @@ export class Audiences implements AudienceHooks {
   readonly #audiences = new Map<KeyText, Audience>()
   /** Those whose actors the present batch has changed. */
   readonly #batch = new Set<Audience>()
+  /** The waits that it begins or ends. */
+  readonly #changedWaits: { readonly row: KeyText; readonly changes: readonly WaitChange[] }[] = []
   #isClosed = false
 
   constructor(options: AudiencesOptions) {
@@ -66,8 +72,12 @@ export class Audiences implements AudienceHooks {
     this.#options = options
     environment.audiences = this
     this.#streams = new Streams(context, pushBudget, environment.limits.leaseMs)
+    this.waits = new Waits(context, environment.limits.waitGraceMs, (row, id) =>
+      this.#withdraw(row, id),
+    )
     this.#services = {
       ...options,
+      waits: this.waits,
       retry: (again) => this.#isClosed || context.createTimer(again).start(RETRY_MS),
       end: (member, outcome) => this.#end(member, outcome),
     }
@@ -99,24 +109,12 @@ export class Audiences implements AudienceHooks {
     outlet.close()
   }
 
-  /** Ends a stored connection, unless it is attached by then. After a failure its handler runs later, since that may need space. */
-  disconnect(row: KeyText, id: string, hasFailed = false): void {
-    const { environment, submit } = this.#options
-    if (this.#isClosed) return
-    submit({
-      actor: row,
-      bytes: 0,
-      run: (batch, actor) => {
-        if (this.has(id)) return
-        batch.setRecord(actor, applyDisconnect(actor.record, id, environment))
-        if (hasFailed || environment.rows.hasMissed) return
-        batch.setRecord(
-          actor,
-          applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment),
-        )
-      },
-      done: (error) => error && this.#services.retry(() => this.disconnect(row, id, true)),
-    })
+  /** Ends a stored connection, unless it is attached by then. */
+  disconnect(row: KeyText, id: string): void {
+    const { environment } = this.#options
+    this.#remove(row, (record) =>
+      this.has(id) ? record : applyDisconnect(record, id, environment),
+    )
   }
 
   /** Returns false if the host lacks the chunks before these. */
@@ -137,21 +135,61 @@ export class Audiences implements AudienceHooks {
     )
   }
 
+  onWaits({ row }: ActiveActor, changes: readonly WaitChange[]): void {
+    this.#changedWaits.push({ row, changes })
+  }
+
   endBatch(isCommitted: boolean): void {
     for (const audience of this.#batch) audience.endBatch(isCommitted)
     this.#batch.clear()
+    for (const { row, changes } of this.#changedWaits.splice(0))
+      for (const change of isCommitted ? changes : []) this.#onWait(row, change)
   }
 
-  onCommitted({ before }: Batch): void {
+  onCommitted(batch: Batch): void {
     if (this.#audiences.size === 0) return
-    for (const [actor, record] of before)
-      this.#audiences.get(actor.row)?.onCommit(record, actor.record)
+    for (const [actor, record] of batch.before)
+      this.#audiences.get(actor.row)?.onCommit(record, actor.record, batch)
   }
 
   /** The stored connections stay, and the routers declare them to the next host. Each outlet must be closed too. */
   close(): void {
     this.#isClosed = true
     this.#streams.close()
+  }
+
+  #onWait(row: KeyText, change: WaitChange): void {
+    if (!change.hasEnded) this.waits.expect(row, change.id)
+    else for (const member of this.waits.end(row, change)) this.#audiences.get(row)?.add(member)
+  }
+
+  #withdraw(row: KeyText, id: string): void {
+    const { environment } = this.#options
+    this.#remove(row, (record) => {
+      const after = this.waits.isFollowed(row, id) ? record : withdrawWait(record, id, environment)
+      if (after !== record) environment.mark('durable.wait-abandoned')
+      return after
+    })
+  }
+
+  /** Removes a row, and runs the task that this leaves. After a failure the task runs later, since that may need space. */
+  #remove(row: KeyText, remove: (record: ActorRecord) => ActorRecord, hasFailed = false): void {
+    const { environment, submit } = this.#options
+    if (this.#isClosed) return
+    submit({
+      actor: row,
+      bytes: 0,
+      run: (batch, actor) => {
+        const before = actor.record
+        batch.setRecord(actor, remove(before))
+        if (hasFailed || actor.record === before) return
+        batch.setRecord(
+          actor,
+          applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment),
+        )
+      },
+      done: (error) => error && this.#services.retry(() => this.#remove(row, remove, true)),
+    })
   }
 
   /** Returns the audience of an actor that the present batch changes. */
@@ -230,7 +268,7 @@ export class Audiences implements AudienceHooks {
         )
       : denied(`this client may not broadcast ${name}; see clientBroadcasts and authorize`)
     if (typeof checked !== 'string') {
-      outlet.offer('refused', [member], JSON.stringify(checked))
+      outlet.offer([member], { type: 'refused', data: JSON.stringify(checked) })
       return
     }
     const from = { connection: id, user: request.user?.id, principal: request.principal }
@@ -255,6 +293,7 @@ export class Audiences implements AudienceHooks {
       this.#audiences.delete(row)
     }
     if (request.type === 'connect') this.disconnect(row, id)
+    if (request.type === 'wait') this.waits.leave(member)
   }
 
   #audienceOf({ request }: Member): Audience | undefined {

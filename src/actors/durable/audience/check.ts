@@ -1,17 +1,26 @@
 /** Runs users' code for a member: whether it may stay, what its value is, and whether its broadcast is valid. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
-import { runQuery } from '../../../core/durable/apply.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
+import { runQuery } from '../../../core/durable/apply-call.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import {
   type AccessRequest,
   type Decision,
   durableCallerOf,
 } from '../../../core/durable/end-users.ts'
-import { checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
+import {
+  checkStoredIam,
+  otherPermission,
+  permissionOfAttachment,
+  roleOf,
+  unknownKind,
+} from '../../../core/durable/iam.ts'
 import { MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
+import type { CallOutcome, Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
-import { type CallOutcome, concealed, type Rejected } from '../../../core/durable/run.ts'
+import { concealed } from '../../../core/durable/run.ts'
+import { outcomeOfWait, ownerOf } from '../../../core/durable/waits.ts'
 import { exceptionOf } from '../code/exception.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import { applySchema, boundedJson, decodeFromClient } from '../code/values.ts'
@@ -21,15 +30,17 @@ import type { Changes } from './changes.ts'
 import type { Grant, Member } from './member.ts'
 import type { Value } from './outlet.ts'
 import type { SharedResults } from './shared-results.ts'
+import type { Waits } from './waits.ts'
 
 /** Only a member that stays has a grant. */
 export type Verdict =
-  | { readonly grant: Grant; readonly value: Value }
+  | { readonly grant: Grant; readonly value?: Value }
   | { readonly grant?: undefined; readonly outcome: CallOutcome }
 
 export interface CheckServices {
   readonly environment: HostEnvironment
   readonly code: UserCode
+  readonly waits: Pick<Waits, 'follow' | 'replyFor'>
 }
 
 /** What the threads of nodes spend on passing a result on. */
@@ -77,9 +88,26 @@ function judge(
   if ('code' in granted) return { outcome: granted }
   const { type } = member.request
   if (type === 'connect') return { grant: granted, value: shortValue(JSON.stringify(member.id)) }
+  if (type === 'wait') return checkWait(member, granted, record, services)
   if (type !== 'watch') return { grant: granted, value: shortValue(`${record.lastEvent}`) }
   const result = watch(member, granted, actor, services)
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
+}
+
+/** The member follows the wait from this job on, so that no later end of it is missed. */
+function checkWait(
+  member: Member,
+  grant: Grant,
+  record: ActorRecord,
+  { environment, waits }: CheckServices,
+): Verdict {
+  const { wait = '', name: handler } = member.request
+  const owner = ownerOf({ ...member.request, handler }, environment)
+  const outcome = waits.replyFor(member) ?? outcomeOfWait(record, wait, owner, environment)
+  if (outcome.type === 'returned') return { grant, value: { text: outcome.reply, digest: wait } }
+  if (outcome.type !== 'deferred') return { outcome }
+  waits.follow(member)
+  return { grant }
 }
 
 /** Asks `authorize` whether the member may stay, or else whether it may send this broadcast. */
@@ -93,7 +121,7 @@ export function decide(
   if (user === undefined) return { denial: undefined, reads: [] }
   const operation: Pick<AccessRequest, 'type' | 'name'> =
     broadcast === undefined
-      ? { type: type === 'watch' ? 'call' : type, name }
+      ? { type: type === 'watch' || type === 'wait' ? 'call' : type, name }
       : { type: 'broadcast', name: broadcast }
   const decision = environment.authorize({ actor, user, input, ...operation }, record)
   return decision.type === 'missed' ? { denial: MISSED, reads: [] } : decision
@@ -106,7 +134,10 @@ function admit(member: Member, checked: Checked, services: CheckServices): Grant
   if (decision.denial !== undefined) return decision.denial
   const definition = services.code.kinds.get(actor.kind)
   if (definition === undefined) return rejected('not-found', unknownKind(actor.kind))
-  const problem = checkStoredIam(actor.kind, definition, record) ?? checkTarget(definition, member)
+  const problem =
+    checkStoredIam(actor.kind, definition, record) ??
+    checkTarget(definition, member) ??
+    checkPermission(definition, member, services.environment)
   if (problem !== undefined) return rejected(problem.code, problem.text)
   const isConnection = type === 'connect'
   if (isConnection && readConnection(record, services.environment.rows, member.id) === undefined)
@@ -134,6 +165,15 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Memb
     return rejected('not-found', `${kind} has no effect ${name} with a chunk; it has: ${known}`)
   }
   return undefined
+}
+
+/** The query of a watch makes this check itself. A router before 0.4 names no other permission, and only its users subscribe. */
+function checkPermission(definition: DurableActor, { request }: Member, host: HostEnvironment) {
+  const { type, user, access } = request
+  const isNamed = host.hasClusterVersion(VERSION_0_4) || (type === 'subscribe' && !user)
+  if (type === 'watch' || !isNamed) return undefined
+  const isSame = access?.permission === permissionOfAttachment(definition, request)
+  return isSame ? undefined : otherPermission(definition.kind)
 }
 
 /** Charges the member its part of the query, and of sending a result that has changed. */

@@ -7,9 +7,11 @@
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import type { AttachmentChange, Push } from '../../../core/durable/attachments.ts'
 import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
-import { connectionRange } from '../../../core/durable/connections.ts'
+import { connectionRows } from '../../../core/durable/connections.ts'
 import { afterType, presenceRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { OwnCollection } from '../../../core/durable/own-collections.ts'
+import { waitRows } from '../../../core/durable/waits.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
 import type { Job } from '../host/active-actor.ts'
@@ -160,32 +162,48 @@ export class Leases {
       limit: limits.pageRows,
       retryMs: limits.leaseMs / TICKS_PER_LEASE,
       visit: ({ rows, next }, addWork) => {
-        for (const { key } of rows) this.#sweepActor(keyText(key).slice(from.length), '', addWork())
+        for (const { key } of rows) this.#sweepActor(keyText(key).slice(from.length), addWork())
         return next
       },
     })
   }
 
-  /** Ends the connections without an attachment, from the key `from` on. */
-  #sweepActor(row: KeyText, from: KeyText, onDone: () => void): void {
-    const { context, audiences, limits, submit } = this.#options
+  /** Ends the connections without an attachment, and gives the waits without one their time. */
+  #sweepActor(row: KeyText, onDone: () => void): void {
+    const { context, audiences } = this.#options
+    const disconnect = (id: string): void => {
+      if (audiences.has(id)) return
+      context.mark('durable.connection-swept')
+      audiences.disconnect(row, id)
+    }
+    const expect = (id: string): void => audiences.waits.expect(row, id)
+    this.#visit(row, connectionRows, '', disconnect, () =>
+      this.#visit(row, waitRows, '', expect, onDone),
+    )
+  }
+
+  /** Visits the keys of a collection from `from` on, a page in each job. */
+  #visit(
+    row: KeyText,
+    collection: OwnCollection,
+    from: KeyText,
+    visit: (id: string) => void,
+    onDone: () => void,
+  ): void {
+    const { limits, submit } = this.#options
     const limit = limits.pageRows
     let keys: KeyText[] = []
     const run: Job['run'] = (_, { record, rows }) => {
-      const { from: start, to } = connectionRange(row, record)
+      const { from: start, to } = collection.range(row, record)
       keys = []
       const scan = { from: start + from, to, limit, reverse: false }
-      rows.scan(scan, (key) => keys.push(key.slice(start.length)))
+      if (collection.count(record) > 0) rows.scan(scan, (key) => keys.push(key.slice(start.length)))
     }
     const done: Job['done'] = (error) => {
       if (error !== undefined) return this.onIndexed()
-      for (const id of keys.map((key) => decodeRowKey(key) as string)) {
-        if (audiences.has(id)) continue
-        context.mark('durable.connection-swept')
-        audiences.disconnect(row, id)
-      }
+      for (const key of keys) visit(decodeRowKey(key) as string)
       if (keys.length < limit) onDone()
-      else this.#sweepActor(row, `${keys.at(-1)}\0`, onDone)
+      else this.#visit(row, collection, `${keys.at(-1)}\0`, visit, onDone)
     }
     submit({ actor: row, bytes: 0, run, done })
   }

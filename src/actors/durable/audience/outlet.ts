@@ -1,11 +1,12 @@
 /**
  * The pushes that wait for one router. A slow router costs little: a member's value replaces the one before it, chunks
- * stay in their stream, and broadcasts are dropped. Members that get the same text share one push.
+ * stay in their stream, and broadcasts and events are dropped. Members that get the same text share one push.
  */
 
 import { Fifo } from '../../../base/fifo.ts'
 import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/attachments.ts'
-import type { CallOutcome } from '../../../core/durable/run.ts'
+import { pageBytes } from '../../../core/durable/events.ts'
+import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import type { VerifiedUser } from '../../../core/durable/types.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import type { Stream, StreamView } from './stream.ts'
@@ -30,8 +31,8 @@ interface Progress {
   positions: WeakMap<Stream, number> | undefined
 }
 
-const bytesOf = ({ to, data }: Push): number =>
-  PUSH_BYTES + RECEIVER_BYTES * to.length + data.length
+const bytesOf = ({ to, data, page }: Push): number =>
+  PUSH_BYTES + RECEIVER_BYTES * to.length + data.length + (page ? pageBytes(page) : 0)
 
 /** `number` is a member's ID at its router. */
 export class Outlet<Member extends { readonly number: number }> {
@@ -98,15 +99,16 @@ export class Outlet<Member extends { readonly number: number }> {
     this.#onPush()
   }
 
-  /** It is dropped if memory is short. */
-  offer(type: 'broadcast' | 'refused', members: readonly Member[], data: string): void {
+  /** Returns false if it was dropped for some, because memory is short. */
+  offer(members: readonly Member[], content: Omit<Push, 'to'>): boolean {
     for (let start = 0; start < members.length; start += MAX_RECEIVERS) {
       const to = members.slice(start, start + MAX_RECEIVERS).map(({ number }) => number)
-      const push = { type, to, data }
+      const push = { ...content, to }
       if (this.#queueBytes >= MAX_QUEUE_BYTES || !this.#budget.fits(bytesOf(push), LOSSY_SHARE))
-        return
+        return false
       this.#enqueue(push)
     }
+    return true
   }
 
   end(number: number, outcome: CallOutcome): void {

@@ -11,8 +11,8 @@ import {
   wholeCollection,
 } from '../../../core/durable/end-users.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
+import type { Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
-import type { Rejected } from '../../../core/durable/run.ts'
 import type { Operation } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'

@@ -1,7 +1,8 @@
 /** Tries stored rows on code that is about to be deployed, with the functions that a host uses. It changes nothing. */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import { isFormer, PROBE } from '../../../core/durable/deletion.ts'
+import { WITHDRAW } from '../../../core/durable/deferred.ts'
+import { PROBE } from '../../../core/durable/deletion.ts'
 import {
   addFinding,
   type CheckInput,
@@ -19,10 +20,12 @@ import {
   overflowRow,
   parseRow,
 } from '../../../core/durable/keys.ts'
+import { withInput } from '../../../core/durable/large-messages.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import {
   type ActorRecord,
   actorRecord,
+  isFormer,
   overflowRecord,
   type Send,
   type Task,
@@ -32,6 +35,7 @@ import { RowCache } from '../../../core/durable/row-cache.ts'
 import type { Invocation } from '../../../core/durable/run.ts'
 import { awaitsOutcome, resultOf } from '../../../core/durable/tasks.ts'
 import type { ActorId, RunUserCode } from '../../../core/durable/types.ts'
+import { isOwnTask } from '../../../core/durable/withdrawals.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActorMemory } from '../handler.ts'
@@ -160,14 +164,18 @@ function trialsOf(actor: StoredActor, type: string, row: KeyText, value: Bytes, 
   if (type !== 'overflow') return []
   const number = Number(row.slice(overflowRow(actor.row, 0).length - 1))
   const isOfFormerLife = number < (actor.record.formerLife?.overflowTo ?? 0)
-  return overflowRecord.decode(value).flatMap((send) => sendTrials(actor, send, isOfFormerLife))
+  return overflowRecord
+    .decode(value)
+    .flatMap((send) => sendTrials(actor, send, isOfFormerLife, cache))
 }
 
 function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
   const { id, record } = actor
   const work = [
     ...record.timers.map(({ name }) => handlerTrial(id, 'timer', name, '')),
-    ...record.outbox.flatMap((send) => sendTrials(actor, send, isFormer(record, send.sequence))),
+    ...record.outbox.flatMap((send) =>
+      sendTrials(actor, send, isFormer(record, send.sequence), cache),
+    ),
   ]
   if (record.state === '') return work
   const run = (definition: DurableActor): void => {
@@ -241,15 +249,22 @@ function rowTrials({ id, row: actor, record }: StoredActor, row: KeyText, value:
   return [{ ...id, subject: `rows of ${name}`, remedy: MIGRATE, run }]
 }
 
-function sendTrials({ row }: StoredActor, send: Send, isOfFormerLife: boolean): Trial[] {
-  const { to, handler, input, task } = send
+function sendTrials(
+  { row }: StoredActor,
+  send: Send,
+  isOfFormerLife: boolean,
+  cache: RowCache,
+): Trial[] {
+  const { to, handler, task } = send
   // A reply goes to the result handler of a task, which is tried with that task.
-  if (handler === '' || handler === PROBE || (isOfFormerLife && actorRow(to) === row)) return []
-  return [handlerTrial(to, task === 0 ? 'message' : 'request', handler, input)]
+  if (['', PROBE, WITHDRAW].includes(handler) || (isOfFormerLife && actorRow(to) === row)) return []
+  const whole = withInput(send, { actor: row, get: (key) => cache.get(key) })
+  return whole ? [handlerTrial(to, task === 0 ? 'message' : 'request', handler, whole.input)] : []
 }
 
 function taskTrials({ id, record }: StoredActor, task: Task): Trial[] {
   const { type, handler, input } = awaitsOutcome(task) ? resultOf(task, ANY_OUTCOME, 0) : task
+  if (isOwnTask(task)) return []
   const isDropped = isFormer(record, task.id) || (type === 'result' && record.stateVersion === 0)
   if (task.type !== 'effect')
     return isDropped ? [] : [handlerTrial(id, type as Invocation['source'], handler, input)]

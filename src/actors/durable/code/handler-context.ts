@@ -3,13 +3,16 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { strictJson } from '../../../base/json.ts'
+import { ApplicationError } from '../../../core/durable/application-error.ts'
 import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
-import { deferredValue, type Requester } from '../../../core/durable/deferred.ts'
+import { encodeRowKey } from '../../../core/durable/collection-keys.ts'
+import type { Requester } from '../../../core/durable/deferred.ts'
+import { deferredKey, deferredRows, oldDeferredKey } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
-import { checkActorKey, checkKind, eventRow, queueRow } from '../../../core/durable/keys.ts'
+import { checkActorKey, checkKind, eventRow, keyRow, queueRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
   checkSize,
   isLarge,
@@ -18,17 +21,17 @@ import {
   MAX_EVENT_BYTES,
   MAX_HANDLER_BROADCAST_BYTES,
   MAX_INPUT_BYTES,
-  MAX_MESSAGE_BYTES,
   MAX_QUEUES,
   MAX_REPLY_BYTES,
-  MAX_SEND_BYTES,
-  MAX_SENDS,
   MAX_TIMER_DELAY_MS,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
+  NOT_FINALIZED,
+  UNTIL_FINALIZED,
   utf8Length,
 } from '../../../core/durable/limits.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
+import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
 import {
   type ActorRecord,
   eventRecord,
@@ -38,6 +41,7 @@ import {
   type Task,
 } from '../../../core/durable/record.ts'
 import type { Invocation } from '../../../core/durable/run.ts'
+import { resultBytes } from '../../../core/durable/sessions.ts'
 import {
   addTask,
   awaitsOutcome,
@@ -48,13 +52,28 @@ import {
   replaceTask,
   resultOf,
 } from '../../../core/durable/tasks.ts'
-import type { ActorId, DurableCaller, HandlerRole } from '../../../core/durable/types.ts'
+import type {
+  ActorId,
+  CallResult,
+  DurableCaller,
+  HandlerRole,
+} from '../../../core/durable/types.ts'
+import {
+  CLIENT,
+  isWaitId,
+  requesterOf,
+  waitId,
+  waitOf,
+  waitRows,
+} from '../../../core/durable/waits.ts'
+import { withdrawRequest } from '../../../core/durable/withdrawals.ts'
 import type { DurableActor, DurableDeclaration } from '../definition.ts'
 import type { Effect } from '../effect.ts'
 import type {
   ActorMemory,
   Connections,
   DurableContext,
+  HandlerBudget,
   Receiver,
   Repeat,
   RequestOptions,
@@ -64,6 +83,7 @@ import type {
 import type { ActiveActor } from '../host/active-actor.ts'
 import type { Logger } from '../logger.ts'
 import { exceptionOf } from './exception.ts'
+import { Outgoing } from './outgoing.ts'
 import { repeatText } from './repeat.ts'
 import { RowAccess } from './row-access.ts'
 import { RunNotes } from './run-notes.ts'
@@ -71,9 +91,8 @@ import { boundedJson, checkedJson, observed } from './values.ts'
 
 /** The due time of a repeating timer that has just been set. */
 export const UNSCHEDULED = 0
-/** The part of a handler's messages that is kept for the reply to a request. */
-const REPLY_BYTES = MAX_MESSAGE_BYTES + 1024
-
+/** What the row of a reply has besides that. */
+const STORED_REPLY_BYTES = 64
 /** What a broadcast counts besides its data. */
 const BROADCAST_BYTES = 256
 
@@ -83,6 +102,9 @@ export interface HandlerServices {
   readonly recoveredMs?: number | undefined
   /** The cluster version is below 22, so the limits of Plasma 0.2.0 apply. */
   readonly isUpgrading?: boolean
+  /** It is below 23, so messages are small, and no client can wait. */
+  readonly isBefore0_4?: boolean
+  readonly limits?: DurableLimits
   /** Without it, the handler's log is discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
@@ -101,31 +123,31 @@ export class HandlerContext
   readonly memory: ActorMemory
   readonly #active: ActiveActor
   readonly #requester: Omit<Requester, 'number'> | undefined
+  readonly #waiterOf: Invocation['waiterOf']
   readonly #rows: RowAccess
   readonly #isQuery: boolean
   readonly #actor: DurableActor
   readonly #kinds: ReadonlyMap<string, DurableActor>
   readonly #services: HandlerServices
-  readonly #sends: Send[] = []
+  readonly #outgoing: Outgoing
+  readonly #waits: WaitChange[] = []
   readonly #events: Bytes[] = []
   readonly #broadcasts: Broadcast[] = []
   #broadcastBytes = 0
   readonly #effects: number[] = []
   /** The names of the record's queues, and of those that the new effects need. */
   #queues: Set<string> | undefined
-  #sendCount = 0
-  #sendBytes = 0
   /** With the handler's timers and tasks. */
   #record: ActorRecord
   #isDeleted = false
   #keepsHistory = false
-  #isDeferred = false
+  #deferred: Requester | undefined
   #caught: { readonly error: unknown } | undefined
   #closed = false
 
   constructor(
     actor: DurableActor,
-    { kind, key, caller, source, task = 0, onCallerRead }: Invocation,
+    { kind, key, caller, source, task = 0, onCallerRead, waiterOf }: Invocation,
     { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
@@ -152,7 +174,8 @@ export class HandlerContext
     this.#active = active
     this.memory = must(active.state, 'a handler has a state').memory
     if (source === 'request') this.#requester = caller.actor && { ...caller.actor, id: task }
-    if (source === 'request') [this.#sendCount, this.#sendBytes] = [1, REPLY_BYTES]
+    this.#waiterOf = waiterOf
+    this.#outgoing = new Outgoing(this.#rows, services, source === 'request')
   }
 
   get connections(): Connections {
@@ -171,13 +194,19 @@ export class HandlerContext
     return sumBytes(this.#record.outbox) + this.#record.overflowBytes
   }
 
+  get budget(): HandlerBudget {
+    const messageBytes = this.#isQuery ? 0 : this.#outgoing.spaceIn(this.#record)
+    return { ...this.#rows.budget, messageBytes }
+  }
+
   get hasMissedRows(): boolean {
     return this.#active.usedRows?.hasMissed === true
   }
 
   /** Encodes what the handler of a call or a request has returned. Throws if it cannot be sent or stored. */
   encodeReply(value: unknown): string {
-    if (this.#requester !== undefined) return replyToActor(value)
+    if (this.#deferred !== undefined) return ''
+    if (this.#requester !== undefined) return this.#outgoing.encodeReply(value)
     const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
     this.#rows.checkUpgraded('the reply', reply)
     const needsRow = !this.#isQuery && isLarge(reply)
@@ -191,12 +220,13 @@ export class HandlerContext
     this.#closed = true
     const stateVersion = this.#isDeleted ? 0 : this.#actor.version
     const record = { ...this.#record, ...table, stateVersion }
-    const work = { sends: this.#sends, events: this.#events, effects: this.#effects }
+    const work = { sends: this.#outgoing.sends, events: this.#events, effects: this.#effects }
     return {
       record,
       ...work,
       broadcasts: this.#broadcasts,
-      isDeferred: this.#isDeferred,
+      deferred: this.#deferred,
+      waits: this.#waits,
       keepsHistory: this.#keepsHistory,
       caught: this.#caught,
       incompatibility,
@@ -217,33 +247,34 @@ export class HandlerContext
 
   readonly defer = (): Requester => {
     this.#checkWritable()
-    if (this.#isDeferred) throw new TypeError('this handler has deferred its reply already')
-    if (this.#requester === undefined)
-      throw new TypeError('this handler defers its reply, so an actor must request it')
-    const requester = {
-      ...this.#requester,
-      number: nextSequence(this.#record, this.#services.nowMs),
-    }
-    this.#rows.setDeferred(requester, deferredValue(requester))
-    this.#record = { ...this.#record, lastSequence: requester.number }
-    this.#isDeferred = true
-    return requester
+    if (this.#deferred) throw new TypeError('this handler has deferred its reply already')
+    const number = nextSequence(this.#record, this.#services.nowMs)
+    this.#deferred = this.#waiterOf
+      ? this.#deferCall(this.#waiterOf, number)
+      : this.#deferRequest(number)
+    this.#record = { ...this.#record, lastSequence: number }
+    return { ...this.#deferred }
   }
 
-  readonly reply = (to: Requester, value: unknown): void => {
+  readonly reply = (to: Requester, value: unknown): boolean => {
+    this.#checkWritable()
     const requester = checkRequester(to)
-    const { kind, key, id } = requester
-    const result =
+    const result: CallResult =
       value instanceof Error
-        ? ({ type: 'threw', ...exceptionOf(value) } as const)
-        : ({ type: 'returned', reply: replyToActor(value) } as const)
-    // The requester ignores a second reply.
+        ? { type: 'threw', ...exceptionOf(value) }
+        : { type: 'returned', reply: boundedJson(value, 'reply', MAX_REPLY_BYTES) }
+    if (requester.kind === CLIENT) return this.#replyToClient(requester, result)
+    if (result.type === 'returned') this.#outgoing.checkUpgraded('the reply', result.reply)
+    const { kind, key, id } = requester
+    // Also without a row, which another actor may have. The requester ignores a second reply.
     this.#add(newSend({ kind, key }, '', outcomeOf(result, 'request'), id))
-    this.#rows.setDeferred(requester, undefined)
+    const keys = [deferredKey(requester), oldDeferredKey(requester)]
+    return keys.some((each) => this.#rows.takeOwn(deferredRows, each) !== undefined)
   }
 
   readonly probe = (requester: Requester, options: ResultOptions): number => {
     const { kind, key, id } = checkRequester(requester)
+    if (kind === CLIENT) throw new TypeError('only an actor can be probed, and this is a client')
     return this.#request(newSend({ kind, key }, PROBE, `${id}`), options)
   }
 
@@ -276,6 +307,8 @@ export class HandlerContext
     // No attempt has had this outcome, so the result has no retries.
     const result = resultOf({ ...task, attempts: 0 }, outcome, this.#services.nowMs)
     this.#record = replaceTask(this.#record, rows, task, result)
+    if (task.type === 'request' && !this.#services.isBefore0_4)
+      this.#record = withdrawRequest(this.#record, task, { rows, nowMs: this.#services.nowMs })
   }
 
   readonly emit = (name: string, value?: unknown): void => {
@@ -344,6 +377,37 @@ export class HandlerContext
     this.#services.notes?.addStep(name, this.nowMs - step.startMs, step.error)
   }
 
+  #deferRequest(number: number): Requester {
+    if (this.#requester === undefined)
+      throw new TypeError('this handler defers its reply, so it must be called or requested')
+    const requester = { ...this.#requester, number }
+    const key = (this.#services.isBefore0_4 ? oldDeferredKey : deferredKey)(requester)
+    this.#rows.addOwn(deferredRows, key, JSON.stringify(requester))
+    return requester
+  }
+
+  #deferCall(waiterOf: NonNullable<Invocation['waiterOf']>, number: number): Requester {
+    if (this.#services.isBefore0_4)
+      throw new ApplicationError(NOT_FINALIZED, `a client's call cannot wait ${UNTIL_FINALIZED}`)
+    const { hasKey, ...waiter } = waiterOf()
+    const id = waitId(number, hasKey)
+    this.#rows.addOwn(waitRows, encodeRowKey(id), JSON.stringify(waiter))
+    this.#waits.push({ id, hasEnded: false })
+    return requesterOf(this.#active.row, id)
+  }
+
+  #replyToClient(requester: Requester, result: CallResult): boolean {
+    const id = waitOf(requester)
+    if (!isWaitId(id) || requester.key !== requesterOf(this.#active.row, id).key)
+      throw new TypeError('only the actor that a client has called can reply to it')
+    const waiter = this.#rows.takeOwn(waitRows, encodeRowKey(id))
+    if (waiter === undefined) return false
+    const length = STORED_REPLY_BYTES + resultBytes(result)
+    this.#rows.charge('write', keyRow(this.#active.row, id), { length })
+    this.#waits.push({ id, hasEnded: true, reply: { ...(JSON.parse(waiter) as Waiter), result } })
+    return true
+  }
+
   #request(send: Send, options: RequestOptions): number {
     const timeoutMs = options?.timeoutMs
     const task = this.#newTask(options, undefined)
@@ -382,8 +446,8 @@ export class HandlerContext
         ) {
           throw new TypeError(`${to.kind} declares ${name}, but has no such handler; add it`)
         }
-        const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, Infinity)
-        checkMessage('the input', text)
+        const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, MAX_INPUT_BYTES)
+        this.#outgoing.checkUpgraded('the input', text)
         return add(newSend(to, name, text))
       }
     }
@@ -427,13 +491,7 @@ export class HandlerContext
 
   #add(send: Send): void {
     this.#checkWritable()
-    if (this.#sendCount === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
-      const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
-      throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
-    }
-    this.#sends.push(send)
-    this.#sendCount++
-    this.#sendBytes += send.bytes
+    this.#outgoing.add(send)
   }
 
   #checkWritable(): void {
@@ -456,20 +514,12 @@ function broadcastData({ kind, broadcasts = {} }: DurableActor, name: string, va
   return boundedJson(checked.value, 'data', MAX_BROADCAST_BYTES)
 }
 
-function checkMessage(what: string, json: string): string {
-  const error = checkSize(what, json, MAX_MESSAGE_BYTES)
-  if (error === undefined) return json
-  throw new RangeError(`${error} between actors; send it in parts`)
-}
-
-const replyToActor = (value: unknown): string =>
-  checkMessage('the reply', strictJson(value, 'reply'))
-
 /** Returns a copy. */
 function checkRequester(requester: Requester): Requester {
   const { kind, key, id, number } = Object(requester) as Requester
-  const isActor = (checkKind(kind) ?? checkActorKey(key)) === undefined
-  if (isActor && [id, number].every(Number.isSafeInteger) && id > 0)
+  const isValid =
+    kind === CLIENT ? typeof key === 'string' : !(checkKind(kind) ?? checkActorKey(key))
+  if (isValid && [id, number].every(Number.isSafeInteger) && id > 0)
     return { kind, key, id, number }
   throw new TypeError('a requester must be what defer has returned')
 }

@@ -6,11 +6,13 @@
 import type { z } from 'zod'
 import { takesConnections } from '../../../core/durable/check-definition.ts'
 import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
+import { WITHDRAWN } from '../../../core/durable/deferred.ts'
 import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
+import type { Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
-import type { Invocation, InvocationResult, Rejected } from '../../../core/durable/run.ts'
+import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
@@ -91,7 +93,7 @@ export function invoke(
 /** Returns why the kind has no function for this work. */
 export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
   const { kind } = actor
-  if (source === 'message' && handler === DISCONNECT) return undefined
+  if (source === 'message' && (handler === DISCONNECT || handler === WITHDRAWN)) return undefined
   if (source === 'connect') {
     const text = `${kind} takes no connections; give it onConnect, onDisconnect or broadcasts`
     return takesConnections(actor) ? undefined : rejected('not-found', text)
@@ -180,11 +182,17 @@ function inputOf(name: string, schema: z.ZodType, { source, input }: Invocation)
   return applySchema(decodeFromClient(input, 'input', name), schema, 'input', name)
 }
 
-/** The function for work that no handler takes: a timer, or a client that joins or leaves. */
+const HOOKS = {
+  [CONNECT]: 'onConnect',
+  [DISCONNECT]: 'onDisconnect',
+  [WITHDRAWN]: 'onWithdraw',
+} as const
+
+/** The function for work that no handler takes. */
 function hookOf(actor: DurableActor, { source, handler, input }: Invocation) {
   if (source === 'timer') return { code: actor.timers[handler], input: { value: input } }
-  const code = handler === CONNECT ? actor.onConnect : actor.onDisconnect
-  return { code, input: { value: JSON.parse(input) as unknown } }
+  const hook = HOOKS[handler as keyof typeof HOOKS]
+  return { code: actor[hook], input: { value: JSON.parse(input) as unknown } }
 }
 
 export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {

@@ -10,7 +10,6 @@ import {
 } from '../../../core/durable/collection-keys.ts'
 import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
 import { CONNECTIONS } from '../../../core/durable/connections.ts'
-import { DEFERRED, deferredKey, type Requester } from '../../../core/durable/deferred.ts'
 import { collectionRange } from '../../../core/durable/keys.ts'
 import {
   checkOldSize,
@@ -20,18 +19,22 @@ import {
   SMALL_WRITE_BYTES,
   UNTIL_FINALIZED,
 } from '../../../core/durable/limits.ts'
+import type { OwnCollection } from '../../../core/durable/own-collections.ts'
 import { rowRecord } from '../../../core/durable/record.ts'
 import type { TaskRows } from '../../../core/durable/tasks.ts'
 import type { Connection } from '../../../core/durable/types.ts'
 import type { Collection, CollectionDefinition, RangeOptions } from '../collection.ts'
 import type { DurableActor } from '../definition.ts'
-import type { Connections } from '../handler.ts'
+import type { Connections, HandlerBudget } from '../handler.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import { dropPrototypes } from './prototypes.ts'
 import { checkValue, loadValue } from './state.ts'
 import { boundedJson } from './values.ts'
 
+const TOO_MANY_COLLECTIONS = `an actor may have at most ${MAX_COLLECTIONS} collections; declare and clear those that it no longer uses`
 const RANGE_OPTIONS = ['limit', 'reverse', 'from', 'to', 'prefix', 'after']
+
+type Access = keyof typeof ROW_LIMITS
 
 export interface RowAccessOptions {
   readonly definition: DurableActor
@@ -98,8 +101,25 @@ export class RowAccess {
     }
   }
 
-  setDeferred(requester: Requester, value: Bytes | undefined): void {
-    this.#set(DEFERRED, deferredKey(requester), value)
+  get budget(): Pick<HandlerBudget, 'read' | 'write'> {
+    const leftOf = (access: Access) => ({
+      rows: ROW_LIMITS[access].rows - this.#used[access].rows,
+      bytes: this.#maxBytes(access) - this.#used[access].bytes,
+    })
+    return { read: leftOf('read'), write: leftOf('write') }
+  }
+
+  /** Adds a row to one of the runtime's collections. */
+  addOwn(collection: OwnCollection, key: KeyText, json: string): void {
+    if (!collection.hasSpaceIn(this.table)) throw new RangeError(TOO_MANY_COLLECTIONS)
+    this.table = collection.add(this.table, this.tasks, key, json)
+  }
+
+  /** Removes such a row, and returns its value. */
+  takeOwn(collection: OwnCollection, key: KeyText): string | undefined {
+    const json = collection.get(this.table, this.tasks, key)
+    if (json !== undefined) this.table = collection.remove(this.table, this.tasks, key)
+    return json
   }
 
   #find(name: string, isWrite: boolean) {
@@ -158,11 +178,7 @@ export class RowAccess {
   #create(name: string) {
     const { row, rows } = this.#options.actor
     const { collections, lastCollectionId } = this.table
-    if (collections.length >= MAX_COLLECTIONS) {
-      throw new RangeError(
-        `an actor may have at most ${MAX_COLLECTIONS} collections; declare and clear those that it no longer uses`,
-      )
-    }
+    if (collections.length >= MAX_COLLECTIONS) throw new RangeError(TOO_MANY_COLLECTIONS)
     const stored = { name, id: lastCollectionId + 1, count: 0 }
     this.table = {
       ...this.table,
@@ -206,24 +222,24 @@ export class RowAccess {
   }
 
   /** Throws a `RangeError` once the handler has touched too much. */
-  charge(
-    access: 'read' | 'write',
-    key: KeyText,
-    value: Pick<Bytes, 'length'> | undefined,
-    rows = 1,
-  ): void {
+  charge(access: Access, key: KeyText, value: Pick<Bytes, 'length'> | undefined, rows = 1): void {
     const used = this.#used[access]
     const limit = ROW_LIMITS[access]
     used.rows += rows
     used.bytes += key.length + (value?.length ?? 0)
-    const isOld = access === 'write' && this.#options.isUpgrading
-    const maxBytes = isOld ? SMALL_WRITE_BYTES : limit.bytes
+    const maxBytes = this.#maxBytes(access)
     if (used.rows <= limit.rows && used.bytes <= maxBytes) return
-    const bytes = isOld ? `${maxBytes} bytes ${UNTIL_FINALIZED}, or` : `${maxBytes} bytes;`
+    const bytes =
+      maxBytes < limit.bytes ? `${maxBytes} bytes ${UNTIL_FINALIZED}, or` : `${maxBytes} bytes;`
     this.excess = new RangeError(
       `a handler may ${access} at most ${limit.rows} rows and ${bytes} do the rest in another call, or from a timer`,
     )
     throw this.excess
+  }
+
+  #maxBytes(access: Access): number {
+    const isOld = access === 'write' && this.#options.isUpgrading
+    return isOld ? SMALL_WRITE_BYTES : ROW_LIMITS[access].bytes
   }
 }
 

@@ -12,6 +12,7 @@ import {
 import { collectionRange, parseRow } from '../../../core/durable/keys.ts'
 import { type ActorRecord, recordBytes } from '../../../core/durable/record.ts'
 import { type Misses, RowCache } from '../../../core/durable/row-cache.ts'
+import type { TaskRows } from '../../../core/durable/tasks.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { LiveState } from '../code/live-state.ts'
 
@@ -31,6 +32,8 @@ export interface Job {
   readonly isQuery?: boolean
   /** If it misses rows of the actor, it is run again once they are loaded. */
   run(batch: Batch, actor: ActiveActor): void
+  /** Is asked after a run that has missed no rows. If it is true, the job runs again after `resume`. */
+  isHeld?(resume: () => void): boolean
   /** Called once, unless it is withdrawn. After any error but `undetermined`, a call has had no effect. */
   done(error: RegionWriteError | undefined): void
 }
@@ -97,6 +100,15 @@ export class ActiveActor implements LoadedActor {
   get rows(): RowCache {
     this.#rows ??= new RowCache()
     return this.#rows
+  }
+
+  /** Its rows, for the functions that build their keys. */
+  get ownRows(): TaskRows {
+    return {
+      actor: this.row,
+      get: (key) => this.rows.get(key),
+      set: (key, value) => this.rows.set(key, value),
+    }
   }
 
   /** Undefined until a job has used a row. */

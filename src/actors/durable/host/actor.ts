@@ -39,6 +39,7 @@ import { UserUsage } from './user-usage.ts'
 import { WorkMeter } from './work-meter.ts'
 
 const RETRY_MS = 50
+const OLD_POLL_MS = 250
 /** Between the timeouts of a region and a host, so that the more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
 /** After these errors, the region opens a new host if it needs one. */
@@ -83,11 +84,14 @@ class HostActor implements Actor<HostProtocol> {
       this.#host(region, caller)?.deliver(deliveries, caller),
     'report-attempts': ({ region, reports }, caller) =>
       this.#host(region, caller)?.report(reports, caller),
-    'await-events': ({ region, after, waitMs }, caller) =>
-      this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
     'change-attachments': (request, caller) => {
       const host = this.#host(request.region, caller)
       if (host !== undefined) caller.replyNow(host.leases.change(request))
+    },
+    // A router before 0.4 reads the records of its subscribers whenever it may have missed a notice.
+    'await-events': ({ after }, caller) => {
+      const answer = () => caller.replyNow({ next: { host: 0, position: 0 }, notices: undefined })
+      this.#context.createTimer(answer).start(after === undefined ? 0 : OLD_POLL_MS)
     },
     'await-pushes': (request, caller) =>
       this.#host(request.region, caller)?.leases.poll(request, request.waitMs, caller),

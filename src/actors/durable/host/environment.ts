@@ -17,6 +17,7 @@ import type { KeptHistory } from '../../../core/durable/history.ts'
 import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
+import type { Missed, Threw, WaitChange } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
 import {
@@ -24,13 +25,11 @@ import {
   type Environment,
   type Invocation,
   type InvocationResult,
-  type Missed,
   type Observed,
-  type Threw,
 } from '../../../core/durable/run.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'
-import type { ActorId, CallResult, VerifiedUser } from '../../../core/durable/types.ts'
+import type { ActorId, CallAnswer } from '../../../core/durable/types.ts'
 import { authorize, refusal } from '../code/authorize.ts'
 import { invoke, rejected, type UserCode } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
@@ -49,6 +48,7 @@ const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
 const LARGE_STATE_BYTES = 32 * 1024
 const OUTCOME_LABELS = {
   returned: 'returned',
+  deferred: 'returned',
   threw: 'threw',
   rejected: 'postponed',
   dropped: 'dropped',
@@ -79,6 +79,7 @@ export interface AudienceHooks {
     after: ActorRecord,
     broadcasts: readonly Broadcast[],
   ): void
+  onWaits(actor: ActiveActor, changes: readonly WaitChange[]): void
   endBatch(isCommitted: boolean): void
 }
 
@@ -91,12 +92,15 @@ const rowsOf = (current: () => ActiveActor): Environment['rows'] => ({
   get: (key) => current().rows.get(key),
   set: (key, value) => current().rows.set(key, value),
   scan: (scan, visit) => current().rows.scan(scan, visit),
+  takeMisses: () => current().rows.takeMisses(),
+  forceMiss: () => current().rows.forceMiss(),
   get hasMissed() {
     return current().usedRows?.hasMissed === true
   },
 })
 
 export class HostEnvironment implements Environment, Authorizer {
+  failedBatches = 0
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
@@ -177,9 +181,11 @@ export class HostEnvironment implements Environment, Authorizer {
     const startUs = context.stopwatchUs()
     const { actor } = queued
     const isUpgrading = !this.hasClusterVersion(VERSION_0_3)
+    const isBefore0_4 = !this.hasClusterVersion(VERSION_0_4)
     const report = this.reports.begin(invocation)
     const { notes } = report
-    const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading, notes }
+    const { recoveredMs, limits } = this
+    const services = { nowMs, random, recoveredMs, limits, isUpgrading, isBefore0_4, notes }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs
@@ -249,10 +255,9 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly checksumOf = checksumOf
   readonly checkTime: Authorizer['checkTime'] = (call) => this.usage.checkTime(call)
 
-  mayStore(user: VerifiedUser, result: CallResult, ttlMs: number): boolean {
-    return (
-      !this.hasClusterVersion(VERSION_0_4) || this.usage.store(user, resultBytes(result), ttlMs)
-    )
+  mayStore(user: string | undefined, result: CallAnswer, ttlMs: number): boolean {
+    if (user === undefined || !this.hasClusterVersion(VERSION_0_4)) return true
+    return this.usage.store(user, resultBytes(result), ttlMs)
   }
 
   /** Ends a part of a job that is independent of the next, and returns the rows that it has missed. */
@@ -274,6 +279,10 @@ export class HostEnvironment implements Environment, Authorizer {
     const { queued, batch } = this.#running
     batch.holdBroadcasts(broadcasts)
     this.audiences?.onChange(queued.actor, before, after, broadcasts)
+  }
+
+  onWaits(changes: readonly WaitChange[]): void {
+    if (changes.length > 0) this.audiences?.onWaits(this.#running.queued.actor, changes)
   }
 
   settle(outcome: 'kept' | 'deleted' | 'undone'): void {
@@ -371,6 +380,7 @@ export class HostEnvironment implements Environment, Authorizer {
   endBatch(isCommitted: boolean): void {
     const observed = this.#observed
     this.#observed = []
+    if (!isCommitted) this.failedBatches++
     this.reports.endBatch(isCommitted)
     this.#claims.endBatch(isCommitted)
     this.audiences?.endBatch(isCommitted)
@@ -395,7 +405,7 @@ export class HostEnvironment implements Environment, Authorizer {
         Math.max(0, this.nowMs - dueMs) / 1000,
       )
     if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
-    if (outcome.type === 'returned' || outcome.type === 'dropped') return
+    if (outcome.type !== 'threw' && outcome.type !== 'rejected') return
     this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected') {
       this.errors.warn('actor handler postponed', invocation, { reason: outcome.text })

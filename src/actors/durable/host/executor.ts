@@ -213,7 +213,7 @@ export class Executor implements Runnable {
     this.#commit(batch, finished, used, alone)
   }
 
-  /** Returns false if the job must run again once its rows are loaded. */
+  /** Returns false if the job must run again. */
   #run(queued: QueuedJob, batch: Batch): boolean {
     const { environment, scheduler, onWork } = this.#options
     const { actor, job } = queued
@@ -221,8 +221,14 @@ export class Executor implements Runnable {
     onWork(actor.row, us)
     queued.misses = actor.usedRows?.takeMisses()
     if (queued.misses !== undefined) this.#repeating.add(queued)
-    else queued.status = 'finished'
+    else if (!job.isHeld?.(() => this.#resume(queued))) queued.status = 'finished'
     return queued.status === 'finished'
+  }
+
+  #resume(queued: QueuedJob): void {
+    if (queued.status === 'finished') return
+    this.#requeue([queued])
+    if (this.#phase === 'idle') this.#options.scheduler.wake(this)
   }
 
   #requeue(jobs: readonly QueuedJob[]): void {

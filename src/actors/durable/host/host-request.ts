@@ -8,7 +8,7 @@ import type { KeyText } from '../../../base/bytes.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Timer } from '../../../runtime/index.ts'
-import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { ActiveActor, Job, QueuedJob } from './active-actor.ts'
 import type { Executor } from './executor.ts'
 import { UNDETERMINED } from './region-client.ts'
 import type { UserUsage } from './user-usage.ts'
@@ -25,6 +25,7 @@ export interface Item<Result> {
   readonly user?: string | undefined
   /** Replaces `run` for an item that needs no data of its actor. */
   readonly immediate?: (() => Result) | undefined
+  readonly isHeld?: NonNullable<Job['isHeld']>
   /** Returns undefined if it has missed rows. */
   run(batch: Batch, actor: ActiveActor): Result | undefined
 }

@@ -1,30 +1,29 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
-import type { KeyText } from '../../../base/bytes.ts'
-import { applyCall } from '../../../core/durable/apply.ts'
+import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
-import { type RoutedCall, roleOf } from '../../../core/durable/iam.ts'
+import type { RoutedCall } from '../../../core/durable/iam.ts'
 import type { IndexState } from '../../../core/durable/index-state.ts'
 import { actorOfRow, actorRow, cursorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
+import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
-import type { CallOutcome } from '../../../core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../core/durable/run-tasks.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionWriteError, ResultRow } from '../../../core/flaredb/region/types.ts'
-import type { Caller, Context } from '../../../runtime/index.ts'
+import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
 import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
 import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { Claims } from '../effects/claims.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
-import type { NoticePosition, NoticeReply } from '../protocol.ts'
-import type { ActiveActor } from './active-actor.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
+import { CallItems, ITEM_BYTES } from './call-items.ts'
 import { Chores } from './chores.ts'
 import { HostEnvironment } from './environment.ts'
-import { EventNotices } from './event-notices.ts'
 import { Executor } from './executor.ts'
 import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
 import { IndexBuilder } from './index-builder.ts'
@@ -36,8 +35,6 @@ import type { Scheduler } from './scheduler.ts'
 import type { UserUsage } from './user-usage.ts'
 import { WakeIndex } from './wake-index.ts'
 
-/** The memory of a queued call or message, besides its input. */
-const ITEM_BYTES = 512
 const MAX_INSPECTED_ACTORS = 100
 
 const QUEUE_FULL: CallOutcome = {
@@ -80,79 +77,44 @@ export class Host {
   readonly #sender: MessageSender
   readonly #chores: Chores
   readonly #claims: Claims
-  readonly #notices: EventNotices
   readonly #audiences: Audiences
+  readonly #builder: IndexBuilder
+  readonly #calls: CallItems
 
+  /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
   constructor(options: HostOptions) {
-    const { context, region, header, limits, effects } = options
-    this.#claims = new Claims(effects, (actor, queue, done) =>
-      executor.submit({
-        actor: actorRow(actor),
-        bytes: 0,
-        run: (batch, loaded) =>
-          batch.setRecord(loaded, applyQueue(loaded.record, actor, queue, environment)),
-        done,
-      }),
-    )
-    const environment = new HostEnvironment(context, options, this.#claims)
-    const builder = new IndexBuilder({
-      ...options,
-      environment,
-      submit: (job, stored) => submit(job, stored),
-    })
-    const executor: Executor = new Executor({
-      ...options,
-      firstWrites: builder.firstWrites,
-      entryRows: () => builder.entryRows,
-      environment,
-      headerVersion: header?.version ?? NO_TS,
-      headerValue: () => this.#index.indexedVersion,
-      onCommitted: (batch) => {
-        builder.onCommitted(batch)
-        this.#onCommitted(batch)
-      },
-    })
-    const submit = executor.submit.bind(executor)
-    const indexedVersion = header === undefined ? 0 : numberRecord.decode(header.value)
+    const { context, region, header, limits, effects, code } = options
+    const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
     this.#options = options
+    this.#claims = new Claims(effects, (actor, queue, done) => this.#resume(actor, queue, done))
+    const environment = new HostEnvironment(context, options, this.#claims)
+    const parts = { ...options, environment, submit }
     this.#environment = environment
-    this.#executor = executor
-    const audiences = new Audiences({ ...options, environment, submit })
-    const onIndexed = (): void => {
-      this.leases.onIndexed()
-      builder.step()
-    }
-    this.#audiences = audiences
-    this.leases = new Leases({ ...options, audiences, submit })
-    this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit, onIndexed })
+    this.#calls = new CallItems(context, environment, code)
+    this.#audiences = new Audiences(parts)
+    this.leases = new Leases({ ...parts, audiences: this.#audiences })
+    this.#builder = new IndexBuilder(parts)
+    this.#index = new WakeIndex({
+      ...parts,
+      indexedVersion: header === undefined ? 0 : numberRecord.decode(header.value),
+      onIndexed: () => this.#onIndexed(),
+    })
     this.#sender = new MessageSender(context, region.descriptor.id, limits, submit)
     this.#chores = new Chores(environment, submit)
-    this.#notices = new EventNotices(context, submit)
+    this.#executor = new Executor({
+      ...parts,
+      firstWrites: this.#builder.firstWrites,
+      entryRows: () => this.#builder.entryRows,
+      headerVersion: header?.version ?? NO_TS,
+      headerValue: () => this.#index.indexedVersion,
+      onCommitted: (batch) => this.#onCommitted(batch),
+    })
     this.#index.start()
   }
 
   call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
-    const { usage } = this.#options
     const response = new ResponseSize()
-    const items = calls.map((call): Item<CallOutcome> => {
-      const row = actorRow(call.actor)
-      const asksOnly =
-        roleOf(this.#options.code.kinds.get(call.actor.kind), call.handler) === 'query'
-      return {
-        actor: row,
-        bytes: ITEM_BYTES + row.length + call.input.length + (call.user?.claims.length ?? 0),
-        isQuery: asksOnly,
-        user: call.user?.id,
-        run: (batch, actor) => {
-          // A call that is left out is sent again.
-          if (!response.hasSpaceFor(call)) return undefined
-          const run = () => this.#runCall(call, asksOnly, batch, actor)
-          const outcome = usage.charge(call, run)
-          if (outcome.type === 'returned') response.add(call, outcome.reply)
-          return outcome.type === 'missed' ? undefined : outcome
-        },
-      }
-    })
+    const items = calls.map((call) => this.#calls.itemOf(call, response))
     this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true })
   }
 
@@ -185,21 +147,12 @@ export class Host {
     this.#serve({ caller, items })
   }
 
-  awaitEvents(
-    after: NoticePosition | undefined,
-    waitMs: number,
-    caller: Caller<NoticeReply, RegionWriteError>,
-  ): void {
-    this.#notices.poll(after, Math.min(waitMs, this.#options.waitMs), caller)
-  }
-
   /** Fails the pending requests. The context must be closed too. */
   close(): void {
     this.#audiences.close()
     this.leases.close()
     this.#claims.close()
     this.#executor.close()
-    this.#notices.close()
   }
 
   inspect(): object {
@@ -219,11 +172,16 @@ export class Host {
     }
   }
 
-  #runCall(call: RoutedCall, isQuery: boolean, batch: Batch, actor: ActiveActor) {
-    const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
-    batch.needsSpace ||= record !== actor.record
-    batch.setRecord(actor, record)
-    return outcome
+  /** Effects that had no place may have one now. */
+  #resume(actor: ActorId, queue: string, done: Job['done']): void {
+    const run: Job['run'] = (batch, loaded) =>
+      batch.setRecord(loaded, applyQueue(loaded.record, actor, queue, this.#environment))
+    this.#executor.submit({ actor: actorRow(actor), bytes: 0, run, done })
+  }
+
+  #onIndexed(): void {
+    this.leases.onIndexed()
+    this.#builder.step()
   }
 
   #serve<Result>(request: RequestOptions<Result>): void {
@@ -235,9 +193,9 @@ export class Host {
   }
 
   #onCommitted(batch: Batch): void {
-    const { changed, emitters, firstWakeRow } = batch
+    const { changed, firstWakeRow } = batch
+    this.#builder.onCommitted(batch)
     this.#audiences.onCommitted(batch)
-    this.#notices.add(emitters)
     this.#index.onAdded(firstWakeRow)
     for (const actor of changed.keys()) {
       this.#sender.offer(actor.row, actor.record.outbox)

@@ -4,10 +4,12 @@ import { applyMessages, applyTimers } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { actorOfRow, cursorRow, overflowRow } from '../../../core/durable/keys.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
+import { acknowledge } from '../../../core/durable/outbox.ts'
 import { type ActorRecord, numberRecord, overflowRecord } from '../../../core/durable/record.ts'
 import type { Environment } from '../../../core/durable/run.ts'
 import { applyQueue } from '../../../core/durable/run-tasks.ts'
 import { expireSessions } from '../../../core/durable/session-rows.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
 import type { ActiveActor } from './active-actor.ts'
 
 /** Returns the sequence number of the sender's last applied message, or undefined if rows were missed. */
@@ -30,6 +32,17 @@ export function runDelivery(
   }
   rows.commit(batch.write)
   return after.cursor
+}
+
+/** Removes the messages that a receiver has applied from their sender. */
+export function runAcknowledgement(
+  batch: Batch,
+  sender: ActiveActor,
+  receiver: ActorId,
+  applied: number,
+): void {
+  batch.setRecord(sender, acknowledge(sender.record, receiver, applied, sender.ownRows))
+  sender.usedRows?.commit(batch.write)
 }
 
 /** Runs the timers and tasks that are due. `dueMs` is that of the actor's entry in the wake-up index. */

@@ -5,14 +5,16 @@
 
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
 import { actorOfRow } from '../../../core/durable/keys.ts'
+import { sumStoredBytes, withInput } from '../../../core/durable/large-messages.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
-import { acknowledge, type Delivery, nextMessages } from '../../../core/durable/outbox.ts'
+import { type Delivery, nextMessages } from '../../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { hostedRegion } from '../protocol.ts'
 import type { Job } from './active-actor.ts'
 import { type BatchItem, BatchSender } from './batch-sender.ts'
+import { runAcknowledgement } from './jobs.ts'
 
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
@@ -68,13 +70,30 @@ export class MessageSender {
         return
       }
       const delivery = { from, to: (messages[0] as OutboxMessage).to, messages }
-      const bytes = TRANSFER_BYTES + id.length + sumBytes(messages)
+      const storedBytes = sumStoredBytes(messages)
+      const bytes = TRANSFER_BYTES + id.length + sumBytes(messages) + storedBytes
+      const transfer = { id, sender, receiver: keyBytes(receiver), delivery, bytes, attempts: 0 }
       this.#transfers.add(id)
       this.#bytes += bytes
-      this.#sender.send([
-        { id, sender, receiver: keyBytes(receiver), delivery, bytes, attempts: 0 },
-      ])
+      if (storedBytes === 0) this.#sender.send([transfer])
+      else this.#sendWithInputs(transfer, messages)
     }
+  }
+
+  #sendWithInputs(transfer: Transfer, stored: readonly OutboxMessage[]): void {
+    let loaded: (OutboxMessage | undefined)[] = []
+    this.#submit({
+      actor: transfer.sender,
+      bytes: 0,
+      run(_, actor) {
+        loaded = stored.map((message) => withInput(message, actor.ownRows))
+      },
+      done: (error) => {
+        const messages = loaded.filter((each) => each !== undefined)
+        if (error !== undefined || messages.length < stored.length) this.#release(transfer)
+        else this.#sender.send([{ ...transfer, delivery: { ...transfer.delivery, messages } }])
+      },
+    })
   }
 
   #release({ id, bytes }: Transfer): void {
@@ -89,9 +108,7 @@ export class MessageSender {
     this.#submit({
       actor,
       bytes: 0,
-      run(batch, sender) {
-        batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied))
-      },
+      run: (batch, sender) => runAcknowledgement(batch, sender, delivery.to, applied),
       done: () => this.#release(transfer),
     })
     return true

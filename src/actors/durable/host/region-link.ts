@@ -11,7 +11,7 @@ import { VERSION_0_3 } from '../../../base/versions.ts'
 import { type RoutedCall, unknownKind } from '../../../core/durable/iam.ts'
 import { actorRow, describesRegion } from '../../../core/durable/keys.ts'
 import { checkSplitKey, splitKeyOf } from '../../../core/durable/namespace.ts'
-import type { CallOutcome } from '../../../core/durable/run.ts'
+import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import type { RegionEpoch, RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import {
   type Caller,

@@ -4,7 +4,7 @@ import { Debts } from '../../../base/debts.ts'
 import { Holdings } from '../../../base/holdings.ts'
 import { OUT_OF_TIME } from '../../../core/durable/end-users.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
-import type { Rejected } from '../../../core/durable/run.ts'
+import type { Rejected } from '../../../core/durable/outcomes.ts'
 import type { VerifiedUser } from '../../../core/durable/types.ts'
 import { rejected } from '../code/invoke.ts'
 import type { HostContext } from './host-context.ts'
@@ -103,7 +103,7 @@ export class UserUsage {
   }
 
   /** Charges the user for a result that is kept for `ttlMs`, or returns false. */
-  store({ id }: VerifiedUser, bytes: number, ttlMs: number): boolean {
+  store(id: string, bytes: number, ttlMs: number): boolean {
     if (bytes <= FREE_RESULT_BYTES) return true
     const { nowMs } = this.#context
     const share = this.#storedBytes

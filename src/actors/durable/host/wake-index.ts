@@ -8,7 +8,6 @@
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
-import { hasConnections } from '../../../core/durable/connections.ts'
 import {
   afterType,
   dueOf,
@@ -19,7 +18,8 @@ import {
   wakeRow,
 } from '../../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../../core/durable/record.ts'
-import { MAX_WAIT_FACTOR } from '../../../core/durable/run-tasks.ts'
+import { MAX_WAIT_FACTOR } from '../../../core/durable/tasks.ts'
+import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import type { Job } from './active-actor.ts'
@@ -192,7 +192,7 @@ export class WakeIndex {
     const row = parseRow(key)
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
-      const entries = hasConnections(record) ? [presenceRow(region.from, row.actor)] : []
+      const entries = isAttended(record) ? [presenceRow(region.from, row.actor)] : []
       if (record.wakeMs !== undefined) entries.push(wakeRow(region.from, record.wakeMs, row.actor))
       for (const entry of entries) writes.set(entry, EMPTY)
       return entries.join('').length

@@ -6,7 +6,7 @@ import { formatDate, formatSpan, indented } from './display.js'
 import { exception, Section } from './parts.js'
 
 /** A workflow's other handlers are its signals. */
-const RUN_HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps']
+const RUN_HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps', 'result']
 
 const STYLES = {
   none: 'muted',

@@ -1,42 +1,34 @@
-/** Writes the responses of `Subscribe` as server-sent events. It holds nothing: backpressure reaches the call. */
+/** Writes the pushes of a subscription as server-sent events. It holds nothing. */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { PREFIX_BYTES } from '../../../rpc/grpc/framing.ts'
-import { OK_TRAILERS, type Status } from '../../../rpc/grpc/status.ts'
+import type { ClientPush } from '../../../core/durable/operations.ts'
+import type { EventPage } from '../../../core/durable/types.ts'
+import { OK_TRAILERS } from '../../../rpc/grpc/status.ts'
 import type { HttpResponse } from '../../../rpc/http.ts'
-import { respond, type StreamWriter } from '../../../rpc/json/route.ts'
-import { SubscribeActorResponse } from '../../../rpc/proto/plasma/v1/actors.ts'
-import { decodeMessage } from '../../../rpc/protobuf.ts'
+import { respond } from '../../../rpc/json/route.ts'
 import type { HeaderFields, TransportStream } from '../../../rpc/transport.ts'
-import { type Problem, problem, problemOf, problemResponse } from './problems.ts'
+import { HEARTBEAT_MS } from '../client-attachment.ts'
+import type { Sink } from '../contracts.ts'
+import { detailsOf, type Problem, problemResponse } from './problems.ts'
 
 /** The last header stops nginx from buffering. */
 const HEADERS = { ':status': '200', 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
 const COMMENT = Buffer.from(':\n\n')
-const ENDED = problem('unavailable', 'the stream has ended')
 /** The last ID of a stream that fell behind. A request with it gets 410, which stops an `EventSource`. */
 export const FELL_BEHIND_ID = 'fell-behind'
 const RETRY_MS = 1000
 
-interface Page {
-  /** The number before its first event. */
-  readonly after: number
-  readonly text: Bytes
-}
+/** Subscribers at the same position get the same page. */
+const texts = new WeakMap<EventPage, Bytes>()
 
-/** Subscribers at the same position get the same frame. */
-const pages = new WeakMap<Bytes, Page>()
-
-function render(frame: Bytes): Page {
-  const { events, last } = decodeMessage(SubscribeActorResponse, frame.subarray(PREFIX_BYTES))
-  if (events.length === 0) return { after: last, text: COMMENT }
+function render(page: EventPage): Bytes {
   // Neither a name nor JSON from `stringify` has a line break.
-  const texts = events.map(
+  const events = page.events.map(
     ({ number, name, data }) => `id: ${number}\nevent: ${name}\ndata: ${data}\n\n`,
   )
-  const page = { after: last - events.length, text: Buffer.from(texts.join('')) }
-  pages.set(frame, page)
-  return page
+  const text = events.length === 0 ? COMMENT : Buffer.from(events.join(''))
+  texts.set(page, text)
+  return text
 }
 
 /** The name of an actor's event starts with a letter. Without an `id`, the client keeps its position. */
@@ -66,37 +58,49 @@ export function failureResponse(
   return { status: 200, type: HEADERS['content-type'], body, headers }
 }
 
-export class EventWriter implements StreamWriter {
-  readonly drained: () => void
+export class EventWriter implements Sink {
+  isCongested = false
   readonly #http: TransportStream
   readonly #headers: HeaderFields
-  #hasStarted = false
+  /** Set by the first page. */
+  #heartbeat: NodeJS.Timeout | undefined
 
-  constructor(http: TransportStream, headers: HeaderFields, onDrained: () => void) {
-    this.drained = onDrained
+  constructor(http: TransportStream, headers: HeaderFields) {
     this.#http = http
     this.#headers = headers
   }
 
-  /** `Subscribe` sends each message in one piece. */
-  write(frame: Bytes): boolean {
-    const { after, text } = pages.get(frame) ?? render(frame)
-    if (!this.#hasStarted) {
-      this.#hasStarted = true
+  push(push: ClientPush): void {
+    if (push.type === 'events') this.#write(push.page)
+    if (push.type === 'ended') this.#end(detailsOf(push.problem))
+  }
+
+  close(): void {
+    clearInterval(this.#heartbeat)
+  }
+
+  #write(page: EventPage): void {
+    if (this.#heartbeat === undefined) {
+      this.#heartbeat = setInterval(() => this.isCongested || this.#send(COMMENT), HEARTBEAT_MS)
+      this.#heartbeat.unref()
       this.#http.sendHeaders({ ...HEADERS, ...this.#headers })
       // An ID without data is no event, but the client resumes after it.
-      this.#http.sendData(Buffer.from(`id: ${after}\n\n`))
+      this.#send(Buffer.from(`id: ${page.last - page.events.length}\n\n`))
     }
-    return this.#http.sendData(text)
+    this.#send(texts.get(page) ?? render(page))
   }
 
-  end(error: Status | undefined): void {
-    const details = error === undefined ? ENDED : problemOf(error)
-    if (this.#hasStarted) {
-      this.#http.sendData(Buffer.from(errorEvent(details)))
-      this.#http.sendTrailers(OK_TRAILERS)
-    } else respond(this.#http, failureResponse(details, this.#http.fields, this.#headers))
+  #send(text: Bytes): void {
+    this.isCongested = !this.#http.sendData(text)
   }
 
-  discard(): void {}
+  #end(details: Problem): void {
+    this.close()
+    if (this.#heartbeat === undefined) {
+      respond(this.#http, failureResponse(details, this.#http.fields, this.#headers))
+      return
+    }
+    this.#send(Buffer.from(errorEvent(details)))
+    this.#http.sendTrailers(OK_TRAILERS)
+  }
 }

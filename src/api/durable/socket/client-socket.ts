@@ -7,12 +7,15 @@ import type { ConnectionSlots, Slot } from '../../../rpc/connection-slots.ts'
 import { runPaced } from '../../../rpc/input-pacer.ts'
 import type { Holder } from '../../../rpc/memory-budget.ts'
 import { connectionBytes, type Peer } from '../../../rpc/transport.ts'
-import { problem } from '../http/problems.ts'
+import type { ActorPort } from '../port.ts'
+import type { SocketClient } from './login.ts'
+import { SocketLogin } from './login.ts'
 import { MAX_HEADER_BYTES, MAX_MESSAGE_BYTES } from './messages.ts'
-import { type NodeServices, NodeSocketServices, type SocketClient } from './services.ts'
+
 import { type SocketOutput, SocketSession } from './session.ts'
 
-export interface ClientSocketOptions extends NodeServices {
+export interface ClientSocketOptions {
+  readonly port: ActorPort
   readonly slots: ConnectionSlots
 }
 
@@ -26,9 +29,12 @@ const FRAME_BYTES = 6
 const INPUT_BYTES = 256
 const POLICY_VIOLATION = 1008
 
-const BINARY = problem('invalid', 'messages must be text')
-const TOO_LONG = problem('invalid', 'the message is too long')
-const NO_AUTH = problem('unauthenticated', 'the socket has not sent a valid "auth" in time')
+const BINARY = { code: 'invalid', text: 'messages must be text' } as const
+const TOO_LONG = { code: 'invalid', text: 'the message is too long' } as const
+const NO_AUTH = {
+  code: 'unauthenticated',
+  text: 'the socket has not sent a valid "auth" in time',
+} as const
 
 interface Input {
   readonly type: 'text' | 'binary' | 'ping' | 'pong'
@@ -41,7 +47,7 @@ export class ClientSocket implements SocketOutput, Holder {
   readonly #socket: Socket
   readonly #peer: Peer
   readonly #slots: ConnectionSlots
-  readonly #services: NodeSocketServices
+  readonly #services: SocketLogin
   readonly #session: SocketSession
   #slot: Slot | undefined
   /** The messages of this turn, which share a frame. */
@@ -65,7 +71,7 @@ export class ClientSocket implements SocketOutput, Holder {
     this.#socket = socket
     this.#peer = peer
     this.#slots = options.slots
-    this.#services = new NodeSocketServices(options, {
+    this.#services = new SocketLogin(options.port, {
       peer,
       fields,
       onRevoked: (details) => this.#session.fail(details),

@@ -4,17 +4,30 @@
  */
 
 import { MAX_INPUT_BYTES } from '../../../core/durable/limits.ts'
+import type { CallRequest } from '../../../core/durable/operations.ts'
 
 /** With a token, or the longest key in escapes. */
 export const MAX_HEADER_BYTES = 32 * 1024
 export const MAX_MESSAGE_BYTES = MAX_HEADER_BYTES + MAX_INPUT_BYTES
 
-const ACTOR = { id: 'number', kind: 'string', key: 'string' } as const
+const KIND = { id: 'number', kind: 'string' } as const
+const ACTOR = { ...KIND, key: 'string' } as const
 
 /** The type of each field, by the type of the message. `?` marks an optional one. */
 const FIELDS = {
   auth: { token: 'string?' },
-  call: { ...ACTOR, name: 'string', idempotencyKey: 'string?', traceparent: 'string?' },
+  openSession: { id: 'number' },
+  call: {
+    ...ACTOR,
+    name: 'string',
+    ...{ session: 'string?', sequence: 'number?', ackedBelow: 'number?', order: 'order?' },
+    ...{ idempotencyKey: 'string?', traceparent: 'string?', withdraws: 'string?' },
+  },
+  inspect: { ...ACTOR, collection: 'string?', after: 'string?', limit: 'number?' },
+  list: { ...KIND, prefix: 'string?', after: 'string?', withDeadLetters: 'boolean?' },
+  search: { ...KIND, index: 'string', options: 'string', limit: 'number', countOnly: 'boolean?' },
+  listKinds: { id: 'number' },
+  wait: { ...ACTOR, name: 'string', wait: 'string' },
   subscribe: { ...ACTOR, after: 'number?', isResumed: 'boolean?' },
   watch: { ...ACTOR, name: 'string' },
   stream: { ...ACTOR, name: 'string' },
@@ -24,7 +37,7 @@ const FIELDS = {
 } as const
 
 /** The others ignore it, and must not keep it in memory. */
-const WITH_BODY = ['call', 'watch', 'broadcast']
+const WITH_BODY = ['call', 'wait', 'watch', 'broadcast']
 
 interface Types {
   string: string
@@ -32,6 +45,7 @@ interface Types {
   'string?': string | undefined
   'number?': number | undefined
   'boolean?': boolean | undefined
+  'order?': CallRequest['order']
 }
 
 type Kind = keyof typeof FIELDS
@@ -74,7 +88,16 @@ function parseHeader(text: string): Record<string, unknown> | undefined {
 
 function fits(value: unknown, expected: string): boolean {
   if (value === undefined) return expected.endsWith('?')
+  if (expected === 'order?') return isOrder(value)
   if (!expected.startsWith(typeof value)) return false
   if (typeof value === 'string') return value.isWellFormed()
   return typeof value !== 'number' || Number.isSafeInteger(value)
+}
+
+function isOrder(value: unknown): boolean {
+  const { earlier, session, sequence } = Object(value)
+  const isEarlier = ({ handler, sequence, isGivenUp }: Record<string, unknown>): boolean =>
+    fits(handler, 'string') && fits(sequence, 'number') && fits(isGivenUp, 'boolean?')
+  const hasPlace = fits(session, 'string?') && fits(sequence, 'number?')
+  return hasPlace && Array.isArray(earlier) && earlier.map(Object).every(isEarlier)
 }

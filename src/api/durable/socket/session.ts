@@ -1,33 +1,35 @@
 /**
- * The operations of one WebSocket: calls, subscriptions and attachments, for any number of actors. It has no
+ * The WebSocket codec of the service: the requests and attachments of one socket, for any number of actors. It has no
  * clock and no socket, so the simulator runs it too.
  */
 
-import type { Result } from '../../../base/result.ts'
-import type { Push } from '../../../core/durable/attachments.ts'
-import { checkSize, MAX_BROADCAST_BYTES, MAX_NAME_LENGTH } from '../../../core/durable/limits.ts'
-import type { CallOutcome } from '../../../core/durable/run.ts'
 import type {
-  ActorProblem,
-  ClientIdentity,
-  EventPage,
-  VerifiedUser,
-} from '../../../core/durable/types.ts'
-import type { Attachment } from '../attachments.ts'
-import { type Problem, problem, problemText, thrownProblem } from '../http/problems.ts'
-import type { Done } from '../outcome.ts'
-import type { DurableRouter } from '../router.ts'
-import type { Subscription } from '../subscriptions.ts'
-import { type ClientMessage, parseMessage } from './messages.ts'
+  AttachRequest,
+  ClientPush,
+  Replies,
+  RequestName,
+  Requests,
+  ServiceProblem,
+} from '../../../core/durable/operations.ts'
+import type { CallAnswer, EventPage, VerifiedUser } from '../../../core/durable/types.ts'
+import type { Answer, Attached, Sink } from '../contracts.ts'
+import type { Problem } from '../http/problems.ts'
+import { detailsOf, problemText, thrownProblem } from '../http/problems.ts'
+import type { Exchange } from '../port.ts'
+import { attachRequestOf } from '../requests.ts'
+import type { ClientMessage } from './messages.ts'
+import { parseMessage } from './messages.ts'
 
 const MAX_OPERATIONS = 1024
 /** What the work of `authorize` for one operation counts as. */
 const RENEWAL_BYTES = 4096
 /** The results of watches that wait for a slow client. */
 const MAX_POSTPONED_BYTES = 8 * 1024 * 1024
+/** A client that has no answer soon after this time takes its node for dead. */
+export const REQUEST_MS = 4000
 
-export type Answer<T> = (outcome: Result<T, Problem>) => void
-export type StreamMessage = ClientMessage<'subscribe' | 'watch' | 'stream' | 'connect'>
+export type AttachMessage = ClientMessage<AttachRequest['type']>
+type RequestMessage = ClientMessage<RequestName>
 
 /** What a session needs of its node. Each method answers once, perhaps before it returns. */
 export interface SocketServices {
@@ -36,17 +38,13 @@ export interface SocketServices {
     token: string | undefined,
     done: Answer<{ readonly user?: VerifiedUser | undefined; readonly expiresInMs?: number }>,
   ): void
-  /** The value is the reply as JSON text. */
-  call(message: ClientMessage<'call'>, done: Answer<string>): void
-  /** Asks the gate, which calls `onRevoked` if it changes its mind. Call the returned function at the end. */
-  admit(
-    message: StreamMessage,
-    onRevoked: (problem: Problem) => void,
-    done: Answer<{
-      readonly identity: ClientIdentity
-      readonly router: Pick<DurableRouter, 'subscribe' | 'attach'>
-    }>,
-  ): () => void
+  request<Name extends RequestName>(
+    name: Name,
+    request: Requests[Name],
+    bytes: number,
+    done: Answer<Replies[Name]>,
+  ): Pick<Exchange, 'close'>
+  attach(request: AttachRequest, sink: Sink): Attached
   /** Returns false if the caller has used up its rate. */
   spend(bytes: number): boolean
 }
@@ -62,37 +60,34 @@ export interface SocketOutput {
   close(): void
 }
 
-interface Operation extends Pick<ClientMessage<'call'> | StreamMessage, 'id' | 'type'> {
+interface Operation {
+  readonly id: number
   readonly bodyLength: number
-  release?: () => void
-  source?: Subscription | Attachment
+  source?: Pick<Attached, 'close'> & Partial<Attached>
 }
 
-const OVERLOADED = problem('overloaded', `a socket may have ${MAX_OPERATIONS} operations at a time`)
-const UNREAD = problem(
-  'overloaded',
-  'too many results wait for this client; read faster, or watch less',
-)
-const RENEWED_TOO_FAST = problem('overloaded', 'this user sends too much to renew its token')
-const TOO_FAST = problem(
-  'overloaded',
-  'the broadcast was dropped, because this user sends too much',
-)
+const overloaded = (text: string): ServiceProblem => ({ code: 'overloaded', text })
+const TOO_MANY = overloaded(`a socket may have ${MAX_OPERATIONS} operations at a time`)
+const UNREAD = overloaded('too many results wait for this client; read faster, or watch less')
+const RENEWED_TOO_FAST = overloaded('this user sends too much to renew its token')
+const ATTACHMENTS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect', 'wait']
 
 /** Subscribers at the same position get the same page. */
 const renderedPages = new WeakMap<EventPage, string>()
 
 const member = (name: string, json: string): string => json && `,"${name}":${json}`
 
-const problemOf = ({ code, text }: ActorProblem): Problem =>
-  problem(code === 'session-expired' ? 'unavailable' : code, text)
+export const isAttachMessage = (message: ClientMessage): message is AttachMessage =>
+  ATTACHMENTS.includes(message.type)
 
 export class SocketSession {
   readonly #services: SocketServices
   readonly #output: SocketOutput
   readonly #operations = new Map<number, Operation>()
-  /** What each operation does once the client has caught up. Only its latest step counts. */
-  readonly #postponed = new Map<Operation, { readonly bytes: number; step(): void }>()
+  /** The latest value of each operation, until the client has caught up. */
+  readonly #postponed = new Map<Operation, string>()
+  /** The subscriptions that have found the client behind, in the order in which they go on. */
+  readonly #stalled = new Set<Operation>()
   #postponedBytes = 0
   #status: 'new' | 'ready' | 'closed' = 'new'
   #user: VerifiedUser | undefined
@@ -113,26 +108,30 @@ export class SocketSession {
   receive(text: string): void {
     if (this.#status === 'closed') return
     const message = parseMessage(text)
-    if (typeof message === 'string') this.fail(problem('invalid', message))
+    if (typeof message === 'string') this.#reject(message)
     else if (message.type === 'auth') this.#authenticate(message.token)
-    else if (!this.isReady) this.fail(problem('invalid', 'send "auth" first, and wait for "ready"'))
+    else if (!this.isReady) this.#reject('send "auth" first, and wait for "ready"')
     else if (message.type === 'cancel') this.#release(this.#operations.get(message.id))
-    else if (message.type === 'broadcast') this.#broadcast(message)
-    else this.#begin(message)
+    else if (message.type !== 'broadcast') this.#begin(message, text.length)
+    else this.#operations.get(message.id)?.source?.broadcast?.(message.name, message.body)
   }
 
   drained(): void {
-    for (const [operation, { step }] of this.#postponed) {
+    for (const [operation, value] of this.#postponed) {
       if (this.#output.isCongested) return
-      this.#dropPostponed(operation)
-      step()
+      this.#sendValue(operation, value)
+    }
+    for (const operation of this.#stalled) {
+      if (this.#output.isCongested) return
+      this.#stalled.delete(operation)
+      operation.source?.drained?.()
     }
   }
 
   /** Tells the client why, and closes the socket. */
-  fail(details: Problem): void {
+  fail(problem: ServiceProblem): void {
     if (this.#status === 'closed') return
-    this.#output.send(JSON.stringify({ type: 'error', problem: details }))
+    this.#output.send(JSON.stringify({ type: 'error', problem: detailsOf(problem) }))
     this.close()
     this.#output.close()
   }
@@ -141,6 +140,10 @@ export class SocketSession {
   close(): void {
     this.#status = 'closed'
     for (const operation of this.#operations.values()) this.#release(operation)
+  }
+
+  #reject(text: string): void {
+    this.fail({ code: 'invalid', text })
   }
 
   #authenticate(token: string | undefined): void {
@@ -167,108 +170,78 @@ export class SocketSession {
     for (const { source } of operations) source?.renew?.(user)
   }
 
-  #begin(message: ClientMessage<'call'> | StreamMessage): void {
-    const { id, type } = message
+  #begin(message: RequestMessage | AttachMessage, bytes: number): void {
+    const { id, body } = message
     if (this.#operations.has(id)) {
-      this.fail(problem('invalid', `the ID ${id} is in use`))
+      this.#reject(`the ID ${id} is in use`)
       return
     }
-    const operation: Operation = {
-      id,
-      type,
-      bodyLength: type === 'watch' ? message.body.length : 0,
-    }
+    const operation: Operation = { id, bodyLength: isAttachMessage(message) ? body.length : 0 }
     this.#operations.set(id, operation)
-    if (this.#operations.size > MAX_OPERATIONS) this.#end(operation, OVERLOADED)
-    else if (message.type === 'call') this.#call(operation, message)
-    else this.#admit(operation, message)
+    if (this.#operations.size > MAX_OPERATIONS) this.#end(operation, detailsOf(TOO_MANY))
+    else if (isAttachMessage(message)) operation.source = this.#attach(operation, message)
+    else operation.source = this.#request(operation, message, bytes)
+    if (!this.#isOpen(operation)) operation.source?.close()
   }
 
-  #call(operation: Operation, message: ClientMessage<'call'>): void {
-    this.#services.call(message, (outcome) => {
-      if (!outcome.ok) return this.#end(operation, outcome.problem)
-      this.#send(operation, 'reply', member('data', outcome.value))
+  #request(operation: Operation, message: RequestMessage, bytes: number) {
+    const { type } = message
+    return this.#services.request(type, requestOf(message), bytes, (outcome) => {
+      if (!outcome.ok) this.#end(operation, detailsOf(outcome.problem))
+      else if (type === 'call') this.#answer(operation, outcome.value as CallAnswer)
+      else this.#send(operation, 'reply', member('data', JSON.stringify(outcome.value) ?? ''))
       this.#release(operation)
     })
   }
 
-  #admit(operation: Operation, message: StreamMessage): void {
-    const end = (details: Problem): void => this.#end(operation, details)
-    operation.release = this.#services.admit(message, end, (admitted) => {
-      if (!admitted.ok) return end(admitted.problem)
-      const { identity, router } = admitted.value
-      const { kind, key, type } = message
-      const input = type === 'watch' ? message.body : ''
-      const onOpened: Done<Subscription | Attachment> = (opened) => {
-        if (!opened.ok) end(problemOf(opened.problem))
-        else if (this.#isOpen(operation)) this.#start(operation, identity, opened.value)
-        else opened.value.close()
-      }
-      if (type === 'subscribe') return router.subscribe({ ...message, ...identity }, onOpened)
-      const name = type === 'connect' ? '' : message.name
-      const request = { actor: { kind, key }, type, name, input, ...identity }
-      router.attach(request, (push) => this.#onPush(operation, push), onOpened)
-    })
-    if (!this.#isOpen(operation)) operation.release()
+  #answer(operation: Operation, answer: CallAnswer): void {
+    if (answer.type === 'threw') this.#end(operation, thrownProblem(answer))
+    else if (answer.type === 'returned')
+      this.#send(operation, 'reply', member('data', answer.reply))
+    else this.#send(operation, 'deferred', member('data', JSON.stringify(answer.wait)))
   }
 
-  #start(operation: Operation, { user }: ClientIdentity, source: Subscription | Attachment): void {
-    operation.source = source
-    // The token may have been renewed meanwhile.
-    if (this.#user && user?.claims !== this.#user.claims) source.renew?.(this.#user)
-    if ('read' in source) this.#read(operation, source)
-  }
-
-  /** The next page is read only when the client has taken the last, so a slow one falls behind. */
-  #read(operation: Operation, subscription: Subscription): void {
-    subscription.read((page) => {
-      if (!page.ok) return this.#end(operation, problemOf(page.problem))
-      this.#send(operation, 'events', renderPage(page.value))
-      this.#whenDrained(operation, 0, () => this.#read(operation, subscription))
-    })
-  }
-
-  #onPush(operation: Operation, { type, data }: Omit<Push, 'to'>): void {
-    const send = (): void => this.#send(operation, type, member('data', data))
-    if (type === 'ended') this.#end(operation, outcomeProblem(data))
-    else if (type === 'refused') this.#refuse(operation, outcomeProblem(data))
-    else if (type === 'value') this.#whenDrained(operation, data.length, send)
-    else if (type === 'chunks' || !this.#output.isCongested) send()
-  }
-
-  #broadcast({ id, name, body }: ClientMessage<'broadcast'>): void {
-    const operation = this.#operations.get(id)
-    if (operation?.type !== 'connect') return
-    if (!this.#services.spend(body.length)) {
-      this.#refuse(operation, TOO_FAST)
-      return
+  #attach(operation: Operation, message: AttachMessage): Attached {
+    const isCongested = (): boolean => {
+      const { isCongested } = this.#output
+      if (isCongested && message.type === 'subscribe') this.#stalled.add(operation)
+      return isCongested
     }
-    const error =
-      checkSize("the broadcast's name", name, MAX_NAME_LENGTH) ??
-      checkSize('the broadcast', body, MAX_BROADCAST_BYTES)
-    if (error !== undefined) this.#refuse(operation, problem('invalid', error))
-    else (operation.source as Attachment | undefined)?.broadcast(name, body)
+    return this.#services.attach(attachRequestOf({ ...message, input: message.body }), {
+      push: (push) => this.#onPush(operation, push),
+      get isCongested() {
+        return isCongested()
+      },
+    })
   }
 
-  #refuse(operation: Operation, details: Problem): void {
-    if (!this.#output.isCongested)
-      this.#send(operation, 'refused', member('problem', problemText(details)))
+  #onPush(operation: Operation, push: ClientPush): void {
+    if (push.type === 'value') this.#sendValue(operation, push.data)
+    else if (push.type === 'events') this.#send(operation, 'events', renderPage(push.page))
+    else if (push.type === 'threw') this.#end(operation, thrownProblem(push))
+    else if (!('problem' in push)) this.#send(operation, push.type, member('data', push.data))
+    else if (push.type === 'refused')
+      this.#send(operation, 'refused', member('problem', problemText(detailsOf(push.problem))))
+    // The client begins everything again on a new socket, but takes the end of one operation as final.
+    else if (push.problem.code === 'unauthenticated') this.fail(push.problem)
+    else this.#end(operation, detailsOf(push.problem))
   }
 
-  #whenDrained(operation: Operation, bytes: number, step: () => void): void {
+  #sendValue(operation: Operation, value: string): void {
     if (!this.#isOpen(operation)) return
     this.#dropPostponed(operation)
-    if (!this.#output.isCongested) step()
-    else if (this.#postponedBytes + bytes > MAX_POSTPONED_BYTES) this.#end(operation, UNREAD)
+    if (!this.#output.isCongested) this.#send(operation, 'value', member('data', value))
+    else if (this.#postponedBytes + value.length > MAX_POSTPONED_BYTES)
+      this.#end(operation, detailsOf(UNREAD))
     else {
-      this.#postponed.set(operation, { bytes, step })
-      this.#postponedBytes += bytes
+      this.#postponed.set(operation, value)
+      this.#postponedBytes += value.length
       this.#output.onPostponed?.()
     }
   }
 
   #dropPostponed(operation: Operation): void {
-    this.#postponedBytes -= this.#postponed.get(operation)?.bytes ?? 0
+    this.#postponedBytes -= this.#postponed.get(operation)?.length ?? 0
     this.#postponed.delete(operation)
   }
 
@@ -286,8 +259,8 @@ export class SocketSession {
     if (operation === undefined || !this.#isOpen(operation)) return
     this.#operations.delete(operation.id)
     this.#dropPostponed(operation)
+    this.#stalled.delete(operation)
     operation.source?.close()
-    operation.release?.()
   }
 
   #isOpen(operation: Operation): boolean {
@@ -295,11 +268,17 @@ export class SocketSession {
   }
 }
 
-/** `json` is a `CallOutcome` other than a reply. */
-function outcomeProblem(json: string): Problem {
-  const outcome = JSON.parse(json) as Exclude<CallOutcome, { type: 'returned' }>
-  if (outcome.type === 'rejected') return problemOf(outcome)
-  return thrownProblem({ ...outcome, code: outcome.code ?? '', data: outcome.data ?? '' })
+function requestOf(message: RequestMessage): Requests[RequestName] {
+  if (message.type === 'call') {
+    const { name: handler, body: input, idempotencyKey } = message
+    return { ...message, handler, input, idempotencyKey: idempotencyKey || undefined }
+  }
+  if (message.type === 'search') return { ...message, countOnly: message.countOnly === true }
+  if (message.type !== 'inspect') return message
+  const { kind, key, collection, after = '', limit = 0 } = message
+  const rows =
+    collection === undefined ? undefined : { collection, after, limit: Math.max(0, limit) }
+  return { kind, key, rows }
 }
 
 function renderPage(page: EventPage): string {

@@ -50,7 +50,53 @@ export interface CallActorRequest {
   /** Up to 256 bytes. For 24 hours, calls to this actor by the same principal with the same key are applied once. */
   readonly idempotencyKey: string;
   /** The caller's span, as in the W3C header. It replaces the metadata of that name, which all calls of a batch share. */
-  readonly traceparent?: string | undefined;
+  readonly traceparent?:
+    | string
+    | undefined;
+  /**
+   * Since 0.4. The call is applied after the earlier ones that it names, or fails with `early`. It is never applied after
+   * a later call of its session. If its reply is deferred for more than a moment, the response has `wait` instead.
+   */
+  readonly order:
+    | ActorCallOrder
+    | undefined;
+  /** Since 0.4. A `wait` of this same call, to give it up. The response is its reply if that has come, or else `withdrawn`. */
+  readonly withdraws: string;
+}
+
+export interface ActorCallOrder {
+  /**
+   * For each handler: the latest earlier call to this actor that is open, and the latest that was given up since
+   * the last result. At most 256.
+   */
+  readonly earlier: readonly EarlierActorCall[];
+  /** The place of a call that repeats one which was given up. Default: the call's own session and sequence number. */
+  readonly session: Uint8Array;
+  readonly sequence: bigint;
+}
+
+export interface EarlierActorCall {
+  readonly handler: string;
+  readonly sequence: bigint;
+  readonly isGivenUp: boolean;
+}
+
+export interface AttachActorRequest {
+  /** `watch`, `stream`, `connect` or `wait`. A later request is a `broadcast` of a connection, with a name and an input. */
+  readonly type: string;
+  readonly kind: string;
+  readonly key: string;
+  /** Of the query, the effect, or the handler of the call that waits. */
+  readonly name: string;
+  readonly input: string;
+  readonly wait: string;
+}
+
+export interface AttachActorResponse {
+  /** `value`, `chunks`, `broadcast` or `refused`, with the data of the WebSocket's messages, or `threw`, which is the last. */
+  readonly type: string;
+  readonly data: string;
+  readonly exception: ActorException | undefined;
 }
 
 export interface CallLocalActorRequest {
@@ -64,7 +110,11 @@ export interface CallLocalActorRequest {
 export interface CallActorResponse {
   readonly reply: string;
   /** Set if the handler threw. */
-  readonly exception: ActorException | undefined;
+  readonly exception:
+    | ActorException
+    | undefined;
+  /** Since 0.4. The reply is deferred. Pass this to `Attach`, or the wait is withdrawn after 15 s. */
+  readonly wait: string;
 }
 
 export interface ActorException {
@@ -516,6 +566,8 @@ function createBaseCallActorRequest(): CallActorRequest {
     ackedBelow: 0n,
     idempotencyKey: "",
     traceparent: undefined,
+    order: undefined,
+    withdraws: "",
   };
 }
 
@@ -553,6 +605,12 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
     }
     if (message.traceparent !== undefined) {
       writer.uint32(74).string(message.traceparent);
+    }
+    if (message.order !== undefined) {
+      ActorCallOrder.encode(message.order, writer.uint32(82).fork()).join();
+    }
+    if (message.withdraws !== "") {
+      writer.uint32(90).string(message.withdraws);
     }
     return writer;
   },
@@ -640,6 +698,333 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
             }
 
             message.traceparent = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.order = ActorCallOrder.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.withdraws = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseActorCallOrder(): ActorCallOrder {
+  return { earlier: [], session: NO_BYTES, sequence: 0n };
+}
+
+export const ActorCallOrder: MessageFns<ActorCallOrder> = {
+  encode(message: ActorCallOrder, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.earlier) {
+      EarlierActorCall.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.session.length !== 0) {
+      writer.uint32(18).bytes(message.session);
+    }
+    if (message.sequence !== 0n) {
+      if (BigInt.asUintN(64, message.sequence) !== message.sequence) {
+        throw new globalThis.Error("value provided for field message.sequence of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.sequence);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActorCallOrder {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActorCallOrder() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.earlier.push(EarlierActorCall.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.session = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sequence = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEarlierActorCall(): EarlierActorCall {
+  return { handler: "", sequence: 0n, isGivenUp: false };
+}
+
+export const EarlierActorCall: MessageFns<EarlierActorCall> = {
+  encode(message: EarlierActorCall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.handler !== "") {
+      writer.uint32(10).string(message.handler);
+    }
+    if (message.sequence !== 0n) {
+      if (BigInt.asUintN(64, message.sequence) !== message.sequence) {
+        throw new globalThis.Error("value provided for field message.sequence of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.sequence);
+    }
+    if (message.isGivenUp !== false) {
+      writer.uint32(24).bool(message.isGivenUp);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EarlierActorCall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEarlierActorCall() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.handler = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.sequence = reader.uint64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isGivenUp = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAttachActorRequest(): AttachActorRequest {
+  return { type: "", kind: "", key: "", name: "", input: "", wait: "" };
+}
+
+export const AttachActorRequest: MessageFns<AttachActorRequest> = {
+  encode(message: AttachActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.type !== "") {
+      writer.uint32(10).string(message.type);
+    }
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
+    }
+    if (message.key !== "") {
+      writer.uint32(26).string(message.key);
+    }
+    if (message.name !== "") {
+      writer.uint32(34).string(message.name);
+    }
+    if (message.input !== "") {
+      writer.uint32(42).string(message.input);
+    }
+    if (message.wait !== "") {
+      writer.uint32(50).string(message.wait);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AttachActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAttachActorRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.input = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.wait = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAttachActorResponse(): AttachActorResponse {
+  return { type: "", data: "", exception: undefined };
+}
+
+export const AttachActorResponse: MessageFns<AttachActorResponse> = {
+  encode(message: AttachActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.type !== "") {
+      writer.uint32(10).string(message.type);
+    }
+    if (message.data !== "") {
+      writer.uint32(18).string(message.data);
+    }
+    if (message.exception !== undefined) {
+      ActorException.encode(message.exception, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AttachActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAttachActorResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.data = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.exception = ActorException.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -746,7 +1131,7 @@ export const CallLocalActorRequest: MessageFns<CallLocalActorRequest> = {
 };
 
 function createBaseCallActorResponse(): CallActorResponse {
-  return { reply: "", exception: undefined };
+  return { reply: "", exception: undefined, wait: "" };
 }
 
 export const CallActorResponse: MessageFns<CallActorResponse> = {
@@ -756,6 +1141,9 @@ export const CallActorResponse: MessageFns<CallActorResponse> = {
     }
     if (message.exception !== undefined) {
       ActorException.encode(message.exception, writer.uint32(18).fork()).join();
+    }
+    if (message.wait !== "") {
+      writer.uint32(26).string(message.wait);
     }
     return writer;
   },
@@ -787,6 +1175,14 @@ export const CallActorResponse: MessageFns<CallActorResponse> = {
             }
 
             message.exception = ActorException.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.wait = reader.string();
             continue;
           }
         }
@@ -2458,7 +2854,7 @@ export const ActorsDefinition = {
       options: {},
     },
     /**
-     * Calls a durable actor, and responds after its changes are committed. Every actor also has the handlers
+     * Calls a durable actor, and responds after its changes are committed, or once a deferred reply has come. Every actor also has the handlers
      * `$replay` and `$discard`, which take the ID of a dead letter, and reply whether there was one.
      */
     call: {
@@ -2496,6 +2892,18 @@ export const ActorsDefinition = {
       requestType: SubscribeActorRequest as typeof SubscribeActorRequest,
       requestStream: false,
       responseType: SubscribeActorResponse as typeof SubscribeActorResponse,
+      responseStream: true,
+      options: {},
+    },
+    /**
+     * Since 0.4. Follows a query, an effect's chunks, a connection or a deferred reply, as the first request says. An idle
+     * stream gets an empty response every 15 s. It ends with `overloaded` if its client is too far behind.
+     */
+    attach: {
+      name: "Attach",
+      requestType: AttachActorRequest as typeof AttachActorRequest,
+      requestStream: true,
+      responseType: AttachActorResponse as typeof AttachActorResponse,
       responseStream: true,
       options: {},
     },

@@ -1,0 +1,94 @@
+/** Mutants of the order of calls, and of waits. */
+
+import { edit, mutant } from './mutant.ts'
+
+export const CALLS = [
+  mutant(
+    'calls-early-runs',
+    'a call waits for the one before it',
+    edit('core/durable/order.ts', "if (last < place.after) return 'early'", ''),
+  ),
+  mutant(
+    'calls-passed-runs',
+    'a call that was passed never applies',
+    edit('core/durable/order.ts', "last < place.sequence ? 'due' : 'over'", "'due'"),
+  ),
+  mutant(
+    'calls-query-passes-unrecorded',
+    'a query sees every earlier call that applies',
+    edit('core/durable/order.ts', 'place.passes = true', 'place.passes = false'),
+  ),
+  mutant(
+    'calls-query-runs-early',
+    'a query waits for the call before it',
+    edit(
+      'core/durable/apply-call.ts',
+      "  if (turn === 'early') return { record, outcome: EARLY }\n",
+      '',
+    ),
+  ),
+  mutant(
+    'calls-new-session-passes',
+    'only a call in the same session passes one that was given up',
+    edit(
+      'client/actors/call-line.ts',
+      'call.session ?? this.#givenUp?.session ?? waiter?.current',
+      'call.session ?? waiter?.current',
+    ),
+  ),
+  mutant(
+    'calls-timeout-not-withdrawn',
+    'a request that times out is withdrawn',
+    edit(
+      'core/durable/run-tasks.ts',
+      'withdrawRequest(timedOut, request, environment)',
+      'timedOut',
+    ),
+  ),
+  mutant(
+    'calls-cancel-not-withdrawn',
+    'a request that is cancelled is withdrawn',
+    edit(
+      'actors/durable/code/handler-context.ts',
+      "task.type === 'request' && !this.#services.isBefore0_4",
+      'false',
+    ),
+  ),
+  mutant(
+    'calls-deletion-keeps-requests',
+    'the requests of a deleted actor are withdrawn',
+    edit('core/durable/deletion.ts', 'abandonRequests(before, host)', 'before'),
+  ),
+  mutant(
+    'calls-withdrawal-keeps-wait',
+    'a wait that was withdrawn gets no reply',
+    edit(
+      'core/durable/withdrawals.ts',
+      'waitRows.remove(record, rows, encodeRowKey(id))',
+      'record',
+    ),
+  ),
+  mutant(
+    'calls-left-wait-stays',
+    'the wait of a client that has gone is withdrawn',
+    edit(
+      'actors/durable/audience/waits.ts',
+      'if (!this.#answered.has(member)) this.expect(wait.row, wait.id)',
+      '',
+    ),
+  ),
+  mutant(
+    'calls-wait-not-swept',
+    'a new host withdraws the waits that no client follows',
+    edit('actors/durable/audience/leases.ts', 'audiences.waits.expect(row, id)', 'void id'),
+  ),
+  mutant(
+    'calls-deletion-unnoticed',
+    'a wait fails when its actor is deleted',
+    edit(
+      'core/durable/waits.ts',
+      'isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN',
+      "isFormer(record, numberOf(id)) ? { type: 'deferred', wait: id } : WAIT_WITHDRAWN",
+    ),
+  ),
+]

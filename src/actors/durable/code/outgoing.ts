@@ -1,0 +1,99 @@
+/** The messages of one handler, and their limits. */
+
+import { messageRow } from '../../../core/durable/keys.ts'
+import { storedBytesOf, withoutInput } from '../../../core/durable/large-messages.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import {
+  checkOldSize,
+  DURABLE_LIMITS,
+  INLINE_MESSAGE_BYTES,
+  MAX_INPUT_BYTES,
+  MAX_REPLY_BYTES,
+  MAX_SEND_BYTES,
+  MAX_SENDS,
+  RESULT_EXTRA_BYTES,
+  SMALL_VALUE_BYTES,
+} from '../../../core/durable/limits.ts'
+import { fitsOutbox, newSend } from '../../../core/durable/outbox.ts'
+import type { ActorRecord, Send } from '../../../core/durable/record.ts'
+import type { RowAccess } from './row-access.ts'
+import { boundedJson } from './values.ts'
+
+/** More than a message takes besides its input. */
+const HEADER_BYTES = 1024
+
+interface Services {
+  readonly isBefore0_4?: boolean | undefined
+  readonly limits?: DurableLimits | undefined
+}
+
+export class Outgoing {
+  readonly sends: Send[] = []
+  readonly #rows: RowAccess
+  readonly #services: Services
+  /** As the record will have them. They begin with the space for the reply to a request. */
+  readonly #placed: Send[] = []
+  #bytes = 0
+
+  constructor(rows: RowAccess, services: Services, mustReply: boolean) {
+    this.#rows = rows
+    this.#services = services
+    if (mustReply) this.#place(this.#largest())
+  }
+
+  /** Throws a `RangeError` if the handler sends or writes too much. */
+  add(send: Send): void {
+    const placed = this.#services.isBefore0_4 ? send : withoutInput(send, 0)
+    if (!this.#fits(placed)) {
+      const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
+      throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
+    }
+    this.#chargeRow(placed.stored?.bytes)
+    this.sends.push(send)
+    this.#place(placed)
+  }
+
+  /** Encodes what the handler of a request has returned. */
+  encodeReply(value: unknown): string {
+    const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
+    this.checkUpgraded('the reply', reply)
+    if (!this.#services.isBefore0_4) this.#chargeRow(storedBytesOf(reply))
+    return reply
+  }
+
+  /** Throws a `RangeError` if a member of the cluster may be unable to read so large a message. */
+  checkUpgraded(what: string, json: string): void {
+    const error = this.#services.isBefore0_4 ? checkOldSize(what, json) : undefined
+    if (error !== undefined) throw new RangeError(error)
+  }
+
+  /** The largest input, or 0 if a message might throw, or wait for the record's outbox. */
+  spaceIn(record: ActorRecord): number {
+    const { limits = DURABLE_LIMITS, isBefore0_4 } = this.#services
+    const largest = this.#largest()
+    if (!this.#fits(largest) || !fitsOutbox(record, [...this.#placed, largest], limits)) return 0
+    return isBefore0_4 ? SMALL_VALUE_BYTES : MAX_INPUT_BYTES
+  }
+
+  /** An upper bound on both sizes of a message. */
+  #largest(): Send {
+    const { isBefore0_4 } = this.#services
+    const bytes = HEADER_BYTES + (isBefore0_4 ? SMALL_VALUE_BYTES : INLINE_MESSAGE_BYTES)
+    const stored = { id: 0, bytes: MAX_INPUT_BYTES + RESULT_EXTRA_BYTES }
+    return { ...newSend({ kind: '', key: '' }, '', ''), bytes, stored }
+  }
+
+  #fits({ bytes }: Send): boolean {
+    return this.#placed.length < MAX_SENDS && this.#bytes + bytes <= MAX_SEND_BYTES
+  }
+
+  #place(send: Send): void {
+    this.#placed.push(send)
+    this.#bytes += send.bytes
+  }
+
+  #chargeRow(length: number | undefined): void {
+    if (length === undefined) return
+    this.#rows.charge('write', messageRow(this.#rows.tasks.actor, 0), { length })
+  }
+}

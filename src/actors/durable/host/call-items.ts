@@ -1,0 +1,136 @@
+/**
+ * Makes the items of a request of calls. A call that is early is held until the one before it has run, which may be waiting
+ * for rows or be on its way. If it is still early then, or after a moment, it goes back to its client.
+ */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import { applyCall, onlyReads, rehearseCall } from '../../../core/durable/apply-call.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import type { RoutedCall } from '../../../core/durable/iam.ts'
+import { roleOf } from '../../../core/durable/iam.ts'
+import { actorRow } from '../../../core/durable/keys.ts'
+import { EARLY } from '../../../core/durable/order.ts'
+import type { CallOutcome } from '../../../core/durable/outcomes.ts'
+import { exists } from '../../../core/durable/record.ts'
+import type { Applied } from '../../../core/durable/run.ts'
+import type { Timer } from '../../../runtime/index.ts'
+import type { UserCode } from '../code/invoke.ts'
+import type { ActiveActor } from './active-actor.ts'
+import type { HostEnvironment } from './environment.ts'
+import type { HostContext } from './host-context.ts'
+import type { Item } from './host-request.ts'
+import { RefusedCalls, turnKey } from './refused-calls.ts'
+import type { ResponseSize } from './response-size.ts'
+
+/** The memory of a queued call or message, besides its input. */
+export const ITEM_BYTES = 512
+const HOLD_MS = 250
+/** A router sends a call again if it takes this long. For a query, those attempts would pile up. */
+const SLOW_QUERY_US = 200_000
+const SLOW_ANSWER_MS = 10_000
+
+interface Held {
+  readonly timer: Timer
+  readonly resumes: (() => void)[]
+}
+
+const queryKey = (row: KeyText, { id, handler }: RoutedCall): string =>
+  `${id.session} ${id.sequence} ${handler} ${row}`
+
+export class CallItems {
+  readonly #context: HostContext
+  readonly #environment: HostEnvironment
+  readonly #code: UserCode
+  /** By the turn that they wait for. */
+  readonly #held = new Map<string, Held>()
+  readonly #refused: RefusedCalls
+  /** Each has taken the thread for a while, which bounds their number. */
+  readonly #slowAnswers = new Map<string, CallOutcome>()
+
+  constructor(context: HostContext, environment: HostEnvironment, code: UserCode) {
+    this.#context = context
+    this.#environment = environment
+    this.#code = code
+    this.#refused = new RefusedCalls(environment)
+  }
+
+  /** The calls of one request share `response`. */
+  itemOf(call: RoutedCall, response: ResponseSize): Item<CallOutcome> {
+    const { place, user } = call
+    const row = actorRow(call.actor)
+    const isQuery = roleOf(this.#code.kinds.get(call.actor.kind), call.handler) === 'query'
+    let outcome: Applied['outcome'] | undefined
+    let [wasEarly, wasHeld] = [false, false]
+    const apply = (batch: Batch, actor: ActiveActor) => {
+      const applied = this.#refused.apply(call, (placed) =>
+        this.#apply(placed, isQuery, batch, actor),
+      )
+      if (applied === EARLY && !wasEarly) rehearseCall(actor.record, call, this.#environment)
+      wasEarly ||= applied === EARLY
+      return applied
+    }
+    return {
+      actor: row,
+      bytes: ITEM_BYTES + row.length + call.input.length + (user?.claims.length ?? 0),
+      isQuery: onlyReads(call, isQuery),
+      user: user?.id,
+      run: (batch, actor) => {
+        // A call that is left out is sent again.
+        const fits = response.hasSpaceFor(call)
+        outcome = fits ? this.#environment.usage.charge(call, () => apply(batch, actor)) : undefined
+        if (outcome?.type === 'returned') response.add(call, outcome.reply)
+        return outcome?.type === 'missed' ? undefined : outcome
+      },
+      isHeld: (resume) => {
+        if (place === undefined) return false
+        const isHeld = outcome === EARLY && !wasHeld
+        wasHeld ||= isHeld
+        if (isHeld) this.#hold(turnKey(row, place, place.after), resume)
+        else if (this.#held.size > 0) this.#release(turnKey(row, place, place.sequence))
+        return isHeld
+      },
+    }
+  }
+
+  #apply(call: RoutedCall, isQuery: boolean, batch: Batch, actor: ActiveActor) {
+    if (onlyReads(call, isQuery)) return this.#answer(call, actor)
+    const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
+    // Giving up a call or a wait must work on a full disk, but must not fill it with new records.
+    const givesUp = (isQuery || call.withdraws !== undefined) && exists(actor.record)
+    batch.needsSpace ||= record !== actor.record && !givesUp
+    batch.setRecord(actor, record)
+    return outcome
+  }
+
+  /** An earlier attempt has run after the call began, so its answer is as good. */
+  #answer(call: RoutedCall, { row, record }: ActiveActor) {
+    const answers = this.#slowAnswers
+    const known = answers.size > 0 ? answers.get(queryKey(row, call)) : undefined
+    if (known !== undefined) return known
+    const startUs = this.#context.stopwatchUs()
+    const { outcome } = applyCall(record, call, true, this.#environment)
+    const isSlow = this.#context.stopwatchUs() - startUs >= SLOW_QUERY_US
+    if (isSlow && (outcome.type === 'returned' || outcome.type === 'threw')) {
+      const key = queryKey(row, call)
+      answers.set(key, outcome)
+      this.#context.createTimer(() => answers.delete(key)).start(SLOW_ANSWER_MS)
+    }
+    return outcome
+  }
+
+  #hold(turn: string, resume: () => void): void {
+    const timer = () => this.#context.createTimer(() => this.#release(turn))
+    const held = this.#held.get(turn) ?? { timer: timer(), resumes: [] }
+    this.#held.set(turn, held)
+    this.#context.mark('durable.call-held')
+    if (held.resumes.push(resume) === 1) held.timer.start(HOLD_MS)
+  }
+
+  #release(turn: string): void {
+    const held = this.#held.get(turn)
+    this.#held.delete(turn)
+    held?.timer.cancel()
+    // Each goes to the front of the queue.
+    for (const resume of held?.resumes.toReversed() ?? []) resume()
+  }
+}

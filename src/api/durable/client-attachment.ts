@@ -1,0 +1,115 @@
+/** One attachment of a client, between the router that has it and the protocol that carries its pushes. */
+
+import { must } from '../../base/assert.ts'
+import { checkSize, MAX_BROADCAST_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
+import type { AttachRequest, ClientPush, ServiceProblem } from '../../core/durable/operations.ts'
+import type { Rejected, Threw } from '../../core/durable/outcomes.ts'
+import type { VerifiedUser } from '../../core/durable/types.ts'
+import type { Attachment, OnPush } from './attachments.ts'
+import { problemFor } from './concealment.ts'
+import type { ActorRouter, Attached, Origin, Sink } from './contracts.ts'
+import { Subscription } from './subscription.ts'
+
+/** Lets clients notice a dead node, and keeps proxies from closing an idle stream. */
+export const HEARTBEAT_MS = 15_000
+
+const TOO_FAST: ServiceProblem = {
+  code: 'overloaded',
+  text: 'the broadcast was dropped, because this user sends too much',
+}
+
+export class ClientAttachment implements Attached {
+  readonly #request: AttachRequest
+  readonly #origin: Origin
+  readonly #sink: Sink
+  readonly #onClose: () => void
+  #subscription: Subscription | undefined
+  #attachment: Attachment | undefined
+  /** Its user's token was renewed before it was open. */
+  #renewed: VerifiedUser | undefined
+  #isClosed = false
+
+  constructor(request: AttachRequest, origin: Origin, sink: Sink, onClose: () => void = () => {}) {
+    this.#request = request
+    this.#origin = origin
+    this.#sink = sink
+    this.#onClose = onClose
+  }
+
+  open(router: ActorRouter): void {
+    const { kind, key, type, name, input, wait } = this.#request
+    const sink = this.#sink
+    const events = {
+      push: (push: ClientPush) => this.#push(push),
+      get isCongested() {
+        return sink.isCongested
+      },
+    }
+    if (type === 'subscribe') this.#subscription = new Subscription(this.#request, router, events)
+    const request = { actor: { kind, key }, type, name, input, wait, ...this.#origin.identity }
+    router.attach(request, this.#onPush, (opened) => {
+      if (!opened.ok) return this.#push({ type: 'ended', problem: opened.problem })
+      this.#attachment = opened.value
+      if (this.#isClosed) opened.value.close()
+      else if (this.#renewed !== undefined) opened.value.renew(this.#renewed)
+    })
+  }
+
+  /** For a problem whose text is about the request, or its user. */
+  end(problem: ServiceProblem): void {
+    if (this.#isClosed) return
+    this.close()
+    this.#sink.push({ type: 'ended', problem })
+  }
+
+  broadcast(name: string, data: string): void {
+    if (this.#request.type !== 'connect' || this.#isClosed) return
+    const text =
+      checkSize("the broadcast's name", name, MAX_NAME_LENGTH) ??
+      checkSize('the broadcast', data, MAX_BROADCAST_BYTES)
+    if (this.#origin.account?.spend(data.length) !== undefined) this.#refuse(TOO_FAST)
+    else if (text !== undefined) this.#refuse({ code: 'invalid', text })
+    else this.#attachment?.broadcast(name, data)
+  }
+
+  renew(user: VerifiedUser): void {
+    if (this.#attachment === undefined) this.#renewed = user
+    else this.#attachment.renew(user)
+  }
+
+  drained(): void {
+    this.#subscription?.advance()
+  }
+
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#subscription?.close()
+    this.#attachment?.close()
+    this.#onClose()
+  }
+
+  readonly #onPush: OnPush = ({ type, data, page }) => {
+    if (type === 'ended' || type === 'refused') this.#onOutcome(type, JSON.parse(data))
+    else if (type === 'events') this.#subscription?.onPage(must(page, 'events come in a page'))
+    else if (this.#subscription !== undefined) this.#subscription.onLastEvent(Number(data))
+    else if (type !== 'broadcast' || !this.#sink.isCongested) this.#push({ type, data })
+  }
+
+  #onOutcome(type: 'ended' | 'refused', outcome: Threw | Rejected): void {
+    if (outcome.type === 'threw') this.#push(outcome)
+    else if (type === 'ended') this.#push({ type, problem: outcome })
+    else this.#refuse(problemFor(this.#origin.identity, outcome))
+  }
+
+  #refuse(problem: ServiceProblem): void {
+    if (!this.#sink.isCongested) this.#push({ type: 'refused', problem })
+  }
+
+  #push(push: ClientPush): void {
+    if (this.#isClosed) return
+    if (push.type === 'threw') this.close()
+    if (push.type === 'ended') this.end(problemFor(this.#origin.identity, push.problem))
+    else this.#sink.push(push)
+  }
+}

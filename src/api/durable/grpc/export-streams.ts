@@ -1,0 +1,43 @@
+/** The `Export` method. A stream reads its next page only when the client has taken the last. */
+
+import type { ActorOutcome } from '../../../core/durable/types.ts'
+import type { StreamingCall, StreamingHandler } from '../../../rpc/grpc/service.ts'
+import { Status } from '../../../rpc/grpc/status.ts'
+import type {
+  ExportActorsRequest,
+  ExportActorsResponse,
+} from '../../../rpc/proto/plasma/v1/actors.ts'
+import type { ExportReader, ExportRequest } from '../export-reader.ts'
+import type { DurableRouter } from '../router.ts'
+import { statusOf } from '../status.ts'
+
+type Stream = StreamingCall<ExportActorsResponse>
+
+export function exportStreams(
+  router: DurableRouter | Status,
+  accessOf: (call: Stream) => ExportRequest['mayRead'],
+): StreamingHandler<ExportActorsRequest, ExportActorsResponse> {
+  return (call) => {
+    let resume = (): void => {}
+    const send = async ({ selections }: ExportActorsRequest): Promise<void> => {
+      if (router instanceof Status) throw router
+      const opened = await new Promise<ActorOutcome<ExportReader>>((done) =>
+        router.export({ selections, mayRead: accessOf(call) }, done),
+      )
+      if (!opened.ok) throw statusOf(opened.problem.code, opened.problem.text)
+      for await (const page of opened.value.pages()) {
+        if (call.isClosed) return
+        if (!call.send(page) && !call.isClosed) await new Promise<void>((done) => (resume = done))
+      }
+    }
+    return {
+      message: (request) =>
+        void send(request).then(
+          () => call.finish(),
+          (error) => (error instanceof Status ? call.finish(error) : call.fail(error)),
+        ),
+      drained: () => resume(),
+      aborted: () => resume(),
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/** Follows a deferred reply for a client that only sends a request and reads its response, such as curl. */
+
+import { must } from '../../base/assert.ts'
+import type {
+  AttachRequest,
+  CallRequest,
+  ClientPush,
+  ServiceOutcome,
+} from '../../core/durable/operations.ts'
+import type { CallAnswer } from '../../core/durable/types.ts'
+import type { Answer, Attached, Sink } from './contracts.ts'
+import { problem } from './outcome.ts'
+import { resultIn } from './service.ts'
+
+const RETRY_MS = 200
+
+/** The port, for one client. */
+interface Port {
+  attach(request: AttachRequest, sink: Sink): Pick<Attached, 'close'>
+  withdraw(call: CallRequest): void
+  isStopping(): boolean
+}
+
+export class ProxyWait {
+  readonly #port: Port
+  /** The call, as the request that withdraws its wait. */
+  readonly #call: CallRequest
+  readonly #done: Answer<CallAnswer>
+  #attachment: Pick<Attached, 'close'> | undefined
+  #retry: NodeJS.Timeout | undefined
+  #isOver = false
+
+  constructor(port: Port, call: CallRequest, done: Answer<CallAnswer>) {
+    this.#port = port
+    this.#call = call
+    this.#done = done
+    this.#attach()
+  }
+
+  /** A client with a session or an idempotency key may return, so its wait lasts until the host gives up on it. */
+  close(): void {
+    const { session, idempotencyKey } = this.#call
+    const isGone = !this.#isOver && session === undefined && idempotencyKey === undefined
+    this.#stop()
+    if (isGone) this.#port.withdraw(this.#call)
+  }
+
+  #attach(): void {
+    const { kind, key, handler: name, input, withdraws: wait } = this.#call
+    const sink = { push: (push: ClientPush) => this.#onPush(push), isCongested: false }
+    const request = { kind, key, type: 'wait', name, input, wait } as const
+    this.#attachment = this.#port.attach(request, sink)
+  }
+
+  #onPush(push: ClientPush): void {
+    if (push.type !== 'ended') {
+      this.#finish({ ok: true, value: must(resultIn(push), 'a wait gets only its reply') })
+      return
+    }
+    const { code, text } = push.problem
+    if (code === 'unavailable' && !this.#port.isStopping())
+      this.#retry = setTimeout(() => this.#attach(), RETRY_MS).unref()
+    else if (code === 'withdrawn') this.#finish({ ok: false, problem: push.problem })
+    // Any other code would say that the handler has not run.
+    else this.#finish(problem('undetermined', `the call has run, and was waiting: ${text}`))
+  }
+
+  #finish(outcome: ServiceOutcome<CallAnswer>): void {
+    this.#stop()
+    this.#done(outcome)
+  }
+
+  #stop(): void {
+    this.#isOver = true
+    clearTimeout(this.#retry)
+    this.#attachment?.close()
+  }
+}

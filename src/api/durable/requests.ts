@@ -1,0 +1,159 @@
+/** Checks calls and attachments, and makes of them what a host gets. Of a value, it looks only at the size. */
+
+import { checksumOf } from '../../actors/durable/protocol.ts'
+import { shortDigest } from '../../base/crypto.ts'
+import type { AttachmentRequest } from '../../core/durable/attachments.ts'
+import { clientNameOf } from '../../core/durable/end-users.ts'
+import type { CallAccess, KindAccess, RoutedCall } from '../../core/durable/iam.ts'
+import {
+  checkCallable,
+  handlerOf,
+  isCallable,
+  isRepair,
+  permissionOf,
+  permissionOfAttachment,
+  roleOf,
+} from '../../core/durable/iam.ts'
+import { checkActorKey, checkKind } from '../../core/durable/keys.ts'
+import {
+  checkSize,
+  MAX_DATA_BYTES,
+  MAX_EARLIER_CALLS,
+  MAX_IDEMPOTENCY_KEY_BYTES,
+  MAX_INPUT_BYTES,
+  MAX_NAME_LENGTH,
+  MAX_PRINCIPAL_BYTES,
+} from '../../core/durable/limits.ts'
+import type { AttachRequest } from '../../core/durable/operations.ts'
+import { placeOf } from '../../core/durable/order.ts'
+import type {
+  ActorCall,
+  ActorId,
+  ActorProblem,
+  ClientIdentity,
+  EarlierCall,
+} from '../../core/durable/types.ts'
+import { isWaitId } from '../../core/durable/waits.ts'
+
+export interface ClientCall extends ActorCall, ClientIdentity {
+  /** For a kind with the `iam` option: the key's project does not exist. */
+  readonly lacksProject?: boolean
+  /** The trace context of the call's span. */
+  readonly trace?: string | undefined
+}
+
+export const checkActor = ({ kind, key }: ActorId): string | undefined =>
+  checkKind(kind) ?? checkActorKey(key)
+
+/** `definition` is undefined if this node lacks the kind. */
+export function checkCall(
+  call: ClientCall,
+  definition: KindAccess | undefined,
+): ActorProblem | undefined {
+  // An end user learns the names of the handlers only once `authorize` has admitted it.
+  const isChecked = !isRepair(call.handler) && call.user === undefined
+  const rejection = isChecked ? checkCallable(definition, call) : undefined
+  const text = checkFields(call) ?? checkNumbers(call)
+  return rejection ?? (text === undefined ? undefined : { code: 'invalid', text })
+}
+
+function checkFields(call: ClientCall): string | undefined {
+  const { actor, handler, input, idempotencyKey, withdraws, principal = '' } = call
+  if (handler === '' || handler.length > MAX_NAME_LENGTH)
+    return `a handler's name has 1 to ${MAX_NAME_LENGTH} characters`
+  if (idempotencyKey === '') return 'the idempotency key is empty'
+  if (withdraws !== undefined && !isWaitId(withdraws)) return NO_WAIT_ID
+  return (
+    checkActor(actor) ??
+    checkSize('the input', input, MAX_INPUT_BYTES) ??
+    checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
+  )
+}
+
+const NO_WAIT_ID = 'the wait is not one that a call has returned'
+
+/** An actor stores `sequence + 1`. */
+const isSequence = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0
+
+function checkNumbers({ id, order }: ClientCall): string | undefined {
+  const { session, sequence, ackedBelow } = id
+  if (session <= 0n) return 'the call has no session; open one first'
+  if (!isSequence(sequence) || !isSequence(ackedBelow) || ackedBelow > sequence)
+    return 'the sequence number must be below 2^53 - 1, and must not be acknowledged already'
+  if (order === undefined) return undefined
+  const isEarlier = (each: EarlierCall) =>
+    isSequence(each.sequence) && each.sequence < order.sequence
+  const isValid = isSequence(order.sequence) && order.sequence > 0 && order.earlier.every(isEarlier)
+  if (isValid && order.earlier.length <= MAX_EARLIER_CALLS) return undefined
+  return `an order names at most ${MAX_EARLIER_CALLS} calls, whose numbers are below its own`
+}
+
+/** `isBefore0_4`: the host may know no order, and expect the checksum of a call with an idempotency key. */
+export function routedCall(
+  call: ClientCall,
+  definition: KindAccess | undefined,
+  isBefore0_4 = false,
+): RoutedCall {
+  const { actor, handler, input, id, principal, user, withdraws, lacksProject = false } = call
+  const { order } = call
+  // The node that runs the call compares this with its own definition.
+  const permission = definition && permissionOf(definition, handler)
+  const access = permission === undefined ? undefined : { permission, lacksProject }
+  const once = onceOf(call, clientNameOf(call), isBefore0_4)
+  const place =
+    order && !isBefore0_4 ? placeOf(order, (name) => takesTurn(definition, name)) : undefined
+  return { actor, handler, input, id, access, principal, user, once, place, withdraws }
+}
+
+/** A query takes none, and neither does a call that this node would refuse. */
+function takesTurn(definition: KindAccess | undefined, handler: string): boolean {
+  if (definition === undefined || isRepair(handler)) return true
+  const name = handlerOf(definition, handler)
+  return isCallable(definition, name) && roleOf(definition, name) !== 'query'
+}
+
+/** Each caller has its own keys, so none can read or suppress another's calls. */
+export function onceOf(
+  call: Pick<ActorCall, 'handler' | 'input' | 'idempotencyKey'>,
+  caller = '',
+  withChecksum = false,
+): RoutedCall['once'] {
+  if (!call.idempotencyKey) return undefined
+  const checksum = withChecksum ? checksumOf(call) : ''
+  return { hash: shortDigest(`${caller}\0${call.idempotencyKey}`), checksum }
+}
+
+/** Drops what the type does not use, so that it is neither kept in memory nor sent to a host. */
+export function attachRequestOf(
+  request: Pick<AttachRequest, 'kind' | 'key' | 'type'> & Partial<AttachRequest>,
+): AttachRequest {
+  const { kind, key, type, name = '', input = '', wait, after, isResumed } = request
+  if (type === 'subscribe') return { kind, key, type, name: '', input: '', after, isResumed }
+  if (type === 'connect') return { kind, key, type, name: '', input: '' }
+  if (type === 'stream') return { kind, key, type, name, input: '' }
+  return { kind, key, type, name, input, wait: type === 'wait' ? wait : undefined }
+}
+
+export function checkAttachment(request: AttachmentRequest): string | undefined {
+  const { type, name, input, wait = '', principal = '' } = request
+  if (name.length > MAX_NAME_LENGTH || !/^[\w-]*$/.test(name))
+    return 'the name of the query or the effect is invalid'
+  if (type === 'wait' && !isWaitId(wait)) return NO_WAIT_ID
+  return (
+    checkSize(
+      `the input of a ${type}`,
+      input,
+      type === 'wait' ? MAX_INPUT_BYTES : MAX_DATA_BYTES,
+    ) ?? checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
+  )
+}
+
+/** How this node has authorized an attachment to a kind with the `iam` option. */
+export function accessOf(
+  request: AttachmentRequest,
+  definition: KindAccess | undefined,
+): CallAccess | undefined {
+  const permission = definition && permissionOfAttachment(definition, request)
+  return permission === undefined ? undefined : { permission, lacksProject: false }
+}

@@ -1,0 +1,118 @@
+/**
+ * A subscriber's position. The actor's host pushes new events, and how far this subscriber may read. What was not pushed,
+ * or came while the client was behind, is read from the store. So a slow client holds nothing, and at last falls behind.
+ */
+
+import { fellBehind, firstPosition } from '../../core/durable/events.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import type { ActorRecord } from '../../core/durable/record.ts'
+import type { ActorOutcome, EventPage, SubscribeRequest } from '../../core/durable/types.ts'
+import type { ActorRouter, Sink } from './contracts.ts'
+import type { Done } from './outcome.ts'
+
+export type EventStore = Pick<ActorRouter, 'readRecord' | 'readEvents'>
+
+export class Subscription {
+  readonly #request: SubscribeRequest
+  readonly #store: EventStore
+  readonly #sink: Sink
+  /** The last event that the client has. Undefined until that is known to be a valid start. */
+  #position: number | undefined
+  /** The last event that it may read. Undefined until the host has admitted it. */
+  #readable: number | undefined
+  /** A new host has fewer events than the client. */
+  #mayBeAhead = false
+  #hasPage = false
+  /** It follows the size of the events, because a page takes only as many as fit. */
+  #eventsPerRead = Infinity
+  #status: 'idle' | 'reading' | 'closed' = 'idle'
+
+  constructor(request: SubscribeRequest, store: EventStore, sink: Sink) {
+    this.#request = request
+    this.#store = store
+    this.#sink = sink
+  }
+
+  onLastEvent(lastEvent: number): void {
+    this.#readable = lastEvent
+    this.#mayBeAhead ||= lastEvent < (this.#position ?? 0)
+    this.advance()
+  }
+
+  onPage(page: EventPage): void {
+    const { events, last } = page
+    const known = (this.#position ?? Infinity) - (last - events.length)
+    this.#readable = Math.max(this.#readable ?? 0, last)
+    // Subscribers at the same position share the page, and so its encoding.
+    if (this.#isReady && !this.#mayBeAhead && known >= 0 && known < events.length)
+      this.#send(known === 0 ? page : { events: events.slice(known), last })
+    this.advance()
+  }
+
+  /** Call it also when the client has caught up. */
+  advance(): void {
+    const [position, readable] = [this.#position, this.#readable]
+    if (!this.#isReady || readable === undefined) return
+    const { after = readable } = this.#request
+    if (position === undefined && after === readable) this.#send({ events: [], last: after })
+    else if (position === undefined || this.#mayBeAhead) this.#checkPosition()
+    else if (position < readable) this.#read(position, readable)
+    else if (!this.#hasPage) this.#send({ events: [], last: position })
+  }
+
+  close(): void {
+    this.#status = 'closed'
+  }
+
+  get #isReady(): boolean {
+    return this.#status === 'idle' && !this.#sink.isCongested
+  }
+
+  #send(page: EventPage): void {
+    this.#position = page.last
+    this.#hasPage = true
+    this.#sink.push({ type: 'events', page })
+  }
+
+  /** A subscription that has begun continues through a deletion, but not if its events were lost. */
+  #checkPosition(): void {
+    const check = (record: ActorRecord): ActorOutcome<number> => {
+      const known = this.#position
+      const start =
+        known === undefined
+          ? firstPosition(record, this.#request)
+          : ({ ok: true, value: known } as const)
+      if (!start.ok || start.value <= record.lastEvent) return start
+      const last = `the actor's last event is ${record.lastEvent}, not ${start.value}`
+      return fellBehind(`${last}, as after a restore or a forced recovery`)
+    }
+    const done = this.#afterRead((position: number) => {
+      this.#position = position
+    })
+    this.#mayBeAhead = false
+    this.#store.readRecord(this.#request, (record) =>
+      done(record.ok ? check(record.value) : record),
+    )
+  }
+
+  #read(after: number, readable: number): void {
+    const last = Math.min(readable, after + this.#eventsPerRead)
+    const done = this.#afterRead((page: EventPage) => {
+      this.#eventsPerRead = page.last < last ? page.events.length + 1 : 2 * this.#eventsPerRead
+      if (page.events.length === 0) this.#position = page.last
+      else if (this.#isReady) this.#send(page)
+    })
+    this.#store.readEvents({ actor: actorRow(this.#request), after, last }, done)
+  }
+
+  #afterRead<T>(use: (value: T) => void): Done<T> {
+    this.#status = 'reading'
+    return (outcome) => {
+      if (this.#status === 'closed') return
+      this.#status = outcome.ok ? 'idle' : 'closed'
+      if (outcome.ok) use(outcome.value)
+      else this.#sink.push({ type: 'ended', problem: outcome.problem })
+      this.advance()
+    }
+  }
+}

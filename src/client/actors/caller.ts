@@ -1,0 +1,291 @@
+/** Delivers a client's calls: once, in order for each actor, and through retries. */
+
+import { must } from '../../base/assert.ts'
+import { Sequencer } from '../../base/sequencer.ts'
+import type { CallRequest } from '../../core/durable/operations.ts'
+import { isTransient } from '../../core/durable/operations.ts'
+import type { OpenCall } from './call-line.ts'
+import { CallLine } from './call-line.ts'
+import { ActorError, BEHIND_OTHERS, errorOf, invalid, notApplied } from './error.ts'
+import { leftMs, withRetries } from './retries.ts'
+import type {
+  ActorTransport,
+  ClientClock,
+  Problem,
+  TransportOutcome,
+  TransportReplies,
+} from './transport.ts'
+
+/** What the user has asked for. */
+export type PlainCall = Omit<
+  CallRequest,
+  'session' | 'sequence' | 'ackedBelow' | 'order' | 'withdraws'
+>
+
+/** A call as it was last sent, and what the actor has answered. */
+export interface Delivered {
+  readonly request: CallRequest
+  readonly answer: TransportReplies['call']
+}
+
+export interface CallId {
+  readonly session: string
+  readonly sequence: number
+}
+
+export interface Delivery {
+  readonly isQuery: boolean
+  /** Of a call that was given up, and is repeated. */
+  readonly repeats?: CallId | undefined
+  readonly signal?: AbortSignal | undefined
+  /** Returns what `retry` of an undetermined error does. */
+  retryOf(id: CallId): () => Promise<unknown>
+}
+
+/** One call, between its attempts. */
+interface Sending extends Delivery {
+  readonly plain: PlainCall
+  readonly line: CallLine
+  readonly call: OpenCall
+  readonly ackedBelow: number
+  readonly deadlineMs: number
+  request: CallRequest | undefined
+  /** Set once an attempt may have been applied. The call must then keep this ID. */
+  pending: CallId | undefined
+  expiries: number
+}
+
+/** A deleted actor forgets an old session. If it said so and that reply were lost, the call would stay undetermined. */
+const MAX_SESSION_MS = 600_000
+/** The actors for which the client remembers a call that it has given up, besides those with open calls. */
+const MAX_IDLE_LINES = 10_000
+
+const BEHIND = { ok: false, problem: { code: 'early', text: BEHIND_OTHERS } } as const
+const ABORTED = { ok: false, problem: { code: 'invalid', text: 'the call was aborted' } } as const
+
+export class Caller {
+  readonly #transport: ActorTransport
+  readonly #clock: ClientClock
+  readonly #timeoutMs: number
+  /** What a call gets beyond its timeout while earlier ones hold it back, and what it needs at least. */
+  readonly #spareMs: number
+  readonly #sequencer = new Sequencer()
+  readonly #lines = new Map<string, CallLine>()
+  /** Oldest first. */
+  readonly #idleLines = new Set<string>()
+  #session: { readonly id: string; readonly sinceMs: number } | undefined
+  #opening: Promise<TransportOutcome<string>> | undefined
+
+  constructor(transport: ActorTransport, timeoutMs: number) {
+    this.#transport = transport
+    this.#clock = transport.clock
+    this.#timeoutMs = timeoutMs
+    this.#spareMs = timeoutMs / 4
+  }
+
+  /** Rejects with `ActorError`. */
+  deliver(plain: PlainCall, delivery: Delivery): Promise<Delivered> {
+    const name = `${plain.kind}/${plain.key}`
+    const deadlineMs = this.#clock.nowMs() + this.#timeoutMs
+    return this.#sequencer.run(name, async ({ sequence, ackedBelow }) => {
+      const line = this.#lines.get(name) ?? new CallLine()
+      const call = line.add(plain, sequence, delivery.isQuery)
+      const { isQuery, repeats, signal, retryOf } = delivery
+      const sending: Sending = {
+        isQuery,
+        repeats,
+        signal,
+        retryOf,
+        plain,
+        line,
+        call,
+        ackedBelow,
+        deadlineMs,
+        request: undefined,
+        pending: repeats,
+        expiries: 0,
+      }
+      this.#lines.set(name, line)
+      this.#idleLines.delete(name)
+      try {
+        return await this.#send(sending)
+      } finally {
+        if (line.isIdle) this.#putAway(name, line)
+      }
+    })
+  }
+
+  async #send(sending: Sending): Promise<Delivered> {
+    const { line, call, deadlineMs } = sending
+    // With little time left after waiting for its number, the call would only end as undetermined.
+    const isLate = leftMs(this.#clock, deadlineMs) < this.#spareMs
+    const retriesUntil = (problem: Problem) => this.#retriesUntil(sending, problem)
+    const outcome = isLate
+      ? BEHIND
+      : await withRetries(this.#clock, () => this.#attemptInTurn(sending), retriesUntil)
+    const { pending, request } = sending
+    if (outcome.ok || outcome.problem.code === 'threw') {
+      line.end(call, 'answered')
+      if (!outcome.ok) throw errorOf(outcome.problem)
+      return { request: must(request, 'an answer follows a request'), answer: outcome.value }
+    }
+    const { problem } = outcome
+    // Only the actor says `key-reused`, and it has looked for an earlier attempt first.
+    if (pending === undefined || problem.code === 'key-reused') {
+      line.end(call, 'refused')
+      throw notApplied(problem)
+    }
+    // Later calls in this session would acknowledge the result that a repeat needs.
+    this.#retire(pending.session)
+    line.end(call, problem.code === 'session-expired' ? 'refused' : 'given-up')
+    throw undetermined(sending, pending, problem)
+  }
+
+  /** A call that was early because of one that has ended since need not back off. */
+  async #attemptInTurn(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
+    for (;;) {
+      const { ends } = sending.line
+      const outcome = await this.#attempt(sending)
+      const isEarly = !outcome.ok && outcome.problem.code === 'early'
+      const hasTime = this.#clock.nowMs() < sending.deadlineMs
+      if (!isEarly || !hasTime || sending.line.ends === ends) return outcome
+    }
+  }
+
+  async #attempt(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
+    const { call, deadlineMs, signal } = sending
+    const known = call.session ?? this.#currentSession()
+    const opened = known
+      ? ({ ok: true, value: known } as const)
+      : await this.#openSession(deadlineMs)
+    if (!opened.ok)
+      return opened.problem.code === 'undetermined' ? unavailable(opened.problem) : opened
+    const turn = this.#awaitTurn(sending, opened.value)
+    if (turn !== undefined && !(await turn)) return BEHIND
+    try {
+      if (signal?.aborted) return ABORTED
+      const request = requestOf(sending)
+      const timeoutMs = leftMs(this.#clock, deadlineMs)
+      const isHeldBack = turn !== undefined || sending.request?.order?.earlier.length
+      sending.request = request
+      const outcome = await this.#transport.request(
+        'call',
+        request,
+        isHeldBack ? Math.max(timeoutMs, this.#spareMs) : timeoutMs,
+      )
+      if (!outcome.ok) this.#onProblem(sending, outcome.problem)
+      return outcome
+    } finally {
+      call.isSent = false
+    }
+  }
+
+  /** Returns undefined if it is the call's turn now, and otherwise whether that has come in time. */
+  #awaitTurn({ line, call, deadlineMs }: Sending, current: string): Promise<boolean> | undefined {
+    let resolve = (_: boolean): void => {}
+    line.awaitTurn(call, current, () => resolve(true))
+    if (call.isSent) return undefined
+    return new Promise((settle) => {
+      const cancel = this.#clock.after(leftMs(this.#clock, deadlineMs + this.#spareMs), () => {
+        line.stopWaiting(call)
+        settle(false)
+      })
+      resolve = (hasTurn) => {
+        cancel()
+        settle(hasTurn)
+      }
+    })
+  }
+
+  #onProblem(sending: Sending, { code }: Problem): void {
+    const { line, call, repeats, isQuery } = sending
+    const session = must(call.session, 'an attempt has a session')
+    if (code === 'undetermined' && !isQuery)
+      sending.pending ??= { session, sequence: call.sequence }
+    if (code !== 'session-expired') return
+    this.#retire(session)
+    line.onExpired(session)
+    sending.expiries++
+    if (sending.pending === repeats) call.session = undefined
+  }
+
+  #retriesUntil({ deadlineMs, pending, repeats, expiries }: Sending, problem: Problem) {
+    if (problem.code === 'early') return deadlineMs + this.#spareMs
+    if (problem.code !== 'session-expired') return isTransient(problem) && deadlineMs
+    // Either session of a repeat may have expired, and only that of its place can be replaced.
+    return (pending === undefined || (repeats !== undefined && expiries === 1)) && deadlineMs
+  }
+
+  #putAway(name: string, line: CallLine): void {
+    if (this.#lines.get(name) !== line) return
+    if (line.hasGivenUp) this.#idleLines.add(name)
+    else this.#lines.delete(name)
+    if (this.#idleLines.size <= MAX_IDLE_LINES) return
+    const [oldest = ''] = this.#idleLines
+    this.#idleLines.delete(oldest)
+    this.#lines.delete(oldest)
+  }
+
+  #currentSession(): string | undefined {
+    const session = this.#session
+    return session && this.#clock.nowMs() - session.sinceMs <= MAX_SESSION_MS
+      ? session.id
+      : undefined
+  }
+
+  /** Concurrent calls share one request. */
+  #openSession(deadlineMs: number): Promise<TransportOutcome<string>> {
+    const open = () => this.#transport.request('openSession', {}, leftMs(this.#clock, deadlineMs))
+    this.#opening ??= open().then((outcome) => {
+      this.#opening = undefined
+      if (outcome.ok) this.#session = { id: outcome.value, sinceMs: this.#clock.nowMs() }
+      return outcome
+    })
+    return this.#opening
+  }
+
+  #retire(session: string): void {
+    if (this.#session?.id === session) this.#session = undefined
+  }
+}
+
+function requestOf({ plain, line, call, ackedBelow, repeats }: Sending): CallRequest {
+  const session = must(call.session, 'an attempt has a session')
+  const { sequence } = call
+  const earlier = line.earlierThan(call)
+  if (repeats) return { ...plain, ...repeats, ackedBelow: 0, order: { earlier, session, sequence } }
+  const acked = Math.min(ackedBelow, line.keptFrom(session))
+  const { kind, key, handler, input, idempotencyKey, traceparent } = plain
+  return {
+    kind,
+    key,
+    handler,
+    input,
+    idempotencyKey,
+    traceparent,
+    session,
+    sequence,
+    ackedBelow: acked,
+    order: { earlier },
+  }
+}
+
+const unavailable = ({ text }: Problem) =>
+  ({ ok: false, problem: { code: 'unavailable', text } }) as const
+
+function undetermined({ plain, retryOf }: Sending, id: CallId, last: Problem): ActorError {
+  const { kind, key, handler } = plain
+  const text = `the call of ${handler} on ${kind}/${key} may or may not have been applied: ${last.text}`
+  // Without its session, a call's result can no longer be learned.
+  const repeat = last.code !== 'session-expired' && { callId: formatCallId(id), retry: retryOf(id) }
+  return new ActorError('undetermined', text, { cause: notApplied(last), ...repeat })
+}
+
+const formatCallId = ({ session, sequence }: CallId): string => `${session}-${sequence}`
+
+export function parseCallId(callId: string): CallId {
+  const [, session, sequence] = /^([0-9a-f]{1,48})-(\d{1,15})$/.exec(callId) ?? []
+  if (session === undefined) throw invalid(`"${callId}" is not the ID of an undetermined call`)
+  // Plasma 0.3.0 left out leading zeros.
+  return { session: session.padStart(48, '0'), sequence: Number(sequence) }
+}

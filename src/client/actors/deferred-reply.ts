@@ -1,0 +1,63 @@
+/** A client's wait for a reply that an actor has deferred. */
+
+import type { CallRequest } from '../../core/durable/operations.ts'
+import { ActorError, errorOf, notApplied } from './error.ts'
+import type { Follower } from './follower.ts'
+import { requestWithRetries } from './retries.ts'
+import type { ActorTransport } from './transport.ts'
+
+export interface Wait {
+  /** The call that was answered with `wait`. */
+  readonly request: CallRequest
+  readonly wait: string
+  readonly waitMs: number
+  readonly signal: AbortSignal | undefined
+}
+
+/** A wait that could not be withdrawn in this time is withdrawn by its actor's host. */
+const WITHDRAWAL_MS = 2000
+
+export async function awaitReply(
+  transport: ActorTransport,
+  follower: Follower,
+  given: Wait,
+): Promise<unknown> {
+  const { request, wait, waitMs, signal } = given
+  const { kind, key, handler: name, input } = request
+  const timeout = new AbortController()
+  const cancel =
+    waitMs < Infinity ? transport.clock.after(waitMs, () => timeout.abort()) : undefined
+  const following = {
+    request: () => ({ kind, key, type: 'wait', name, input, wait }) as const,
+    signal: signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
+  }
+  const call = `the call of ${name} on ${kind}/${key}`
+  // Any other code would say that the handler has not run.
+  const lost = (cause: ActorError): ActorError =>
+    new ActorError(
+      'undetermined',
+      `${call} has run, but its reply cannot be had: ${cause.message}`,
+      {
+        cause,
+        retry: () => awaitReply(transport, follower, given),
+      },
+    )
+  try {
+    for await (const { data } of follower.follow(following)) return data
+  } catch (error) {
+    const isOther =
+      error instanceof ActorError && error.code !== 'threw' && error.code !== 'withdrawn'
+    throw isOther ? lost(error) : error
+  } finally {
+    cancel?.()
+  }
+  // The reply may have come meanwhile, and is then the answer to this.
+  const withdrawal = { ...request, order: undefined, withdraws: wait }
+  const outcome = await requestWithRetries(transport, 'call', withdrawal, WITHDRAWAL_MS)
+  if (outcome.ok) return 'reply' in outcome.value ? outcome.value.reply : undefined
+  const { code } = outcome.problem
+  if (code === 'threw') throw errorOf(outcome.problem)
+  if (code !== 'withdrawn') throw lost(notApplied(outcome.problem))
+  const advice = 'to wait longer, raise waitMs or the timeout'
+  throw new ActorError(code, `${call} has run, but no reply came within ${waitMs} ms; ${advice}`)
+}

@@ -1,0 +1,83 @@
+/** Keeps a client's attachments open, and begins each again for as long as the cluster is unavailable. */
+
+import type { AttachRequest } from '../../core/durable/operations.ts'
+import type { ActorError } from './error.ts'
+import { errorOf } from './error.ts'
+import { Inbox } from './inbox.ts'
+import { backoffMs, sleep } from './retries.ts'
+import type { ActorTransport, Message, OpenAttachment, Problem } from './transport.ts'
+import { CLOSED } from './transport.ts'
+
+export type Push = Exclude<Message, { problem: Problem }>
+
+export interface Following {
+  /** Is asked for each attempt. */
+  request(): AttachRequest
+  readonly signal: AbortSignal | undefined
+  onAttached?(attachment: OpenAttachment): void
+}
+
+const MAX_BACKOFF_MS = 2000
+/** If the application is this many messages behind, the attachment is begun again once it has caught up. */
+const MAX_UNREAD = 64
+const BEHIND: Problem = { code: 'overloaded', text: 'the application reads too slowly' }
+
+export class Follower {
+  readonly #transport: ActorTransport
+  readonly #onWarning: (error: ActorError) => void
+
+  constructor(transport: ActorTransport, onWarning: (error: ActorError) => void) {
+    this.#transport = transport
+    this.#onWarning = onWarning
+  }
+
+  /** It ends when the signal aborts or the client is closed, and throws any problem that does not pass. */
+  async *follow(following: Following): AsyncGenerator<Push, void, void> {
+    const { clock } = this.#transport
+    if (this.#transport.isClosed) throw errorOf(CLOSED)
+    const isOver = (): boolean => following.signal?.aborted === true || this.#transport.isClosed
+    for (let failures = 0; !isOver(); failures++) {
+      const startMs = clock.nowMs()
+      const problem = yield* this.#attach(following)
+      if (problem === undefined || isOver()) return
+      if (problem.code !== 'unavailable' && problem.code !== 'overloaded') throw errorOf(problem)
+      if (problem !== BEHIND) this.#onWarning(errorOf(problem))
+      if (problem === BEHIND || clock.nowMs() - startMs > MAX_BACKOFF_MS) failures = 0
+      await sleep(clock, backoffMs(clock, failures, MAX_BACKOFF_MS))
+    }
+  }
+
+  /** Returns the problem that has ended it, if any. */
+  async *#attach({ request, signal, onAttached }: Following) {
+    const inbox = new Inbox<Message>()
+    const attachment: OpenAttachment = this.#transport.attach(request(), (message) =>
+      keep(message, inbox, attachment),
+    )
+    const close = (): void => attachment.close()
+    signal?.addEventListener('abort', close)
+    onAttached?.(attachment)
+    try {
+      for (;;) {
+        const message = await inbox.take(signal)
+        if (message === undefined || this.#transport.isClosed) return undefined
+        if (message.type === 'error') return message.problem
+        if (message.type === 'refused') this.#onWarning(errorOf(message.problem))
+        else yield message
+      }
+    } finally {
+      signal?.removeEventListener('abort', close)
+      close()
+    }
+  }
+}
+
+/** A WebSocket has no backpressure, so this bounds what waits for an application that reads slowly. */
+function keep(message: Message, inbox: Inbox<Message>, attachment: OpenAttachment): void {
+  const { items } = inbox
+  const isFull = items.length >= MAX_UNREAD
+  if (message.type === 'value' && items.at(-1)?.type === 'value') items.pop()
+  if (isFull && (message.type === 'events' || message.type === 'chunks')) {
+    attachment.close()
+    inbox.push({ type: 'error', problem: BEHIND })
+  } else inbox.push(message)
+}

@@ -1,0 +1,220 @@
+/** The transport of programs: `plasma.v1.Actors`. */
+
+import type { ServiceError } from '@grpc/grpc-js'
+import { inferListedRole } from '../../core/durable/inferred-role.ts'
+import type {
+  AttachRequest,
+  ClientPush,
+  RequestName,
+  Requests,
+  ServiceProblem,
+} from '../../core/durable/operations.ts'
+import { answerOf, callMessageOf, snapshotOf, threwOf } from '../../formats/actors.ts'
+import {
+  ActorsDefinition,
+  type AttachActorRequest,
+  type AttachActorResponse,
+  type ExportActorsRequest,
+} from '../../rpc/proto/plasma/v1/actors.ts'
+import type { Endpoints, ResponseStream, UnaryMethod } from '../endpoints.ts'
+import { responsesOf, StreamSilent } from '../endpoints.ts'
+import { CallFailed } from '../failure.ts'
+import { CallSender } from './call-sender.ts'
+import type {
+  ActorTransport,
+  Message,
+  OpenAttachment,
+  Problem,
+  TransportOutcome,
+  TransportReplies,
+} from './transport.ts'
+import { ATTEMPT_MS, CLOSED, decodeAnswer, decodePush, SYSTEM_CLOCK } from './transport.ts'
+
+const { fullName, methods } = ActorsDefinition
+
+/** A node responds every 15 s. */
+const SILENT_MS = 35_000
+/** A stream that has lasted this long had a valid token, and the next may have a newer one. */
+const ADMITTED_MS = 1000
+
+const ENDED: Problem = { code: 'unavailable', text: 'the stream has ended, or its node is silent' }
+
+type Attempts = {
+  readonly [Name in RequestName]: (
+    request: Requests[Name],
+    timeoutMs: number,
+  ) => Promise<TransportOutcome<TransportReplies[Name]>>
+}
+
+const ok = <T>(value: T) => ({ ok: true, value }) as const
+
+export class GrpcTransport implements ActorTransport {
+  readonly clock = SYSTEM_CLOCK
+  readonly #endpoints: Endpoints
+  readonly #calls: CallSender
+
+  readonly #attempts: Attempts = {
+    openSession: async (_, ms) => {
+      const { session } = await this.#unary(methods.openSession, {}, ms)
+      return ok(Buffer.from(session).toString('hex'))
+    },
+    call: async (call, ms) =>
+      decodeAnswer(answerOf(await this.#calls.send(callMessageOf(call), ms))),
+    inspect: async ({ kind, key, rows }, ms) => {
+      const { actor } = await this.#unary(methods.inspect, { kind, key, rows }, ms)
+      return ok(actor && snapshotOf(actor))
+    },
+    list: async ({ kind, prefix = '', after, withDeadLetters = false }, ms) =>
+      ok(await this.#unary(methods.list, { kind, prefix, after, withDeadLetters }, ms)),
+    search: async (request, ms) => ok(await this.#unary(methods.search, request, ms)),
+    listKinds: async (_, ms) => {
+      const { kinds } = await this.#unary(methods.listKinds, {}, ms)
+      // A node of version 0.2 also lists its node-local kinds.
+      return ok(
+        kinds
+          .filter(({ durable }) => durable)
+          .map(({ kind, handlers, indexes, role }) => ({
+            kind,
+            handlers,
+            indexes,
+            role: role ?? inferListedRole(handlers),
+          })),
+      )
+    },
+  }
+
+  constructor(endpoints: Endpoints) {
+    this.#endpoints = endpoints
+    this.#calls = new CallSender(endpoints)
+  }
+
+  get isClosed(): boolean {
+    return this.#endpoints.isClosed
+  }
+
+  readonly request: ActorTransport['request'] = async (name, request, leftMs) => {
+    if (this.isClosed) return { ok: false, problem: CLOSED }
+    try {
+      return await this.#attempts[name](request, Math.min(leftMs, ATTEMPT_MS))
+    } catch (error) {
+      if (!(error instanceof CallFailed)) throw error
+      return {
+        ok: false,
+        problem: this.isClosed && error.outcome === 'refused' ? CLOSED : problemOf(error),
+      }
+    }
+  }
+
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment {
+    const closing = new AbortController()
+    const { signal } = closing
+    let write: ((request: AttachActorRequest) => void) | undefined
+    const subscribe = () => this.#endpoints.stream(fullName, methods.subscribe, request)
+    const attach = () => {
+      const opened = this.#endpoints.duplex(fullName, methods.attach)
+      write = (each) => opened.stream.writableNeedDrain || opened.stream.write(each)
+      write({ ...request, wait: request.wait ?? '' })
+      return opened
+    }
+    const pushes =
+      request.type === 'subscribe'
+        ? this.#pushes(subscribe, signal, (page) => ({ type: 'events', page }))
+        : this.#pushes(attach, signal, pushOf)
+    void (async () => {
+      for await (const push of pushes) if (!signal.aborted) onMessage(decodePush(push))
+    })()
+    return {
+      broadcast(name, input) {
+        if (!signal.aborted)
+          write?.({ type: 'broadcast', kind: '', key: '', name, input, wait: '' })
+      },
+      close: () => closing.abort(),
+    }
+  }
+
+  export(request: ExportActorsRequest) {
+    return this.#responses(() => this.#endpoints.stream(fullName, methods.export, request))
+  }
+
+  async *#pushes<Response>(
+    open: () => ResponseStream<Response>,
+    signal: AbortSignal,
+    convert: (response: Response) => ClientPush | undefined,
+  ): AsyncGenerator<ClientPush, void, void> {
+    let problem = ENDED
+    for await (const outcome of this.#responses(open, signal)) {
+      const push = outcome.ok ? convert(outcome.value) : undefined
+      if (!outcome.ok) problem = outcome.problem
+      if (push !== undefined) yield push
+      if (push?.type === 'threw') return
+    }
+    yield { type: 'ended', problem: problem as ServiceProblem }
+  }
+
+  /** It ends without a problem if the node is silent, or a new login may help. */
+  async *#responses<Response>(
+    open: () => ResponseStream<Response>,
+    signal?: AbortSignal,
+  ): AsyncGenerator<TransportOutcome<Response>, void, void> {
+    if (this.isClosed) return yield { ok: false, problem: CLOSED }
+    const needsNewLogin = this.#endpoints.loginCheck()
+    const startMs = performance.now()
+    let opened: ResponseStream<Response> | undefined
+    const cancel = (): void => opened?.stream.cancel()
+    const unwatch = this.#endpoints.onClose(cancel)
+    signal?.addEventListener('abort', cancel)
+    try {
+      opened = open()
+      for await (const value of responsesOf(opened.stream, SILENT_MS)) yield ok(value)
+    } catch (error) {
+      if (signal?.aborted) return
+      if (this.isClosed) return yield { ok: false, problem: CLOSED }
+      if (error instanceof StreamSilent) return opened?.failOver()
+      const failed = opened?.failure(error as ServiceError) ?? (error as CallFailed)
+      if (failed.outcome !== 'refused') opened?.failOver()
+      const problem = problemOf(failed, 'unavailable')
+      const hasExpired =
+        problem.code === 'unauthenticated' && performance.now() - startMs > ADMITTED_MS
+      if (!needsNewLogin(failed) && !hasExpired) yield { ok: false, problem }
+    } finally {
+      unwatch()
+      signal?.removeEventListener('abort', cancel)
+    }
+  }
+
+  #unary<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
+    return this.#endpoints.attempt(fullName, method, request, timeoutMs)
+  }
+}
+
+/** Undefined for a heartbeat. */
+function pushOf({ type, data, exception }: AttachActorResponse): ClientPush | undefined {
+  if (exception !== undefined) return threwOf(exception)
+  if (type === 'refused') return { type, problem: JSON.parse(data) }
+  return type === 'value' || type === 'broadcast' || type === 'chunks' ? { type, data } : undefined
+}
+
+const STATUS_TEXT = /^actor: ([a-z-]+): (.*)$/s
+
+/** For rejections that come before the service sees the request. */
+const CODES: Readonly<Record<string, Problem['code']>> = {
+  UNAUTHENTICATED: 'unauthenticated',
+  PERMISSION_DENIED: 'denied',
+  UNIMPLEMENTED: 'disabled',
+}
+
+/** `lost` is the code for a request without a response. */
+function problemOf(
+  { message, outcome, codeName }: CallFailed,
+  lost: Problem['code'] = 'undetermined',
+): Problem {
+  const [, code, text = message] = STATUS_TEXT.exec(message) ?? []
+  if (code !== undefined) return { code: code as Problem['code'], text }
+  if (outcome === 'unknown') return { code: lost, text }
+  if (outcome === 'refused') return { code: CODES[codeName] ?? 'invalid', text }
+  return { code: codeName === 'RESOURCE_EXHAUSTED' ? 'overloaded' : 'unavailable', text }
+}

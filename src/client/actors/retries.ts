@@ -1,0 +1,60 @@
+/** When the client tries again. */
+
+import type { RequestName, Requests } from '../../core/durable/operations.ts'
+import { isTransient } from '../../core/durable/operations.ts'
+import type {
+  ActorTransport,
+  ClientClock,
+  Problem,
+  TransportOutcome,
+  TransportReplies,
+} from './transport.ts'
+
+const FIRST_BACKOFF_MS = 25
+const MAX_REQUEST_BACKOFF_MS = 400
+/** With less time left, another attempt would only hide why the last one failed. */
+const MIN_ATTEMPT_MS = 100
+
+export const sleep = (clock: ClientClock, ms: number): Promise<void> =>
+  new Promise((resolve) => clock.after(ms, resolve))
+
+/** With jitter, because all clients of a node lose it at once. */
+export function backoffMs(clock: ClientClock, failures: number, maxMs: number): number {
+  const ms = Math.min(FIRST_BACKOFF_MS * 2 ** failures, maxMs)
+  return Math.ceil((ms * (1 + clock.random())) / 2)
+}
+
+/**
+ * Makes at least one attempt, and returns the outcome of the last. `retriesUntil` returns the deadline for a problem
+ * that may pass.
+ */
+export async function withRetries<T>(
+  clock: ClientClock,
+  attempt: () => Promise<TransportOutcome<T>>,
+  retriesUntil: (problem: Problem) => number | false,
+): Promise<TransportOutcome<T>> {
+  for (let failures = 0; ; failures++) {
+    const outcome = await attempt()
+    const deadlineMs = !outcome.ok && retriesUntil(outcome.problem)
+    if (deadlineMs === false) return outcome
+    const ms = backoffMs(clock, failures, MAX_REQUEST_BACKOFF_MS)
+    if (clock.nowMs() + ms + MIN_ATTEMPT_MS > deadlineMs) return outcome
+    await sleep(clock, ms)
+  }
+}
+
+export const leftMs = (clock: ClientClock, deadlineMs: number): number =>
+  Math.max(1, Math.ceil(deadlineMs - clock.nowMs()))
+
+/** For a request that may be repeated as it is. */
+export function requestWithRetries<Name extends RequestName>(
+  transport: ActorTransport,
+  name: Name,
+  request: Requests[Name],
+  timeoutMs: number,
+): Promise<TransportOutcome<TransportReplies[Name]>> {
+  const { clock } = transport
+  const deadlineMs = clock.nowMs() + timeoutMs
+  const attempt = () => transport.request(name, request, leftMs(clock, deadlineMs))
+  return withRetries(clock, attempt, (problem) => isTransient(problem) && deadlineMs)
+}

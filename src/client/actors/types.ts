@@ -1,0 +1,90 @@
+/** The options and results of the client of actors. */
+
+import type { RowKey } from '../../core/durable/collection-keys.ts'
+import type { ActorId, ActorSnapshot } from '../../core/durable/types.ts'
+import type { ActorError } from './error.ts'
+
+export interface ActorClientOptions {
+  /** The timeout per request, including retries. Default: 10 000. */
+  readonly timeoutMs?: number | undefined
+  /** Gets what throws no exception: a broadcast that was refused, or why the client must reconnect. */
+  readonly onWarning?: ((error: ActorError) => void) | undefined
+}
+
+export interface ActorOptions {
+  /**
+   * Up to 256 bytes, such as the ID of a webhook. For 24 hours, this principal's calls to the actor with the same
+   * key are applied once, and get the same result. Another handler or input fails with `key-reused`.
+   */
+  readonly idempotencyKey?: string | undefined
+  /** Your span as a W3C `traceparent`, which the call's trace continues. An invalid one is ignored. */
+  readonly traceparent?: string | undefined
+  /** How long a call waits for a reply that its actor has deferred. It may be `Infinity`. Default: `timeoutMs`. */
+  readonly waitMs?: number | undefined
+  /** Gives up the call, which then rejects with the signal's reason. It may have been applied, and its wait is withdrawn. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface CallOptions extends ActorOptions {
+  /**
+   * The `callId` of an `undetermined` error, to repeat that call with the same actor, handler and
+   * input. Any client of the same principal may do so.
+   */
+  readonly callId?: string | undefined
+  /** The handler is a query, so a call without a response is `unavailable`, not `undetermined`. */
+  readonly isQuery?: boolean | undefined
+}
+
+/** Selects a page of a collection's rows. */
+export interface InspectOptions {
+  readonly collection: string | undefined
+  /** The last key of the previous page. */
+  readonly after?: RowKey | undefined
+  /** Default: 100; at most 1000. A page also ends at about 1 MiB. */
+  readonly limit?: number | undefined
+}
+
+/** The committed state of an actor, its timers, its unsent messages and its latest failures. */
+export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state' | 'page'> {
+  /** As stored, so it has an older format if `stateVersion` is below the definition's version. */
+  readonly state: State
+  /** Only with `InspectOptions`. Each row is as the actor's `version` stored it, and may be newer than the state. */
+  readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
+}
+
+export interface FollowOptions {
+  /** Ends the iteration, or the connection. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface SubscribeOptions extends FollowOptions {
+  /** The number of the last event that you have, or a handler's `lastEvent`. Default: only new events. */
+  readonly after?: number | undefined
+}
+
+export interface ActorEvent {
+  readonly number: number
+  readonly name: string
+  readonly data: unknown
+}
+
+/** An effect or request without a result, a handler that waits for a retry, or a dead letter. */
+export interface ActorTask {
+  readonly id: number
+  readonly type: 'effect' | 'request' | 'result' | 'message' | 'timer'
+  /** The handler that will run, or has failed. */
+  readonly handler: string
+  /** Of the effect, or else of the handler. */
+  readonly input?: unknown
+  /** What was attached to the effect or the request. */
+  readonly data?: unknown
+  /** The sender of a message, or the receiver of a request. */
+  readonly peer?: ActorId
+  readonly attempts: number
+  /** Why the last attempt failed, or empty. */
+  readonly error: string
+  /** In Unix milliseconds, like `dueMs`. */
+  readonly createdMs: number
+  /** The next attempt, or the timeout. */
+  readonly dueMs?: number
+}

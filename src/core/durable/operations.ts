@@ -1,0 +1,96 @@
+/** What clients ask of the service of actors, whatever protocol carries it. Values are JSON text. */
+
+import type { Result } from '../../base/result.ts'
+import type { AttachmentRequest } from './attachments.ts'
+import type { SearchPage, SearchRequest } from './indexes.ts'
+import type {
+  ActorErrorCode,
+  ActorId,
+  ActorPage,
+  ActorSnapshot,
+  CallAnswer,
+  EarlierCall,
+  EventPage,
+  Exception,
+  InspectRequest,
+  ListOptions,
+  SubscribeRequest,
+} from './types.ts'
+
+export interface CallRequest extends ActorId {
+  readonly handler: string
+  readonly input: string
+  /** From `openSession`. Without these three, only an idempotency key makes it safe to repeat the call. */
+  readonly session?: string | undefined
+  readonly sequence?: number | undefined
+  readonly ackedBelow?: number | undefined
+  readonly idempotencyKey?: string | undefined
+  readonly traceparent?: string | undefined
+  /** As a `CallOrder`. Its session and sequence number are those of the call, unless that is repeated. */
+  readonly order?:
+    | {
+        readonly earlier: readonly EarlierCall[]
+        readonly session?: string | undefined
+        readonly sequence?: number | undefined
+      }
+    | undefined
+  readonly withdraws?: string | undefined
+}
+
+/** A kind of actor that a node has loaded. */
+export interface LoadedKind {
+  readonly kind: string
+  readonly handlers: readonly string[]
+  readonly indexes: readonly string[]
+  /** `workflow`, `limiter`, or empty for any other kind. */
+  readonly role: string
+}
+
+export interface Requests {
+  openSession: object
+  call: CallRequest
+  inspect: InspectRequest
+  list: ListOptions & { readonly kind: string }
+  search: SearchRequest
+  listKinds: object
+}
+
+export interface Replies {
+  /** In hexadecimal digits. */
+  openSession: string
+  call: CallAnswer
+  /** Undefined if the actor has never committed anything. */
+  inspect: ActorSnapshot | undefined
+  list: ActorPage
+  search: SearchPage
+  listKinds: readonly LoadedKind[]
+}
+
+export type RequestName = keyof Requests
+
+/** The fields that its type does not use are empty. */
+export interface AttachRequest extends SubscribeRequest {
+  readonly type: AttachmentRequest['type']
+  readonly name: string
+  readonly input: string
+  readonly wait?: string | undefined
+}
+
+/** The further codes are those of a request that has not reached an actor. */
+export interface ServiceProblem {
+  readonly code: ActorErrorCode | 'unauthenticated' | 'disabled'
+  readonly text: string
+}
+
+export type ServiceOutcome<T> = Result<T, ServiceProblem>
+
+/** A `Push` as a client gets it. Nothing follows `ended` or `threw`. */
+export type ClientPush =
+  | { readonly type: 'value' | 'broadcast' | 'chunks'; readonly data: string }
+  | { readonly type: 'events'; readonly page: EventPage }
+  | { readonly type: 'refused' | 'ended'; readonly problem: ServiceProblem }
+  | ({ readonly type: 'threw' } & Exception)
+
+/** Another attempt may succeed. */
+export const isTransient = ({ code }: { readonly code: string }): boolean =>
+  code === 'unavailable' || code === 'undetermined' || code === 'overloaded'

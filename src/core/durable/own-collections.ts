@@ -1,0 +1,72 @@
+/** The collections that the runtime keeps in an actor. A deletion drops them like those of its code. */
+
+import type { KeyText } from '../../base/bytes.ts'
+import type { CollectionTable } from './collections.ts'
+import { collectionRange } from './keys.ts'
+import { MAX_COLLECTIONS } from './limits.ts'
+import { rowRecord } from './record.ts'
+import type { RowRange } from './row-cache.ts'
+import type { TaskRows } from './tasks.ts'
+
+/** No definition has it, so no row of a user does. */
+export const OWN_VERSION = 0
+
+/** Its keys are encoded, and its values JSON text. */
+export class OwnCollection {
+  /** It begins with `$`. */
+  readonly name: string
+
+  constructor(name: string) {
+    this.name = name
+  }
+
+  count(table: CollectionTable): number {
+    return this.#find(table)?.count ?? 0
+  }
+
+  hasSpaceIn(table: CollectionTable): boolean {
+    return this.#find(table) !== undefined || table.collections.length < MAX_COLLECTIONS
+  }
+
+  /** No collection has the ID 0. */
+  range(actor: KeyText, table: CollectionTable): RowRange {
+    return collectionRange(actor, this.#find(table)?.id ?? 0)
+  }
+
+  get(table: CollectionTable, rows: TaskRows, key: KeyText): string | undefined {
+    if (this.count(table) === 0) return undefined
+    const value = rows.get(this.range(rows.actor, table).from + key)
+    return value && rowRecord.decode(value).json
+  }
+
+  /** The key must have no row. */
+  add<T extends CollectionTable>(before: T, rows: TaskRows, key: KeyText, json: string): T {
+    const table = this.#find(before) === undefined ? this.#create(before) : before
+    const value = rowRecord.encode({ version: OWN_VERSION, json })
+    rows.set(this.range(rows.actor, table).from + key, value)
+    return this.#count(table, 1)
+  }
+
+  /** The key must have a row. */
+  remove<T extends CollectionTable>(table: T, rows: TaskRows, key: KeyText): T {
+    rows.set(this.range(rows.actor, table).from + key, undefined)
+    return this.#count(table, -1)
+  }
+
+  #find({ collections }: CollectionTable) {
+    return collections.find(({ name }) => name === this.name)
+  }
+
+  #create<T extends CollectionTable>(table: T): T {
+    const id = table.lastCollectionId + 1
+    const collections = [...table.collections, { name: this.name, id, count: 0 }]
+    return { ...table, collections, lastCollectionId: id }
+  }
+
+  #count<T extends CollectionTable>(table: T, change: number): T {
+    const collections = table.collections.map((each) =>
+      each.name === this.name ? { ...each, count: each.count + change } : each,
+    )
+    return { ...table, collections }
+  }
+}

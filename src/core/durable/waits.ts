@@ -1,0 +1,88 @@
+/**
+ * A *wait* is a client's call whose reply an actor has deferred. It is a row until it is answered or withdrawn, and its
+ * reply is then kept like that of any large call. The client gets that through an attachment, without which its host
+ * withdraws the wait.
+ */
+
+import type { KeyText } from '../../base/bytes.ts'
+import { encodeRowKey } from './collection-keys.ts'
+import type { CollectionTable } from './collections.ts'
+import { connectionRows } from './connections.ts'
+import type { Requester } from './deferred.ts'
+import { DELETED_EARLY } from './deferred.ts'
+import type { Authorizer } from './end-users.ts'
+import { clientNameOf, RESULT_NOT_KEPT } from './end-users.ts'
+import { keyRow, ttlMsOf } from './keys.ts'
+import type { CallOutcome, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
+import { OwnCollection } from './own-collections.ts'
+import type { ActorRecord } from './record.ts'
+import { isFormer } from './record.ts'
+import { readResult, writeResult } from './result-rows.ts'
+import type { RowEnvironment } from './row-environment.ts'
+import type { TaskRows } from './tasks.ts'
+import type { ActorCall, ClientIdentity } from './types.ts'
+
+/** The kind of a client's `Requester`, whose key names its wait. */
+export const CLIENT = '$client'
+
+/** Each row has a `Waiter`, by the ID of its wait. */
+export const waitRows = new OwnCollection('$waits')
+
+export const WAIT_WITHDRAWN: Rejected = {
+  type: 'rejected',
+  code: 'withdrawn',
+  text: 'the handler has run, but the wait for its reply was given up',
+}
+const WAIT_DELETED: Threw = { type: 'threw', name: 'ApplicationError', ...DELETED_EARLY }
+
+/** The ID also names the row of the reply, so `ttlMsOf` tells from it how long that is kept. */
+export const waitId = (number: number, hasKey: boolean): string => `${hasKey ? '' : '$'}.${number}`
+
+export const isWaitId = (id: string): boolean => /^\$?\.\d{1,16}$/.test(id)
+
+const numberOf = (wait: string): number => Number(wait.slice(wait.indexOf('.') + 1))
+
+/** Other actors may have a wait with the same ID. */
+export function requesterOf(actor: KeyText, wait: string): Requester {
+  return { kind: CLIENT, key: `${wait}@${actor}`, id: numberOf(wait), number: numberOf(wait) }
+}
+
+export const waitOf = ({ key }: Requester): string => key.split('@', 1)[0] ?? ''
+
+/** An ID can be guessed, so only the same call by the same caller may follow a wait. */
+export const ownerOf = (
+  call: Pick<ActorCall, 'handler' | 'input'> & ClientIdentity,
+  { checksumOf }: Pick<Authorizer, 'checksumOf'>,
+): string =>
+  checksumOf({ handler: JSON.stringify([clientNameOf(call), call.handler]), input: call.input })
+
+export function readWaiter(table: CollectionTable, rows: TaskRows, id: string): Waiter | undefined {
+  const json = waitRows.get(table, rows, encodeRowKey(id))
+  return json === undefined ? undefined : JSON.parse(json)
+}
+
+/** The actors for which a new host must ask who is still there. */
+export const isAttended = (record: ActorRecord): boolean =>
+  connectionRows.count(record) + waitRows.count(record) > 0
+
+/** What has become of a wait. The result counts only if no row was missed. */
+export function outcomeOfWait(
+  record: ActorRecord,
+  id: string,
+  owner: string,
+  { rows, nowMs }: Pick<RowEnvironment, 'rows' | 'nowMs'>,
+): CallOutcome {
+  if (readWaiter(record, rows, id)?.owner === owner) return { type: 'deferred', wait: id }
+  const stored = readResult(rows, keyRow(rows.actor, id), nowMs)
+  if (stored?.checksum === owner) return stored.isDropped ? RESULT_NOT_KEPT : stored.result
+  return isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN
+}
+
+export function writeReplies(changes: readonly WaitChange[], environment: RowEnvironment): void {
+  for (const { id, reply } of changes) {
+    if (reply === undefined) continue
+    const row = keyRow(environment.rows.actor, id)
+    const isKept = environment.mayStore(reply.user, reply.result, ttlMsOf(row))
+    writeResult(environment, row, reply.owner, isKept ? reply.result : undefined)
+  }
+}

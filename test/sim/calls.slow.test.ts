@@ -1,0 +1,30 @@
+/** Runs the calls suite: the order of calls, and waits and their withdrawal, under all faults. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { calls } from '../../sim/calls/suite.ts'
+import { Counters, requiredMarks } from '../../sim/engine/coverage.ts'
+import { formatFailure } from '../../sim/engine/report.ts'
+import { simulate } from '../../sim/index.ts'
+import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
+
+it('calls keep their order, and waits end once, on the model', async () => {
+  const { faults } = await simulate({ ...calls(false), seeds: 200 })
+  for (const kind of ['lose-calls', 'drop-sockets', 'half-close-sockets', 'delay-messages'])
+    assert.ok(faults[kind], kind)
+})
+
+it('no call fails because of its order', async () => {
+  await simulate({ ...calls(true), faults: [], seeds: 30 })
+  await simulate({ ...calls(true), faults: [], level: 'cluster', seeds: 2 })
+})
+
+it('calls keep their order, and waits end once, on nodes', async () => {
+  const marks = new Counters()
+  for (let seed = 1; seed <= 10; seed++) {
+    const report = await runSchedule(scheduleForSeed('calls', seed))
+    assert.equal(report.verdict, 'pass', formatFailure(report))
+    marks.merge(report.marks)
+  }
+  assert.deepEqual(marks.missing(requiredMarks('calls')), [])
+})

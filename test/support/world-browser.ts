@@ -1,0 +1,36 @@
+/** The browser's client, on a socket to a `DurableWorld`. */
+
+import { serviceOf, socketServices } from '../../sim/user/endpoint.ts'
+import type { DurableActor } from '../../src/actors/index.ts'
+import type { DurableRouter } from '../../src/api/durable/router.ts'
+import { SocketSession } from '../../src/api/durable/socket/session.ts'
+import { ActorClient } from '../../src/client/actors/client.ts'
+import type { BrowserPlatform } from '../../src/client/browser/platform.ts'
+import { SocketTransport } from '../../src/client/browser/transport.ts'
+import { type DurableWorld, unwrap } from './durable-world.ts'
+
+/** Await its calls with `world.cluster.resolve`. */
+export async function browserOf(world: DurableWorld, actors: readonly DurableActor[], id: string) {
+  const router = unwrap(
+    await world.request<DurableRouter>((value, done) => done({ ok: true, value })),
+  )
+  const services = socketServices(serviceOf(router, actors), { user: { id, claims: '{}' } })
+  const platform: BrowserPlatform = {
+    nowMs: () => world.cluster.world.clock.monotonicMs(),
+    random: () => 0.5,
+    after(ms, callback) {
+      let isCancelled = false
+      router.after(ms, () => isCancelled || callback())
+      return () => {
+        isCancelled = true
+      }
+    },
+    openSocket(_, { onOpen, onMessage, onClose }) {
+      const send = (text: string): void => queueMicrotask(() => onMessage(`[${text}]`))
+      const session = new SocketSession(services, { send, close: onClose, isCongested: false })
+      queueMicrotask(onOpen)
+      return { send: (text) => session.receive(text), close: () => session.close() }
+    },
+  }
+  return new ActorClient(new SocketTransport({ endpoints: ['http://any'] }, platform))
+}
