@@ -6,7 +6,7 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { type ActorClient, connect } from '../../src/client/index.ts'
-import type { desk } from '../client/contract/actors.ts'
+import type { kiosk } from '../client/contract/actors.ts'
 import { CASES, type Setting, untilWaiting } from '../client/contract/cases.ts'
 import { TestCluster } from '../support/cluster.ts'
 
@@ -43,7 +43,7 @@ for (const [transport, open] of Object.entries(TRANSPORTS)) {
 
 describe('calls that wait', { timeout: 300_000 }, () => {
   const post = ({ key }: Setting, init: RequestInit = {}, node = 0) =>
-    fetch(`http://${cluster.endpoints[node]}/v1/actors/desk/${encodeURIComponent(key)}/wait`, {
+    fetch(`http://${cluster.endpoints[node]}/v1/actors/kiosk/${encodeURIComponent(key)}/wait`, {
       method: 'POST',
       ...init,
     })
@@ -54,7 +54,7 @@ describe('calls that wait', { timeout: 300_000 }, () => {
     const leaving = new AbortController()
     const ends = Promise.allSettled([
       post(setting, { signal: leaving.signal }),
-      ...clients.map((client) => client.call('desk', setting.key, 'wait')),
+      ...clients.map((client) => client.call('kiosk', setting.key, 'wait')),
     ])
     await untilWaiting(setting, 3)
     await sleep(500)
@@ -71,7 +71,7 @@ describe('calls that wait', { timeout: 300_000 }, () => {
     const responses = [post(setting, { headers }), post(setting, { headers }, 1)]
     await untilWaiting(setting, 1)
     await sleep(500)
-    await setting.other.actor<typeof desk>('desk', setting.key).answer('yes')
+    await setting.other.actor<typeof kiosk>('kiosk', setting.key).answer('yes')
     responses.push(post(setting, { headers }, 2))
     for (const response of responses) assert.equal(await (await response).json(), 'yes')
   })
@@ -81,7 +81,7 @@ describe('calls that wait', { timeout: 300_000 }, () => {
     it(`survive the loss of n${node + 1}`, async (t) => {
       const setting = settingOf(t, TRANSPORTS.gRPC)
       const calls = (client: ActorClient) =>
-        client.actor<typeof desk>('desk', setting.key, { waitMs: Infinity })
+        client.actor<typeof kiosk>('kiosk', setting.key, { waitMs: Infinity })
       const replies = [
         ...Object.values(TRANSPORTS).map((open) => calls(settingOf(t, open).client).wait()),
         post(setting, {}, (node + 1) % 3).then((response) => response.json()),

@@ -2,7 +2,7 @@
 
 import { describe, it } from 'node:test'
 import { type ClientContext, scenario, simulate, type WorkloadContext } from '../../sim/index.ts'
-import { desk, mirror, relay } from '../client/contract/actors.ts'
+import { kiosk, mirror, relay } from '../client/contract/actors.ts'
 import { CASES, type Setting } from '../client/contract/cases.ts'
 
 const effects = {
@@ -10,7 +10,7 @@ const effects = {
     words.forEach(publish),
 }
 
-const options = { actors: [desk, mirror, relay], effects }
+const options = { actors: [kiosk, mirror, relay], effects }
 
 for (const via of ['program', 'browser']) {
   const settingOf = ({ cluster, browser, sleep }: ClientContext, key: string): Setting => ({

@@ -16,8 +16,8 @@ const requester = z.object({ kind: z.string(), key: z.string(), id: z.int(), num
 
 function setUp(durable: Partial<DurableLimits> = {}) {
   const runs = { slow: 0 }
-  const door = defineDurableActor({
-    kind: 'door',
+  const turnstile = defineDurableActor({
+    kind: 'turnstile',
     state: z.object({
       waiting: z.array(requester).default([]),
       withdrawn: z.int().default(0),
@@ -41,14 +41,14 @@ function setUp(durable: Partial<DurableLimits> = {}) {
       }),
     },
   })
-  const world = new DurableWorld({ nodes: 1, actors: [door], durable })
-  world.routerKinds = [door]
+  const world = new DurableWorld({ nodes: 1, actors: [turnstile], durable })
+  world.routerKinds = [turnstile]
   const advance = (ms: number) => world.cluster.world.advance(ms)
-  const withdrawn = async () => Object(await world.state('door/a')).withdrawn
+  const withdrawn = async () => Object(await world.state('turnstile/a')).withdrawn
 
   /** Returns the call, and the ID of its wait. */
   async function knock(principal: string) {
-    const call = { ...(await world.newCall('door/a', 'knock', 1)), principal }
+    const call = { ...(await world.newCall('turnstile/a', 'knock', 1)), principal }
     const answer = unwrap(
       await world.request<CallAnswer>((router, done) => router.call(call, done)),
     )
@@ -60,13 +60,13 @@ function setUp(durable: Partial<DurableLimits> = {}) {
     const got: string[] = []
     const onPush = ({ type, data }: Pick<Push, 'type' | 'data'>) =>
       got.push(type === 'ended' ? JSON.parse(data).code : data)
-    const actor = { kind: 'door', key: 'a' }
+    const actor = { kind: 'turnstile', key: 'a' }
     const request = { actor, type: 'wait', name: 'knock', input, wait, principal } as const
     unwrap(await world.request((router, done) => router.attach(request, onPush, done)))
     await advance(200)
     return got
   }
-  return { world, door, runs, advance, withdrawn, knock, follow }
+  return { world, turnstile, runs, advance, withdrawn, knock, follow }
 }
 
 test('only the same caller, with the same call, can follow or withdraw a wait', async () => {
@@ -79,7 +79,7 @@ test('only the same caller, with the same call, can follow or withdraw a wait', 
   ]
   const stolen = { ...call, principal: 'eve', withdraws: wait }
   await world.send(stolen)
-  assert.deepEqual([await world.call('door/a', 'open'), await withdrawn()], [[true], 0])
+  assert.deepEqual([await world.call('turnstile/a', 'open'), await withdrawn()], [[true], 0])
   await advance(200)
   followers.push(await follow(wait, 'eve'), await follow(wait, 'ada'))
   assert.deepEqual(followers, [['"in"'], ['withdrawn'], ['withdrawn'], ['withdrawn'], ['"in"']])
@@ -93,7 +93,7 @@ test('a wait that is not followed is withdrawn after 15 s, also by a new host', 
     await advance(14_000)
     assert.equal(await withdrawn(), 0)
     await advance(restarts ? 30_000 : 2000)
-    assert.deepEqual([await withdrawn(), await world.call('door/a', 'open')], [1, [false]])
+    assert.deepEqual([await withdrawn(), await world.call('turnstile/a', 'open')], [1, [false]])
   }
 })
 
@@ -102,19 +102,19 @@ test('a wait that is followed lasts, and a withdrawal that comes too late gets t
   const { call, wait } = await knock('ada')
   await follow(wait, 'ada')
   await advance(60_000)
-  await world.call('door/a', 'open')
+  await world.call('turnstile/a', 'open')
   const answer = unwrap(await world.send({ ...call, withdraws: wait }))
   assert.deepEqual([answer, await withdrawn()], [{ type: 'returned', reply: '"in"' }, 0])
 })
 
 test('an end user who is removed gets no reply, and its wait is withdrawn', async () => {
-  const { world, door, advance, withdrawn } = setUp()
-  const browser = await browserOf(world, [door], 'ada')
+  const { world, turnstile, advance, withdrawn } = setUp()
+  const browser = await browserOf(world, [turnstile], 'ada')
   const code = browser
-    .call('door', 'a', 'knock', 1, { waitMs: Infinity })
+    .call('turnstile', 'a', 'knock', 1, { waitMs: Infinity })
     .catch(({ code, cause }) => `${code}: ${cause.code}`)
   await advance(1000)
-  await world.call('door/a', 'lock')
+  await world.call('turnstile/a', 'lock')
   assert.equal(await world.cluster.resolve(code), 'undetermined: denied')
   await advance(16_000)
   assert.equal(await withdrawn(), 1)
@@ -132,48 +132,48 @@ test("a user whose ID begins with another's cannot pass for that one", async () 
 test('only the actor that a client has called can reply to it', async () => {
   const { world, knock } = setUp()
   await knock('ada')
-  const [waiter] = Object(await world.state('door/a')).waiting
-  const result = unwrap(await world.send(await world.newCall('door/b', 'admit', waiter)))
+  const [waiter] = Object(await world.state('turnstile/a')).waiting
+  const result = unwrap(await world.send(await world.newCall('turnstile/b', 'admit', waiter)))
   assert.match(
     result.type === 'threw' ? result.message : '',
     /only the actor that a client has called/,
   )
-  assert.equal(await world.call('door/a', 'admit', waiter), true)
+  assert.equal(await world.call('turnstile/a', 'admit', waiter), true)
 })
 
 test('a user who waits gets a reply that is too costly to store', async () => {
-  const { world, door, advance } = setUp({ userStoredBytes: 1 })
-  const browser = await browserOf(world, [door], 'ada')
-  const reply = browser.call('door', 'a', 'knock')
+  const { world, turnstile, advance } = setUp({ userStoredBytes: 1 })
+  const browser = await browserOf(world, [turnstile], 'ada')
+  const reply = browser.call('turnstile', 'a', 'knock')
   await advance(1000)
-  await world.call('door/a', 'open', 5000)
+  await world.call('turnstile/a', 'open', 5000)
   assert.equal(await world.cluster.resolve(reply), 'in'.padEnd(5000))
 })
 
 test('waits do not hold back the calls behind them', async () => {
-  const { world, door } = setUp()
-  const browser = await browserOf(world, [door], 'ada')
+  const { world, turnstile } = setUp()
+  const browser = await browserOf(world, [turnstile], 'ada')
   const { clock } = world.cluster.world
-  await world.cluster.resolve(browser.call('door', 'a', 'open'))
+  await world.cluster.resolve(browser.call('turnstile', 'a', 'open'))
   const startMs = clock.monotonicMs()
-  const replies = Array.from({ length: 640 }, () => browser.call('door', 'a', 'knock'))
-  await world.cluster.resolve(Promise.all([...replies, browser.call('door', 'a', 'open')]))
+  const replies = Array.from({ length: 640 }, () => browser.call('turnstile', 'a', 'knock'))
+  await world.cluster.resolve(Promise.all([...replies, browser.call('turnstile', 'a', 'open')]))
   assert.ok(clock.monotonicMs() - startMs < 1500, `${clock.monotonicMs() - startMs} ms`)
 })
 
 test('a call that is held gets one answer, whether or not its reply comes in time', async () => {
-  const { world, door, advance } = setUp()
+  const { world, turnstile, advance } = setUp()
   const router = unwrap(
     await world.request<DurableRouter>((value, done) => done({ ok: true, value })),
   )
-  const service = serviceOf(router, [door])
-  const opening = await world.newCall('door/a', 'open')
-  const { session } = (await world.newCall('door/a', 'knock')).id
-  await world.call('door/a', 'open')
+  const service = serviceOf(router, [turnstile])
+  const opening = await world.newCall('turnstile/a', 'open')
+  const { session } = (await world.newCall('turnstile/a', 'knock')).id
+  await world.call('turnstile/a', 'open')
   const answers: unknown[] = []
   for (const [index, openAfterMs] of [50, 500].entries()) {
     const numbers = { session: session.toString(16), sequence: index + 1, ackedBelow: 1 }
-    const call = { kind: 'door', key: 'a', handler: 'knock', input: '', ...numbers }
+    const call = { kind: 'turnstile', key: 'a', handler: 'knock', input: '', ...numbers }
     serve(service, ['call', call], 4000, (outcome) =>
       answers.push(outcome.ok && Object.keys(outcome.value)),
     )
@@ -187,17 +187,17 @@ test('a call that is held gets one answer, whether or not its reply comes in tim
 test('no call waits before an upgrade is finalized', async () => {
   const { world } = setUp()
   const { cluster } = world
-  await world.call('door/a', 'open')
+  await world.call('turnstile/a', 'open')
   for (const node of cluster.names)
     cluster.setRoster(node, { ...cluster.roster(node), clusterVersion: VERSION_0_3 })
   await cluster.world.advance(100)
-  const result = unwrap(await world.send(await world.newCall('door/a', 'knock')))
+  const result = unwrap(await world.send(await world.newCall('turnstile/a', 'knock')))
   assert.equal(result.type === 'threw' && result.code, 'not-finalized')
 })
 
 test('a query that takes longer than its router waits for an attempt runs once', async () => {
   const { world, runs, advance } = setUp()
-  assert.equal(await world.call('door/a', 'slow'), 1)
+  assert.equal(await world.call('turnstile/a', 'slow'), 1)
   await advance(5000)
-  assert.deepEqual([runs.slow, await world.call('door/a', 'slow')], [1, 2])
+  assert.deepEqual([runs.slow, await world.call('turnstile/a', 'slow')], [1, 2])
 })

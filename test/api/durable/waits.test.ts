@@ -6,18 +6,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { parseMessage } from '../../../src/api/durable/socket/messages.ts'
 import { connect } from '../../../src/client/index.ts'
-import { desk } from '../../client/contract/actors.ts'
+import { kiosk } from '../../client/contract/actors.ts'
 import { until } from '../../support/cluster.ts'
 import { startActorServer } from '../../support/iam-server.ts'
 
 test('an HTTP request waits for its reply, and is undetermined if its node stops first', async (t) => {
-  const node = await startActorServer([desk])
+  const node = await startActorServer([kiosk])
   const endpoint = await node.listen({ gate: OPEN_GATE })
   const client = connect({ endpoints: [endpoint] })
   t.after(() => client.close())
-  const calls = client.actor(desk, 'a')
+  const calls = client.actor(kiosk, 'a')
   async function wait(): Promise<{ response: Promise<Response> }> {
-    const response = fetch(`http://${endpoint}/v1/actors/desk/a/wait`, { method: 'POST' })
+    const response = fetch(`http://${endpoint}/v1/actors/kiosk/a/wait`, { method: 'POST' })
     await until(
       10_000,
       () => 'it does not wait',
@@ -38,7 +38,7 @@ test('an HTTP request waits for its reply, and is undetermined if its node stops
 test("a socket's call is malformed if any part of its order is", () => {
   const earlier = [{ handler: 'add', sequence: 1 }]
   const isValid = (order: unknown): boolean => {
-    const call = { type: 'call', id: 1, kind: 'desk', key: 'a', name: 'add', order }
+    const call = { type: 'call', id: 1, kind: 'kiosk', key: 'a', name: 'add', order }
     return typeof parseMessage(JSON.stringify(call)) === 'object'
   }
   assert.ok(isValid({ earlier, session: 'ff', sequence: 2 }))

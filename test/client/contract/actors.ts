@@ -21,8 +21,8 @@ const speak = defineEffect({
 
 const requester = z.object({ kind: z.string(), key: z.string(), id: z.int(), number: z.int() })
 
-export const desk = defineDurableActor({
-  kind: 'desk',
+export const kiosk = defineDurableActor({
+  kind: 'kiosk',
   state: z.object({
     log: z.array(z.int()).default([]),
     waiting: z.array(requester).default([]),
@@ -47,7 +47,7 @@ export const desk = defineDurableActor({
     }),
     log: query(z.void(), ({ log }) => log),
     refuse: handler(z.void(), () => {
-      throw new ApplicationError('closed', 'the desk is closed', { until: 9 })
+      throw new ApplicationError('closed', 'the kiosk is closed', { until: 9 })
     }),
     talk: handler(z.array(z.string()), (_, words, context) => {
       context.run(speak, words, { onResult: 'spoken' })

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import type { ActorClient, ActorError } from 'plasma-cluster/client'
 import { collect } from '../../support/collect.ts'
-import type { desk, relay } from './actors.ts'
+import type { kiosk, relay } from './actors.ts'
 
-type Desk = typeof desk
+type Kiosk = typeof kiosk
 
 export interface Setting {
   readonly client: ActorClient
@@ -23,12 +23,12 @@ const failureOf = (call: Promise<unknown>): Promise<ActorError> =>
   )
 
 export async function untilWaiting({ other, key, sleep }: Setting, count: number): Promise<void> {
-  while ((await other.actor<Desk>('desk', key).queue()).waiting !== count) await sleep(20)
+  while ((await other.actor<Kiosk>('kiosk', key).queue()).waiting !== count) await sleep(20)
 }
 
 export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {
   async 'concurrent calls apply in order, and a query sees the earlier ones'({ client, key }) {
-    const calls = client.actor<Desk>('desk', key)
+    const calls = client.actor<Kiosk>('kiosk', key)
     const numbers = Array.from({ length: 200 }, (_, i) => i + 1)
     const [lengths, log] = await Promise.all([
       Promise.all(numbers.map((n) => calls.add(n))),
@@ -38,16 +38,16 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'a call that is refused or throws holds back no other'({ client, key }) {
-    const add = (input: unknown) => client.call('desk', key, 'add', input)
-    const calls = [add(1), add('two'), client.call('desk', key, 'missing'), add(3)]
-    calls.push(client.call('desk', key, 'refuse'), add(4))
+    const add = (input: unknown) => client.call('kiosk', key, 'add', input)
+    const calls = [add(1), add('two'), client.call('kiosk', key, 'missing'), add(3)]
+    calls.push(client.call('kiosk', key, 'refuse'), add(4))
     const results = await Promise.all(calls.map((call) => call.catch((error) => error.code)))
     assert.deepEqual(results, [1, 'invalid', 'not-found', 2, 'threw', 3])
   },
 
   async 'many calls that are refused, or large, fail no other'({ client, key }) {
     const call = (handler: string, input: unknown) =>
-      client.call('desk', key, handler, input).catch(({ code }) => code)
+      client.call('kiosk', key, handler, input).catch(({ code }) => code)
     const mixed = Array.from({ length: 200 }, (_, n) => [
       call('add', n),
       call('add', ''),
@@ -63,8 +63,8 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'errors have the same codes and details'({ client, key }) {
-    const { code, message, thrown } = await failureOf(client.actor<Desk>('desk', key).refuse())
-    assert.deepEqual([code, message], ['threw', 'the desk is closed'])
+    const { code, message, thrown } = await failureOf(client.actor<Kiosk>('kiosk', key).refuse())
+    assert.deepEqual([code, message], ['threw', 'the kiosk is closed'])
     assert.deepEqual(thrown, {
       name: 'ApplicationError',
       message,
@@ -73,11 +73,11 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
     })
     const failures = [
       client.call('missing', key, 'add'),
-      client.call('desk', '', 'add', 1),
-      client.call('desk', key, 'add', 'x'.repeat(2 ** 20)),
+      client.call('kiosk', '', 'add', 1),
+      client.call('kiosk', key, 'add', 'x'.repeat(2 ** 20)),
       client.subscribe('missing', key).next(),
-      client.subscribe('desk', key, { after: 5 }).next(),
-      collect(client.search('desk', 'missing')),
+      client.subscribe('kiosk', key, { after: 5 }).next(),
+      collect(client.search('kiosk', 'missing')),
     ].map(async (each) => (await failureOf(each)).code)
     assert.deepEqual(await Promise.all(failures), [
       ...['not-found', 'invalid', 'invalid'],
@@ -86,34 +86,34 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'an idempotency key applies a call once'({ client, other, key }) {
-    const once = (by: ActorClient) => by.actor<Desk>('desk', key, { idempotencyKey: 'k' })
+    const once = (by: ActorClient) => by.actor<Kiosk>('kiosk', key, { idempotencyKey: 'k' })
     assert.deepEqual([await once(client).add(1), await once(other).add(1)], [1, 1])
     assert.equal((await failureOf(once(client).add(2))).code, 'key-reused')
   },
 
   async 'it inspects, lists, searches and deletes'({ client, key }) {
     const keys = [`${key} 1`, `${key} 2`]
-    for (const each of keys) await client.actor<Desk>('desk', each).add(3)
+    for (const each of keys) await client.actor<Kiosk>('kiosk', each).add(3)
     const { state, page } =
-      (await client.inspect<Desk>('desk', `${key} 1`, { collection: 'notes' })) ?? {}
+      (await client.inspect<Kiosk>('kiosk', `${key} 1`, { collection: 'notes' })) ?? {}
     assert.deepEqual([state?.log, page?.rows], [[3], [{ key: 3, value: 3, version: 1 }]])
-    assert.deepEqual(await collect(client.list('desk', { prefix: key })), keys)
-    const found = await collect(client.search('desk', 'length', { equals: 1 }))
+    assert.deepEqual(await collect(client.list('kiosk', { prefix: key })), keys)
+    const found = await collect(client.search('kiosk', 'length', { equals: 1 }))
     assert.deepEqual(
       found.flatMap((entry) => (entry.key.startsWith(key) ? entry.key : [])),
       keys,
     )
-    assert.equal(await client.delete('desk', `${key} 1`), true)
-    assert.equal(await client.inspect('desk', `${key} 1`), undefined)
+    assert.equal(await client.delete('kiosk', `${key} 1`), true)
+    assert.equal(await client.inspect('kiosk', `${key} 1`), undefined)
     const roles = (await client.kinds()).map(({ kind, role }) => `${kind} ${role}`)
-    assert.deepEqual(roles.sort(), ['desk ', 'mirror ', 'relay workflow'])
+    assert.deepEqual(roles.sort(), ['kiosk ', 'mirror ', 'relay workflow'])
   },
 
   async 'a subscriber gets old and new events, each once'({ client, other, key }) {
-    const calls = other.actor<Desk>('desk', key)
+    const calls = other.actor<Kiosk>('kiosk', key)
     await Promise.all([1, 2, 3].map((n) => calls.add(n)))
     const seen: number[] = []
-    for await (const { data } of client.subscribe<Desk>('desk', key, { after: 1 })) {
+    for await (const { data } of client.subscribe<Kiosk>('kiosk', key, { after: 1 })) {
       if (seen.push(data) === 6) break
       if (data >= 3) await calls.add(data + 1)
     }
@@ -121,17 +121,17 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'a watch yields each new result'({ client, other, key }) {
-    const logs = client.watch<Desk>('desk', key).log()
+    const logs = client.watch<Kiosk>('kiosk', key).log()
     assert.deepEqual((await logs.next()).value, [])
-    await other.actor<Desk>('desk', key).add(1)
+    await other.actor<Kiosk>('kiosk', key).add(1)
     assert.deepEqual((await logs.next()).value, [1])
     await logs.return()
   },
 
   async 'a connection gets the broadcasts of another'({ client, other, key }) {
     const [own, others] = [
-      await client.join<Desk>('desk', key),
-      await other.join<Desk>('desk', key),
+      await client.join<Kiosk>('kiosk', key),
+      await other.join<Kiosk>('kiosk', key),
     ]
     others.broadcast('wave', 'hello')
     for await (const { name, data } of own) {
@@ -142,11 +142,11 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'a stream yields the chunks of an effect'({ client, other, key, sleep }) {
-    const updates = client.stream<string>('desk', key, 'speak')
+    const updates = client.stream<string>('kiosk', key, 'speak')
     let isDone = false
     const talk = async (): Promise<void> => {
       // Nothing tells when a stream has begun.
-      for (; !isDone; await sleep(100)) await other.actor<Desk>('desk', key).talk(['a', 'b'])
+      for (; !isDone; await sleep(100)) await other.actor<Kiosk>('kiosk', key).talk(['a', 'b'])
     }
     const listen = async (): Promise<void> => {
       for await (const { chunks } of updates) if (chunks.join() === 'a,b') break
@@ -156,7 +156,7 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
   },
 
   async 'a call waits for its reply, and does not hold back the next one'({ client, key, sleep }) {
-    const calls = client.actor<Desk>('desk', key)
+    const calls = client.actor<Kiosk>('kiosk', key)
     assert.deepEqual(await Promise.all([calls.wait(), calls.answer('soon')]), ['soon', undefined])
     const large = 'x'.repeat(1_000_000)
     const late = calls.wait()
@@ -169,24 +169,24 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
 
   async 'a wait is withdrawn when its time is up, or its signal aborts'(setting) {
     const { client, key } = setting
-    const timedOut = await failureOf(client.actor<Desk>('desk', key, { waitMs: 50 }).wait())
+    const timedOut = await failureOf(client.actor<Kiosk>('kiosk', key, { waitMs: 50 }).wait())
     assert.equal(timedOut.code, 'withdrawn')
     await untilWaiting(setting, 0)
     const aborting = new AbortController()
-    const aborted = failureOf(client.actor<Desk>('desk', key, { signal: aborting.signal }).wait())
+    const aborted = failureOf(client.actor<Kiosk>('kiosk', key, { signal: aborting.signal }).wait())
     await untilWaiting(setting, 1)
     aborting.abort('enough')
     assert.equal(await aborted, 'enough')
     await untilWaiting(setting, 0)
-    assert.equal((await client.actor<Desk>('desk', key).queue()).withdrawn, 2)
+    assert.equal((await client.actor<Kiosk>('kiosk', key).queue()).withdrawn, 2)
   },
 
   async 'a wait fails when its actor is deleted'(setting) {
     const { client, other, key, sleep } = setting
-    const failed = failureOf(client.actor<Desk>('desk', key, { waitMs: Infinity }).wait())
+    const failed = failureOf(client.actor<Kiosk>('kiosk', key, { waitMs: Infinity }).wait())
     await untilWaiting(setting, 1)
     await sleep(500)
-    await other.delete('desk', key)
+    await other.delete('kiosk', key)
     assert.equal((await failed).thrown?.code, 'deleted')
   },
 
