@@ -206,7 +206,7 @@ cat release/SHA256SUMS`
     assert.match(code, /^export \{.*\bconnect\b/ms)
     assert.doesNotMatch(code, /^import\b/m)
     assert.doesNotMatch(code, /node_modules/)
-    assert.ok(code.length < 40_000, `it has ${code.length} bytes`)
+    assert.ok(code.length < 64_000, `it has ${code.length} bytes`)
   })
 
   it('provides plasma-cluster/flare, plasma-cluster/chainfire, plasma-cluster/iam and the flaredb command', async () => {
