@@ -18,7 +18,7 @@ import { childId } from './story/journal.ts'
 import { showJson } from './story/values.ts'
 import type { UserStep } from './tasks.ts'
 import type { FakeContext, SimulationOptions } from './types.ts'
-import { describeThrown } from './user-stack.ts'
+import { describeThrown, userFrames } from './user-stack.ts'
 
 /** What our own checkers get besides. */
 export interface AttemptContext<Shared> extends FakeContext<Shared> {
@@ -99,6 +99,7 @@ export class Fakes<Shared> {
       runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,
       onPublished,
+      stackOf: (error) => userFrames(error).join('\n'),
       run: (_, input, context) => this.#attempt(claim, input, { ...context, thread }),
     })
     microtasks.requestDrain()

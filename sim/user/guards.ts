@@ -11,6 +11,7 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
+import { Cron } from 'croner'
 import type { RandomStream } from '../engine/world/random.ts'
 import { RESEED, type Reseed } from './seeded-crypto.ts'
 import { withUserFrames } from './user-stack.ts'
@@ -125,6 +126,12 @@ const DATE_TRAPS: ProxyHandler<Callable> = {
   },
 }
 
+/** Given a date, it still reads the clock, but ignores that. */
+const CRON_TRAPS: ProxyHandler<Callable> = {
+  apply: (target, self, args) =>
+    guarded.run(args[0] ? undefined : guarded.getStore(), () => Reflect.apply(target, self, args)),
+}
+
 /** The resources of work that completes in real time. Writes to the console are not among them. */
 const REAL_WORK = /^(FS|FILEHANDLE|DIRHANDLE|TCP|UDP|GET|QUERY|HTTP|PROCESS|WORKER|ZLIB)|REQUEST$/
 
@@ -147,6 +154,7 @@ export function installGuards(): void {
     const owners = [crypto, globalThis.crypto].filter((owner) => key in owner)
     for (const owner of owners) intercept(owner, key, seedCalls(key, reseed))
   }
+  intercept(Cron.prototype, 'nextRun', CRON_TRAPS)
   intercept(globalThis, 'Date', DATE_TRAPS)
   // Libraries recognize a date by `value.constructor === Date`.
   Date.prototype.constructor = Date

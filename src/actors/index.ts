@@ -8,10 +8,11 @@
 export { z } from 'zod'
 export { parseJson, strictJson, stringifyJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
+export { type Cause, causesOf } from '../core/durable/causes.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type { Requester } from '../core/durable/deferred.ts'
 export type { HistoryOptions } from '../core/durable/history-entry.ts'
-export type { IndexValue } from '../core/durable/indexes.ts'
+export { checkIndexValue, type IndexValue } from '../core/durable/indexes.ts'
 export type {
   ActorIam,
   ActorId,

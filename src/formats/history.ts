@@ -1,6 +1,8 @@
 /** The text of a history's entries, for clients and for the simulator's reports. */
 
 import { inspect } from 'node:util'
+import type { Cause } from '../core/durable/causes.ts'
+import { describeCause } from '../core/durable/causes.ts'
 import { isObject } from '../core/durable/changes.ts'
 import { CONNECT, DISCONNECT } from '../core/durable/connections.ts'
 import { WITHDRAWN } from '../core/durable/deferred.ts'
@@ -43,7 +45,7 @@ export function headingOf(entry: HistoryEntry): string {
   if (entry.type === 'run') return showHandler(entry.handler) + detailOf(entry)
   const { attempt, effect, durationMs, error } = entry
   const after = durationMs === undefined ? '' : ` after ${showDuration(durationMs)}`
-  return `attempt ${attempt} of the effect ${effect} ${error ? 'fails' : 'succeeds'}${after}`
+  return `attempt ${attempt} of the effect ${effect} ${error === undefined ? 'succeeds' : 'fails'}${after}`
 }
 
 export const showHandler = (handler: string): string => HOOKS.get(handler) ?? handler
@@ -70,16 +72,20 @@ function showInput({ source, input }: RunEntry): string {
   if (source !== 'result' || !isObject(input)) return showIfAny(input)
   const { id: _, error, ...result } = input
   // The reason says the same, and the data must not be cut off.
-  if (isObject(error)) result.error = error.reason === 'threw' ? error : withoutMessage(error)
+  if (isObject(error)) result.error = briefError(error)
   return Object.entries(result)
     .map(([name, value]) => `${name}: ${show(value)}`)
     .join(', ')
 }
 
-const withoutMessage = ({ message: _, ...error }: Record<string, unknown>) => error
+function briefError({ causes: _, ...error }: Record<string, unknown>) {
+  const { message: __, ...withoutMessage } = error
+  return error.reason === 'threw' ? error : withoutMessage
+}
 
 /** One line for each thing that has happened. */
 export function notesOf(entry: HistoryEntry): string[] {
+  if (entry.type === 'attempt' && entry.causes) return showCauses(entry.causes)
   if (entry.type === 'attempt') return entry.error ? [entry.error] : []
   if (entry.error !== undefined) {
     const { name, code, message, stack = '' } = entry.error
@@ -89,6 +95,13 @@ export function notesOf(entry: HistoryEntry): string[] {
   const notes = entry.actions.map((action) => showAction(action, entry.atMs))
   return entry.reply === undefined ? notes : [...notes, `returns ${show(entry.reply)}`]
 }
+
+/** One line for each, and for the first frames of its stack. */
+export const showCauses = (causes: readonly Cause[]): string[] =>
+  causes.flatMap((cause, i) => [
+    `${i > 0 ? 'caused by ' : ''}${describeCause(cause)}`,
+    ...(cause.stack?.split('\n', MAX_FRAMES) ?? []).map((at) => `  ${at.trim()}`),
+  ])
 
 export function showChange(change: { path: string; before?: unknown; after?: unknown }): string {
   const [from, to] = [change.before, change.after].map((value) => showIfAny(value) || 'none')

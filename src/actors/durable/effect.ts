@@ -40,7 +40,7 @@ export interface EffectOptions<
   readonly chunk?: z.ZodType<unknown, Chunk> | undefined
   /** Per attempt. Default: 30 000. */
   readonly timeoutMs?: number
-  /** Default: 8 attempts, with delays from 500 to 60 000 ms. */
+  /** Default: 8 attempts, with delays from 500 to 60 000 ms. A workflow then parks and goes on trying, unless you set `attempts`. */
   readonly retry?: RetryOptions
   /** The most attempts at a time on one user thread, up to 1000. Default: 100. */
   readonly concurrency?: number
@@ -61,6 +61,8 @@ export interface Effect<
 > extends Required<Omit<EffectOptions<Input, Output, string, Name>, 'retry'>> {
   readonly isEffect: true
   readonly retry: Required<RetryOptions>
+  /** Its author has set `retry.attempts`. Otherwise a workflow goes on trying. */
+  readonly limitsAttempts: boolean
 }
 
 /** Defines an effect, which a handler starts with `context.run`. Throws a `TypeError` if an option is invalid. */
@@ -76,5 +78,6 @@ export function defineEffect<
   const effect = { ...options, timeoutMs, concurrency, secrets, retry, chunk }
   const error = checkEffect(effect)
   if (error !== undefined) throw new TypeError(`effect ${effect.name}: ${error}`)
-  return { ...effect, isEffect: true } as Effect<Input, Output, Name>
+  const limitsAttempts = options.retry?.attempts !== undefined
+  return { ...effect, limitsAttempts, isEffect: true } as Effect<Input, Output, Name>
 }

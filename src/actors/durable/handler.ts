@@ -68,6 +68,12 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly hasMissedRows: boolean
   /** What is left at this moment, so that a loop can stop in time, and leave the rest to a timer. */
   readonly budget: HandlerBudget
+  /** A new copy of the handler's input as it was sent, before its schema has changed anything. */
+  readonly rawInput: unknown
+  /** The number of the deployment that runs, or 0. */
+  readonly deployment: number
+  /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
+  nextTime(repeat: Repeat, afterMs: number): number | undefined
 }
 
 /** Names the handler that gets the result of an effect or a request. */
@@ -76,6 +82,11 @@ export interface ResultOptions {
   readonly onResult: string
   /** A JSON value of up to 16 KiB that matches that handler's `data`. It gets it with the result. */
   readonly data?: unknown
+  /**
+   * A result with an error, whose effect or request this starts again under the same ID. An effect keeps its
+   * idempotency key, and goes on counting its attempts, but gets at least one.
+   */
+  readonly repeats?: { readonly id: number; readonly retries?: number | undefined } | undefined
 }
 
 export interface RequestOptions extends ResultOptions {
@@ -97,7 +108,7 @@ type ResultOptionsFor<R, EffectName> = string extends keyof R
         }
         data?: unknown
       }
-    : Fitting<R[keyof R], EffectName>
+    : Fitting<R[keyof R], EffectName> & Pick<ResultOptions, 'repeats'>
 
 type Fitting<Each, EffectName> = Each extends { effect: infer Name; options: infer Options }
   ? [Name & EffectName] extends [never]
@@ -163,6 +174,11 @@ export interface DurableContext<
    * nothing if it has a result already.
    */
   cancel(id: number): void
+  /**
+   * Withdraws a request, but waits to learn whether that was in time. Its result handler gets the receiver's reply, or
+   * the reason `withdrawn` if the receiver had deferred that.
+   */
+  withdraw(id: number): void
   /** Publishes an event to the actor's subscribers after the commit. */
   emit<Name extends keyof E & string>(name: Name, ...data: Arguments<E[Name]>): void
   /** Sends up to 64 KiB to all connections after the commit, or to the one with the ID `to`. It is not stored, and may be lost. */

@@ -28,6 +28,7 @@ import {
   MAX_RECEIVERS,
   type Push,
 } from '../../core/durable/attachments.ts'
+import { MAX_CAUSES_BYTES } from '../../core/durable/causes.ts'
 import { type ChunkRange, MAX_CHUNKS } from '../../core/durable/chunk-log.ts'
 import { MAX_PERMISSION_LENGTH, type RoutedCall } from '../../core/durable/iam.ts'
 import {
@@ -46,6 +47,7 @@ import {
   callResults,
   deferred,
   errorSchema,
+  exceptionFields,
   inputSchema,
   messageFields,
   nameSchema,
@@ -116,8 +118,11 @@ const callOutcome: Schema<CallOutcome> = union('type', {
   deferred,
 })
 
+const causesSchema = text(MAX_CAUSES_BYTES)
+
 const attemptResult: Schema<AttemptResult> = union('type', {
-  ...callResults,
+  returned: callResults.returned,
+  threw: struct({ ...exceptionFields, causes: added(causesSchema) }),
   'invalid-output': struct({ message: errorSchema }),
 })
 
@@ -144,6 +149,7 @@ export const report = struct<AttemptReport>({
   ),
   durationMs: added(count),
   endedMs: added(count),
+  causes: added(causesSchema),
 })
 
 const attachmentChange: Schema<AttachmentChange> = union('change', {

@@ -13,7 +13,7 @@ import { type Applied, type Environment, isFinal, run } from './run.ts'
 import { applyOutcome, consume, setAside } from './run-tasks.ts'
 import { addTask, NEW_TASK } from './tasks.ts'
 import type { ActorId, ClientIdentity } from './types.ts'
-import { applyWithdrawal } from './withdrawals.ts'
+import { applyWithdrawal, confirm } from './withdrawals.ts'
 
 const NO_COLLECTION: Rejected = {
   type: 'rejected',
@@ -100,7 +100,7 @@ function applyMessage(
 ): Omit<Applied, 'outcome'> | undefined {
   if (handler === WITHDRAW) {
     const record = applyWithdrawal(before, { ...from, id: Number(input) }, environment)
-    return record && { record }
+    return record && { record: task === 0 ? record : confirm(record, from, task, environment) }
   }
   const isFromFormerLife =
     isFormer(before, sequence) && from.kind === to.kind && from.key === to.key

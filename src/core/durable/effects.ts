@@ -18,13 +18,16 @@ export interface EffectEnvironment {
   hasClusterVersion(version: number): boolean
   /**
    * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
-   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost. `missing`: why the
-   * code cannot run it.
+   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost.
    */
-  claim(
-    actor: ActorId,
-    task: Task,
-  ): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
+  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted' | MissingEffect
+}
+
+export interface MissingEffect {
+  /** Why the code cannot run it. */
+  readonly missing: string
+  /** Its result handler should learn of that, instead of a dead letter being made. */
+  readonly isFailure?: boolean
 }
 
 /** The task with its next attempt. If the process is lost, the end of the lease starts another. */

@@ -3,6 +3,7 @@
  * one that the kind omits is `(omitted)`.
  */
 
+import type { Cause } from './causes.ts'
 import type { ActorId } from './types.ts'
 
 export type HistoryEntry = RunEntry | AttemptEntry
@@ -46,6 +47,8 @@ export interface AttemptEntry {
   /** From 1. */
   readonly attempt: number
   readonly error?: string | undefined
+  /** What it has thrown, and then what has caused that. */
+  readonly causes?: readonly Cause[] | undefined
 }
 
 /** Something that a run has done. A `path` is in the state, as in `cart.total`, or in a row, as in `items['a'].count`. */

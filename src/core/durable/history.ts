@@ -47,14 +47,14 @@ export function addAttempt(
   record: ActorRecord,
   kind: string,
   task: Task,
-  { attempt, atMs, durationMs, error }: Omit<AttemptEntry, 'type' | 'effect' | 'task'>,
+  { attempt, atMs, durationMs, error, causes }: Omit<AttemptEntry, 'type' | 'effect' | 'task'>,
   environment: HistoryEnvironment,
 ): ActorRecord {
   const kept = environment.historyOf(kind)
-  const isUsual = attempt === 1 && !error && (durationMs ?? 0) < SLOW_ATTEMPT_MS
+  const isUsual = attempt === 1 && error === undefined && (durationMs ?? 0) < SLOW_ATTEMPT_MS
   if (kept === undefined || (kept.only === 'problems' && isUsual)) return record
   const effect = environment.effectNameOf(kind, task.handler)
-  const ended = { atMs, durationMs, error: error && abbreviate(error) }
+  const ended = { atMs, durationMs, error: error && abbreviate(error), causes }
   const entry = { type: 'attempt', effect, task: task.id, attempt, ...ended } as const
   return addEntry(record, entry, kept, environment)
 }

@@ -76,6 +76,15 @@ export const partsOf = (value: IndexValue | undefined): readonly Part[] =>
 /** Throws a `TypeError` or a `RangeError`. */
 export const encodeValue = (value: IndexValue): KeyText => encodeRowKey(partsOf(value))
 
+/** Throws what an index that returned this value would fail with. */
+export function checkIndexValue(value: IndexValue): void {
+  try {
+    encodeValue(value)
+  } catch (error) {
+    throw new TypeError((error as Error).message.replace("a row's key", 'its value'))
+  }
+}
+
 /** Writes the difference between the entries of two records of an actor. Without `before`, it writes all. */
 export function writeEntries(
   { prefix, storesRemovals }: EntryRows,

@@ -64,14 +64,15 @@ export const actorIdSchema: Schema<ActorId> = struct({
   key: text(MAX_ACTOR_KEY_BYTES),
 })
 export const resultSchema = text(MAX_REPLY_BYTES + RESULT_EXTRA_BYTES)
+export const exceptionFields = {
+  name: nameSchema,
+  message: errorSchema,
+  code: optional(nameSchema),
+  data: optional(text(MAX_DATA_BYTES)),
+}
 export const callResults = {
   returned: struct({ reply: text(MAX_REPLY_BYTES) }),
-  threw: struct<Exception>({
-    name: nameSchema,
-    message: errorSchema,
-    code: optional(nameSchema),
-    data: optional(text(MAX_DATA_BYTES)),
-  }),
+  threw: struct<Exception>(exceptionFields),
 }
 export const waitSchema = text(MAX_WAIT_LENGTH)
 export const deferred = struct({ wait: waitSchema })

@@ -2,6 +2,7 @@
 
 import { VERSION_0_4 } from '../../base/versions.ts'
 import type { ChunkRange } from './chunk-log.ts'
+import type { MissingEffect } from './effects.ts'
 import { leased } from './effects.ts'
 import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
@@ -12,6 +13,7 @@ import { isFormer } from './record.ts'
 import {
   type Applied,
   type Environment,
+  HANDLER_UNAVAILABLE,
   hasWaitedForCode,
   type Invocation,
   isFinal,
@@ -48,6 +50,8 @@ export interface AttemptReport {
   /** Of an attempt that has ended, if its kind keeps a history. */
   readonly durationMs?: number | undefined
   readonly endedMs?: number | undefined
+  /** Likewise what it has thrown, as JSON, unless the outcome has that. */
+  readonly causes?: string | undefined
 }
 
 /** The tasks of one queue that one job handles. */
@@ -142,16 +146,17 @@ export function applyReport(
 function withAttempt(
   record: ActorRecord,
   task: Task,
-  { actor, attempt, afterMs, text, durationMs, endedMs = Infinity }: AttemptReport,
+  { actor, attempt, afterMs, text, durationMs, endedMs = Infinity, causes }: AttemptReport,
   environment: Environment,
 ): ActorRecord {
   const isOutcome = afterMs === undefined
   const isNew = isOutcome || (task.attempts === attempt && (task.failed?.last ?? 0) < attempt)
   if (durationMs === undefined || !isNew || isFormer(record, task.id)) return record
-  const error = isOutcome ? errorOf(text) : text
+  const error = isOutcome ? errorOf(text) : { message: text, causes: causes && JSON.parse(causes) }
   // The report may have waited for rows or a commit. Or its node's clock may be ahead.
   const atMs = Math.min(endedMs, environment.nowMs)
-  return addAttempt(record, actor.kind, task, { attempt, atMs, durationMs, error }, environment)
+  const entry = { attempt, atMs, durationMs, error: error?.message, causes: error?.causes }
+  return addAttempt(record, actor.kind, task, entry, environment)
 }
 
 /** Handles the first tasks of a queue that are due. */
@@ -208,8 +213,7 @@ function applyDue(
   if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
   const claimed = leased(task, environment)
   const claim = environment.claim(actor, claimed)
-  if (typeof claim === 'object')
-    return giveUpEffect(record, actor, task, claim.missing, environment)
+  if (typeof claim === 'object') return giveUpEffect(record, actor, task, claim, environment)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
   const next = claim === 'running' ? { ...task, dueMs: claimed.dueMs } : claimed
@@ -230,17 +234,18 @@ function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment
   return record
 }
 
-/** Makes a dead letter of an effect that the code has long been unable to start. */
+/** Makes a dead letter or a failure of an effect that the code has long been unable to start. */
 function giveUpEffect(
   before: ActorRecord,
   actor: ActorId,
   task: Task,
-  error: string,
+  { missing: error, isFailure }: MissingEffect,
   environment: Environment,
-): ActorRecord | 'blocked' {
+): ActorRecord | 'blocked' | undefined {
   const { rows } = environment
   const { handler, input, dueMs = 0 } = task
   if (!hasWaitedForCode(dueMs, environment)) return 'blocked'
+  if (isFailure) return runTask(before, actor, task, unavailableOutcome(error), environment)
   let record = removeTask(before, rows, task)
   if (!isFormer(before, task.id)) {
     record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
@@ -251,6 +256,12 @@ function giveUpEffect(
   }
   environment.keepRows()
   return record
+}
+
+function unavailableOutcome(text: string): string {
+  const message = abbreviate(text)
+  const causes = [{ name: HANDLER_UNAVAILABLE, message }]
+  return failedOutcome({ reason: 'threw', message, isUndetermined: true, causes })
 }
 
 /** Runs the handler of a task, with its outcome if it waited for one. Returns undefined if rows were missed. */

@@ -85,8 +85,13 @@ export type InvocationResult =
       readonly reported?: (Exception & { readonly stack: string }) | undefined
     }
   | { readonly type: 'answered'; readonly reply: string }
-  /** With `errorId`, the caller gets only that. */
-  | ((Threw | Rejected) & { readonly stack?: string; readonly errorId?: string })
+  | ((Threw | Rejected) & {
+      readonly stack?: string
+      /** The caller gets only this. */
+      readonly errorId?: string
+      /** For a request, as JSON. */
+      readonly causes?: string
+    })
   | Missed
 
 export interface Environment extends EffectEnvironment, HistoryEnvironment, RowEnvironment {
@@ -141,7 +146,7 @@ const OUTBOX_FULL: Rejected = {
 /** The name of the error for code that is not run again, because it has ended its process. */
 export const HANDLER_STUCK = 'HandlerStuck'
 /** The same for work that the code has long been unable to take. */
-const HANDLER_UNAVAILABLE = 'HandlerUnavailable'
+export const HANDLER_UNAVAILABLE = 'HandlerUnavailable'
 /** Such work first waits for this many times `retryMs`, in order, because a deployment may be in progress. */
 const CODE_WAIT_RETRIES = 30
 const CODE_PROBLEMS: readonly ActorProblem['code'][] = ['not-found', 'incompatible', 'unavailable']
@@ -176,7 +181,9 @@ function invoke(
     (each) => each.handler === handler && each.message === message,
   )
   if (!hasWaitedForCode(isKnown ? 0 : sinceMs, environment)) return result
-  return { type: 'threw', name: HANDLER_UNAVAILABLE, message, stack }
+  const causes = JSON.stringify([{ name: HANDLER_UNAVAILABLE, message }])
+  const forRequester = invocation.source === 'request' && { causes }
+  return { type: 'threw', name: HANDLER_UNAVAILABLE, message, stack, ...forRequester }
 }
 
 export const nextEvictMs = ({ nowMs, limits }: Environment): number => nowMs + limits.resultsMs

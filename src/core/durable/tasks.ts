@@ -124,19 +124,18 @@ export const awaitsOutcome = (task: Task | undefined): task is Task =>
 /** An *outcome* is the JSON text of `{ ok, value }` or `{ ok, error }`. */
 export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok: false, error })
 
-/** The message of an outcome that is an error. */
-export const errorOf = (outcome: string): string | undefined =>
-  outcome.startsWith('{"ok":true') ? undefined : JSON.parse(outcome).error.message
+export const errorOf = (outcome: string): ResultError | undefined =>
+  outcome.startsWith('{"ok":true') ? undefined : JSON.parse(outcome).error
 
 /** An effect that threw unexpectedly may have done part of its work. A handler has done none. */
 export function outcomeOf(result: AttemptResult, of: 'effect' | 'request'): string {
   if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
   if (result.type === 'invalid-output')
     return failedOutcome({ reason: result.type, message: result.message, isUndetermined: true })
-  const { message, code, data } = result
+  const { message, code, data = '', causes = '' } = result
   const isUndetermined = of === 'effect' && code === undefined
   const error = JSON.stringify({ reason: 'threw', message, code, isUndetermined })
-  return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data ?? '')}}}`
+  return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data)}${member('causes', causes)}}}`
 }
 
 const member = (name: string, json: string): string => json && `,"${name}":${json}`

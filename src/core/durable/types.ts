@@ -2,6 +2,7 @@
 
 import type { Result } from '../../base/result.ts'
 import type { IdempotencyKey, Timestamp } from '../flaredb/region/types.ts'
+import type { Cause } from './causes.ts'
 
 export interface ActorId {
   readonly kind: string
@@ -103,14 +104,19 @@ export interface Exception {
 
 /** Why an effect or a request has no value. */
 export interface ResultError {
-  /** `invalid-output`: the effect has ended, but what it returned cannot be stored. It is not run again. */
-  readonly reason: 'threw' | 'timeout' | 'cancelled' | 'invalid-output'
+  /**
+   * `invalid-output`: the effect has ended, but what it returned cannot be stored. It is not run again.
+   * `withdrawn`: the receiver had deferred the request, and has ended that after `context.withdraw`.
+   */
+  readonly reason: 'threw' | 'timeout' | 'cancelled' | 'invalid-output' | 'withdrawn'
   readonly message: string
   /** Only of an `ApplicationError`. */
   readonly code?: string
   readonly data?: unknown
   /** The work may have been done, or may still be done. A timeout does not prove otherwise. */
   readonly isUndetermined: boolean
+  /** What was thrown, and then what has caused that. */
+  readonly causes?: readonly Cause[]
 }
 
 /** What a handler did with a call. A retry gets the same result. */
@@ -127,7 +133,9 @@ export type CallAnswer = CallResult | Deferred
 
 /** How an attempt of an effect has ended. */
 export type AttemptResult =
-  | CallResult
+  | Extract<CallResult, { type: 'returned' }>
+  /** `causes` is JSON text. */
+  | ({ readonly type: 'threw'; readonly causes?: string | undefined } & Exception)
   | { readonly type: 'invalid-output'; readonly message: string }
 
 /** Why a call has no result. Its handler may have run only after `undetermined` and `withdrawn`. */

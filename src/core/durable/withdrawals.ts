@@ -15,12 +15,20 @@ import type { ActorRecord, Task } from './record.ts'
 import { taskRecord } from './record.ts'
 import type { RowEnvironment } from './row-environment.ts'
 import type { TaskRows } from './tasks.ts'
-import { addTask, NEW_TASK, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
+import { addTask, failedOutcome, NEW_TASK, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
+import type { ActorId } from './types.ts'
 import { readWaiter, requesterOf, waitRows } from './waits.ts'
 
 /** The task of a deleted actor that lets its requests time out. Its input is the first ID that it has not seen. */
 const ABANDON = '$abandon'
 const ABANDONED_PER_STEP = 64
+/** The task that answers the request in its input with `WITHDRAWN_OUTCOME`. */
+const CONFIRM = '$confirm'
+const WITHDRAWN_OUTCOME = failedOutcome({
+  reason: 'withdrawn',
+  message: 'the request was withdrawn while its reply was deferred',
+  isUndetermined: true,
+})
 
 type Place = { readonly nowMs: number; readonly rows: TaskRows }
 
@@ -43,20 +51,37 @@ export function abandonRequests(record: ActorRecord, place: Place): ActorRecord 
   return addOwnTask(record, { handler: ABANDON, input: `${first}` }, place)
 }
 
+/** Answers a requester that still waits. Any earlier reply arrives first, and counts instead. */
+export function confirm(
+  before: ActorRecord,
+  peer: ActorId,
+  id: number,
+  environment: RowEnvironment,
+) {
+  const record = addOwnTask(before, { handler: CONFIRM, input: `${id}`, peer }, environment)
+  environment.keepRows()
+  return record
+}
+
 /** These run no code, also in a former life. */
 export const isOwnTask = ({ type, handler }: Task): boolean =>
-  type === 'message' && (handler === WITHDRAW || handler === ABANDON)
+  type === 'message' && [WITHDRAW, CONFIRM, ABANDON].includes(handler)
 
 /** Returns undefined if rows were missed. */
 export function runOwnTask(before: ActorRecord, task: Task, environment: RowEnvironment) {
-  const record = (task.handler === WITHDRAW ? sendWithdrawal : abandon)(before, task, environment)
+  const record = (task.handler === ABANDON ? abandon : notifyPeer)(before, task, environment)
   if (record !== undefined) environment.keepRows()
   return record
 }
 
-function sendWithdrawal(record: ActorRecord, task: Task, environment: RowEnvironment): ActorRecord {
+function notifyPeer(record: ActorRecord, task: Task, environment: RowEnvironment): ActorRecord {
   const { rows, nowMs } = environment
-  const sends = [newSend(must(task.peer, 'a request has a receiver'), WITHDRAW, task.input)]
+  const peer = must(task.peer, 'a request has two ends')
+  const sends = [
+    task.handler === WITHDRAW
+      ? newSend(peer, WITHDRAW, task.input)
+      : newSend(peer, '', WITHDRAWN_OUTCOME, Number(task.input)),
+  ]
   if (placeSends(record, sends, false, environment) === 'outbox')
     return enqueue(removeTask(record, rows, task), sends, nowMs)
   const dueMs = waitUntilMs(task.createdMs, environment)

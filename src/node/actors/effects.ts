@@ -15,6 +15,7 @@ import { createLogger, type Logger, type UserLog } from '../../actors/durable/lo
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { strictJson } from '../../base/json.ts'
 import { traceIdOf, traceparentOf } from '../../base/tracer.ts'
+import { causesOf } from '../../core/durable/causes.ts'
 import {
   abbreviate,
   checkSize,
@@ -29,6 +30,7 @@ export interface EffectThread {
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly userLog?: UserLog | undefined
+  readonly stackOf?: ((error: unknown) => string) | undefined
   /** The attempt has appended chunks to its log. */
   onPublished?(): void
   /** Default: the effect's own `run`. */
@@ -64,7 +66,7 @@ export function runAttempt(
     Promise.resolve().then(() => thread.runUserCode(label, code))
   const secrets = new Secrets(claim.effect.secrets, thread.environment)
   void later(() => perform(claim, controller.signal, thread, secrets))
-    .catch((error: unknown) => failureOf(error, secrets))
+    .catch((error: unknown) => failureOf(error, secrets, thread))
     .then(done)
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
@@ -141,17 +143,17 @@ function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string
 }
 
 /** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
-function failureOf(error: unknown, secrets: Secrets): AttemptResult {
-  const exception = exceptionOf(error, (message) => {
-    // `fetch` says only "fetch failed".
-    const { cause } = Object(error)
-    return secrets.hide(cause instanceof Error ? `${message}: ${cause.message}` : message)
-  })
+function failureOf(error: unknown, secrets: Secrets, { stackOf }: EffectThread): AttemptResult {
+  const edit = (text: string): string => secrets.hide(text)
+  const causes = causesOf(error, { edit, stackOf })
+  // `fetch` says only "fetch failed".
+  const reason = causes[1]?.message || causes[1]?.code
+  const exception = exceptionOf(error, (text) => (reason ? `${edit(text)}: ${reason}` : edit(text)))
   // A refusal is final, even if it cannot be stored.
   if (exception.code === undefined && isApplicationError(error))
     return invalidOutput(exception.message)
   const secret = secrets.findIn(exception.data ?? '')
-  if (secret === undefined) return { type: 'threw', ...exception }
+  if (secret === undefined) return { type: 'threw', ...exception, causes: JSON.stringify(causes) }
   return invalidOutput(
     `the data of the error ${exception.code} contains the secret ${secret}; leave that part out`,
   )

@@ -8,7 +8,12 @@ import type { DurableActor } from '../../actors/durable/definition.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
-import { additionInKind, additionInSource, latestAdditionInKind } from '../deploy/additions.ts'
+import {
+  additionInKind,
+  additionInSource,
+  latestAdditionInKind,
+  latestAdditionInSource,
+} from '../deploy/additions.ts'
 import {
   addBundle,
   type Bundle,
@@ -56,9 +61,10 @@ export async function describeCode(code: Code): Promise<Description> {
     const { configured, deployed } = await loadCode(code)
     // A promise that the top level has left behind may still end the thread.
     await setImmediate()
-    const imported = code.deployed && additionInSource(sourceOf(code.deployed.bundle.bytes))
-    const addition = deployed.map(additionInKind).find(Boolean) ?? imported
-    const latestAddition = deployed.map(latestAdditionInKind).find(Boolean)
+    const source = code.deployed ? sourceOf(code.deployed.bundle.bytes) : ''
+    const addition = deployed.map(additionInKind).find(Boolean) ?? additionInSource(source)
+    const latestAddition =
+      deployed.map(latestAdditionInKind).find(Boolean) ?? latestAdditionInSource(source)
     return {
       configured: JSON.stringify(configured.map(manifestOf)),
       deployed: JSON.stringify(

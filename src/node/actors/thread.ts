@@ -79,6 +79,7 @@ async function createDeps(
       runUserCode: guard.run,
       environment: process.env,
       userLog,
+      stackOf,
     }),
     disk: unavailable,
     saveRoster: unavailable,

@@ -5,19 +5,24 @@
 
 import type { DurableActor } from '../../actors/durable/definition.ts'
 
-const ADDED_NAME = '(bytes|parseJson|strictJson|stringifyJson)'
-/** Both as esbuild prints them. */
-const NAMED_IMPORT = new RegExp(
-  `^import \\{[^}]*?\\b(?<! as )${ADDED_NAME}\\b[^}]*\\} from "plasma-cluster/actors"`,
-  'm',
-)
+/** As esbuild prints it. */
 const NAMESPACE_IMPORT = /^import \* as (\w+) from "plasma-cluster\/actors"/gm
 
-export function additionInSource(source: string): string | undefined {
-  const members = [...source.matchAll(NAMESPACE_IMPORT)].map(
-    ([, namespace]) => new RegExp(`\\b${namespace}\\.${ADDED_NAME}\\b`),
+export const additionInSource = (source: string): string | undefined =>
+  findImport(source, '(bytes|parseJson|strictJson|stringifyJson)')
+
+export const latestAdditionInSource = (source: string): string | undefined =>
+  findImport(source, '(causesOf|checkIndexValue)')
+
+function findImport(source: string, names: string): string | undefined {
+  const named = new RegExp(
+    `^import \\{[^}]*?\\b(?<! as )${names}\\b[^}]*\\} from "plasma-cluster/actors"`,
+    'm',
   )
-  const name = [NAMED_IMPORT, ...members].map((each) => each.exec(source)?.[1]).find(Boolean)
+  const members = [...source.matchAll(NAMESPACE_IMPORT)].map(
+    ([, namespace]) => new RegExp(`\\b${namespace}\\.${names}\\b`),
+  )
+  const name = [named, ...members].map((each) => each.exec(source)?.[1]).find(Boolean)
   return name && `the import of ${name}`
 }
 
@@ -28,7 +33,7 @@ export function additionInKind(actor: DurableActor): string | undefined {
   return streaming?.effect && `the option chunk of ${streaming.effect.name}`
 }
 
-/** What Plasma 0.3.0 rejects. The functions above are for 0.2.0. */
+/** The functions with `latest` find what Plasma 0.3.0 rejects. The others are for 0.2.0. */
 export function latestAdditionInKind({ kind, role, latestOption }: DurableActor) {
   if (role !== undefined) return `the ${role} ${kind}, which is built with a later release`
   return latestOption && `the option ${latestOption} of ${kind}`

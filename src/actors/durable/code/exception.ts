@@ -1,6 +1,7 @@
 /** Copies what users' code has thrown into plain data. */
 
 import type { ApplicationError } from '../../../core/durable/application-error.ts'
+import { messageOf } from '../../../core/durable/causes.ts'
 import { abbreviate, MAX_DATA_BYTES, MAX_NAME_LENGTH } from '../../../core/durable/limits.ts'
 import type { Exception } from '../../../core/durable/types.ts'
 import { boundedJson } from './values.ts'
@@ -10,12 +11,12 @@ const CODE = /^[\w.-]{1,63}$/
 /** Never throws. An invalid `ApplicationError` becomes an unexpected exception. `edit` gets the whole message. */
 export function exceptionOf(error: unknown, edit = (message: string) => message): Exception {
   try {
-    const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
+    const { name = 'Error', isApplicationError, code, data } = Object(error) as ApplicationError
     const plain = {
       name: abbreviate(String(name), MAX_NAME_LENGTH),
-      message: abbreviate(edit(String(message))),
+      // An empty message would read as no error.
+      message: abbreviate(edit(messageOf(error) || String(code ?? name) || 'Error')),
     }
-    const { isApplicationError, code, data } = Object(error) as ApplicationError
     if (isApplicationError !== true) return plain
     if (typeof code !== 'string' || !CODE.test(code)) {
       throw new TypeError("an ApplicationError's code is a short name, such as out-of-stock")

@@ -3,11 +3,17 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { parseJson } from '../../../base/json.ts'
 import { ApplicationError } from '../../../core/durable/application-error.ts'
 import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { encodeRowKey } from '../../../core/durable/collection-keys.ts'
 import type { Requester } from '../../../core/durable/deferred.ts'
-import { deferredKey, deferredRows, oldDeferredKey } from '../../../core/durable/deferred.ts'
+import {
+  deferredKey,
+  deferredRows,
+  oldDeferredKey,
+  WITHDRAW,
+} from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
@@ -35,6 +41,7 @@ import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
 import {
   type ActorRecord,
   eventRecord,
+  isFormer,
   type PendingTimer,
   type Send,
   sumBytes,
@@ -84,7 +91,7 @@ import type { ActiveActor } from '../host/active-actor.ts'
 import type { Logger } from '../logger.ts'
 import { exceptionOf } from './exception.ts'
 import { Outgoing } from './outgoing.ts'
-import { repeatText } from './repeat.ts'
+import { nextDueMs, repeatText } from './repeat.ts'
 import { RowAccess } from './row-access.ts'
 import { RunNotes } from './run-notes.ts'
 import { boundedJson, checkedJson, observed } from './values.ts'
@@ -105,6 +112,7 @@ export interface HandlerServices {
   /** It is below 23, so messages are small, and no client can wait. */
   readonly isBefore0_4?: boolean
   readonly limits?: DurableLimits
+  readonly deployment?: number | undefined
   /** Without it, the handler's log is discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
@@ -126,6 +134,7 @@ export class HandlerContext
   readonly #waiterOf: Invocation['waiterOf']
   readonly #rows: RowAccess
   readonly #isQuery: boolean
+  readonly #input: Pick<Invocation, 'source' | 'input'>
   readonly #actor: DurableActor
   readonly #kinds: ReadonlyMap<string, DurableActor>
   readonly #services: HandlerServices
@@ -147,7 +156,7 @@ export class HandlerContext
 
   constructor(
     actor: DurableActor,
-    { kind, key, caller, source, task = 0, onCallerRead, waiterOf }: Invocation,
+    { kind, key, caller, source, input, task = 0, onCallerRead, waiterOf }: Invocation,
     { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
@@ -162,6 +171,7 @@ export class HandlerContext
     })
     this.collections = this.#rows.collections
     this.#isQuery = isQuery
+    this.#input = { source, input }
     this.self = { kind, key }
     this.sender = caller.actor && { ...caller.actor }
     const copy = { principal: caller.principal, user: caller.user, actor: this.sender }
@@ -197,6 +207,15 @@ export class HandlerContext
   get budget(): HandlerBudget {
     const messageBytes = this.#isQuery ? 0 : this.#outgoing.spaceIn(this.#record)
     return { ...this.#rows.budget, messageBytes }
+  }
+
+  get rawInput(): unknown {
+    const { source, input } = this.#input
+    return source === 'timer' ? input : parseJson(input)
+  }
+
+  get deployment(): number {
+    return this.#services.deployment ?? 0
   }
 
   get hasMissedRows(): boolean {
@@ -237,6 +256,12 @@ export class HandlerContext
   readonly random = (): number => {
     this.#checkOpen()
     return (this.#services.random(2 ** 26) * 2 ** 27 + this.#services.random(2 ** 27)) / 2 ** 53
+  }
+
+  readonly nextTime = (repeat: Repeat, afterMs: number): number | undefined => {
+    if (!(afterMs >= 0 && afterMs < Infinity))
+      throw new TypeError(`nextTime needs Unix milliseconds, not ${afterMs}`)
+    return nextDueMs({ repeat: repeatText(repeat), dueMs: 0 }, afterMs)
   }
 
   readonly send = (actor: Receiver, key: string): never =>
@@ -289,17 +314,15 @@ export class HandlerContext
     }
     this.#queues = queues.add(task.handler)
     this.#rows.charge('write', queueRow(this.#rows.tasks.actor, task.handler, 0, 0), undefined)
-    this.#effects.push(this.#start({ ...task, type: 'effect', input: text, dueMs: undefined }))
+    const attempts = options.repeats ? (options.repeats.retries ?? 0) + 1 : 0
+    const started = { type: 'effect', input: text, attempts, dueMs: undefined } as const
+    this.#effects.push(this.#start({ ...task, ...started }))
     return task.id
   }
 
   readonly cancel = (id: number): void => {
-    this.#checkWritable()
-    if (!Number.isSafeInteger(id) || id < 0) {
-      throw new TypeError('cancel needs the ID that run or request has returned')
-    }
     const rows = this.#rows.tasks
-    const task = readTask(rows, id)
+    const task = this.#readTask('cancel', id)
     if (!awaitsOutcome(task)) return
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
@@ -309,6 +332,14 @@ export class HandlerContext
     this.#record = replaceTask(this.#record, rows, task, result)
     if (task.type === 'request' && !this.#services.isBefore0_4)
       this.#record = withdrawRequest(this.#record, task, { rows, nowMs: this.#services.nowMs })
+  }
+
+  readonly withdraw = (id: number): void => {
+    const task = this.#readTask('withdraw', id)
+    if (this.#services.isBefore0_4)
+      throw new TypeError(`withdraw cannot be used ${UNTIL_FINALIZED}`)
+    if (task?.type === 'effect') throw new TypeError('an effect cannot be withdrawn; use cancel')
+    if (task?.type === 'request' && task.peer) this.#add(newSend(task.peer, WITHDRAW, `${id}`, id))
   }
 
   readonly emit = (name: string, value?: unknown): void => {
@@ -471,7 +502,23 @@ export class HandlerContext
     const { data: schema } = handlers[handler] as unknown as { data: z.ZodType }
     const { text: data } = checkedJson(options.data, schema, 'data', handler, MAX_DATA_BYTES)
     const { nowMs } = this.#services
-    return { ...NEW_TASK, id: nextSequence(this.#record, nowMs), handler, data, createdMs: nowMs }
+    const id = options.repeats ? this.#freeId(options.repeats) : nextSequence(this.#record, nowMs)
+    return { ...NEW_TASK, id, handler, data, createdMs: nowMs }
+  }
+
+  #freeId({ id, retries = 0 }: NonNullable<ResultOptions['repeats']>): number {
+    const isOwn = id > 0 && id <= this.#record.lastSequence && !isFormer(this.#record, id)
+    const isFree = isOwn && this.#readTask('repeats', id) === undefined
+    if (isFree && Number.isSafeInteger(retries) && retries >= 0) return id
+    throw new TypeError(
+      'repeats must be a result that this actor has got, and has not repeated since',
+    )
+  }
+
+  #readTask(user: string, id: number): Task | undefined {
+    this.#checkWritable()
+    if (Number.isSafeInteger(id) && id >= 0) return readTask(this.#rows.tasks, id)
+    throw new TypeError(`${user} needs the ID that run or request has returned`)
   }
 
   #start(task: Task): number {

@@ -4,6 +4,7 @@
  */
 
 import type { z } from 'zod'
+import { causesOf } from '../../../core/durable/causes.ts'
 import { takesConnections } from '../../../core/durable/check-definition.ts'
 import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import { WITHDRAWN } from '../../../core/durable/deferred.ts'
@@ -31,6 +32,7 @@ export interface UserCode extends Telemetry {
   readonly run: RunUserCode
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
+  deployment?(): number
   suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
   readonly onAuthorizeThrew?: OnAuthorizeThrew | undefined
@@ -84,10 +86,18 @@ export function invoke(
       result = { ...result, record: scheduleTimers(result.record, services.nowMs) }
     }
   } catch (error) {
-    result = { type: 'threw', ...exceptionOf(error), stack: code.stackOf(error) }
+    result = failureOf(error, source, code)
   }
   // Whatever it did after a miss was based on a wrong answer.
   return active.usedRows?.hasMissed ? { type: 'missed' } : result
+}
+
+function failureOf(error: unknown, source: Invocation['source'], { stackOf }: UserCode) {
+  const threw = { type: 'threw', ...exceptionOf(error), stack: stackOf(error) } as const
+  if (source !== 'request') return threw
+  // A refusal is a reply like any other, and needs no stack.
+  const causes = causesOf(error, { stackOf: threw.code === undefined ? stackOf : undefined })
+  return { ...threw, causes: JSON.stringify(causes) }
 }
 
 /** Returns why the kind has no function for this work. */

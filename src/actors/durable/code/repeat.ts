@@ -25,7 +25,10 @@ export function repeatText(repeat: Repeat): string {
 }
 
 /** The first run after `nowMs`, or undefined if there is none. Throws if the expression or the zone is invalid. */
-export function nextDueMs({ repeat, dueMs }: PendingTimer, nowMs: number): number | undefined {
+export function nextDueMs(
+  { repeat, dueMs }: Pick<PendingTimer, 'repeat' | 'dueMs'>,
+  nowMs: number,
+): number | undefined {
   const space = repeat.indexOf(' ')
   if (space < 0) return nowMs + Number(repeat) - ((nowMs - dueMs) % Number(repeat))
   const cron = new Cron(repeat.slice(space + 1), { timezone: repeat.slice(0, space) })

@@ -67,6 +67,11 @@ interface Report extends BatchItem {
   readonly of: Attempt
 }
 
+interface Failure {
+  readonly message: string
+  readonly causes?: string | undefined
+}
+
 interface ReportSender {
   send(reports: readonly Report[]): void
 }
@@ -79,7 +84,8 @@ export class EffectRunner {
   readonly #start: StartAttempt | undefined
   readonly #sender: ReportSender
   readonly #tracer: Tracer | undefined
-  readonly #pools = new Map<Effect, Pool>()
+  /** By name, because a workflow has its own copies of its effects. */
+  readonly #pools = new Map<string, Pool>()
   readonly #attempts = new Map<number, Attempt>()
   /** The latest attempt of each task. */
   readonly #byTask = new Map<string, Attempt>()
@@ -219,17 +225,17 @@ export class EffectRunner {
     const attempt = this.#attempts.get(token)
     if (attempt?.abort === undefined) return
     const isUnexpected = result.type === 'threw' && !isFinal(result)
-    const error = isUnexpected ? result.message : undefined
+    const error = isUnexpected ? result : undefined
     this.#measure(attempt, result.type, result.type === 'returned' ? undefined : result.message)
     this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
   }
 
   #pool(effect: Effect): Pool {
-    const known = this.#pools.get(effect)
+    const known = this.#pools.get(effect.name)
     if (known !== undefined) return known
     const warnings = new LogLimit(LOG_INTERVAL_MS)
     const pool = { used: 0, waiting: new Map(), waitingBytes: 0, resumed: 0, warnings }
-    this.#pools.set(effect, pool)
+    this.#pools.set(effect.name, pool)
     return pool
   }
 
@@ -266,7 +272,7 @@ export class EffectRunner {
     this.#context.mark('durable.effect-timeout')
     attempt.abort?.('timeout')
     this.#measure(attempt, 'timeout', message)
-    this.#finish(attempt, 'timeout', outcome, message)
+    this.#finish(attempt, 'timeout', outcome, { message })
   }
 
   #measure(
@@ -281,7 +287,7 @@ export class EffectRunner {
   }
 
   /** With an `error`, the outcome counts only if no attempt is left. */
-  #finish(attempt: Attempt, label: string, outcome: string, error: string | undefined): void {
+  #finish(attempt: Attempt, label: string, outcome: string, error: Failure | undefined): void {
     const context = this.#context
     const { effect, actor, task } = attempt
     attempt.abort = undefined
@@ -290,24 +296,30 @@ export class EffectRunner {
     context.meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${label}"}`)
     const pool = this.#pool(effect)
     if (error !== undefined && pool.warnings.take(context.nowMs)) {
-      const fields = { ...actor, effect: effect.name, attempt: task.attempts, error }
+      const fields = { ...actor, effect: effect.name, attempt: task.attempts, error: error.message }
+      const causes = error.causes && { causes: JSON.parse(error.causes) }
       const traceId = traceIdOf(attempt.span?.trace)
-      context.log.warn({ ...fields, ...(traceId && { traceId }) }, 'attempt of effect failed')
+      context.log.warn(
+        { ...fields, ...causes, ...(traceId && { traceId }) },
+        'attempt of effect failed',
+      )
     }
     const random = (bound: number): number => context.random(bound)
     const failures = failedAttempts(task) + 1
     const afterMs = error === undefined ? error : retryDelayMs(effect.retry, failures, random)
-    this.#report(attempt, afterMs, afterMs === undefined ? outcome : error || 'it threw')
+    if (error === undefined || afterMs === undefined) this.#report(attempt, undefined, outcome)
+    else this.#report(attempt, afterMs, error.message, error.causes)
   }
 
-  #report(of: Attempt, afterMs: number | undefined, text: string): void {
+  #report(of: Attempt, afterMs: number | undefined, text: string, causes?: string): void {
     const { actor, task } = of
     const receiver = keyBytes(actorRow(actor))
     const elapsedMs = Math.round(this.#context.nowMs - of.deadlineMs + of.effect.timeoutMs)
     const isTimed = of.isTimed && of.abort === undefined
-    const times = isTimed && { durationMs: elapsedMs, endedMs: this.#context.wallMs }
+    const times = isTimed && { durationMs: elapsedMs, endedMs: this.#context.wallMs, causes }
     const content = { actor, task: task.id, attempt: task.attempts, afterMs, text, ...times }
-    of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
+    const bytes = receiver.length + 3 * (text.length + (causes?.length ?? 0))
+    of.latest = { content, of, receiver, bytes, attempts: 0 }
     this.#send(of.latest)
   }
 

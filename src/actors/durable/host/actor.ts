@@ -3,7 +3,7 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
-import { VERSION_0_3 } from '../../../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
 import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
@@ -118,6 +118,7 @@ class HostActor implements Actor<HostProtocol> {
         kinds,
         run: runUserCode,
         stackOf,
+        deployment: () => deps.codeStatus?.().running ?? 0,
         intercept,
         onAuthorizeThrew,
         suspensionOf,
@@ -152,6 +153,8 @@ class HostActor implements Actor<HostProtocol> {
   }
 
   #storable(result: AttemptResult): AttemptResult {
+    if (result.type === 'threw' && !this.#services.hasClusterVersion(VERSION_0_4))
+      return { ...result, causes: undefined }
     if (result.type !== 'returned' || this.#services.hasClusterVersion(VERSION_0_3)) return result
     const message = checkOldSize('the output', result.reply)
     return message === undefined ? result : { type: 'invalid-output', message }

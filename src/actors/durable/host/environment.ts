@@ -185,7 +185,8 @@ export class HostEnvironment implements Environment, Authorizer {
     const report = this.reports.begin(invocation)
     const { notes } = report
     const { recoveredMs, limits } = this
-    const services = { nowMs, random, recoveredMs, limits, isUpgrading, isBefore0_4, notes }
+    const versions = { isUpgrading, isBefore0_4, deployment: this.#code.deployment?.() }
+    const services = { nowMs, random, recoveredMs, limits, notes, ...versions }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs
@@ -351,7 +352,8 @@ export class HostEnvironment implements Environment, Authorizer {
 
   claim(actor: ActorId, task: Task) {
     const { kind } = actor
-    const effect = this.#code.kinds.get(kind)?.handlers[task.handler]?.effect
+    const definition = this.#code.kinds.get(kind)
+    const effect = definition?.handlers[task.handler]?.effect
     if (effect === undefined)
       return { missing: `${kind} has no result handler ${task.handler} for an effect` }
     const suspension = this.#code.suspensionOf?.({
@@ -359,7 +361,9 @@ export class HostEnvironment implements Environment, Authorizer {
       handler: effect.name,
       input: task.input,
     })
-    if (suspension !== undefined) return { missing: suspension }
+    // A run cannot see its dead letters, and would look healthy.
+    if (suspension !== undefined)
+      return { missing: suspension, isFailure: definition?.role === 'workflow' }
     const canStream = effect.chunk !== undefined && this.hasClusterVersion(VERSION_0_3)
     const claim = this.#claims.claim({
       effect,

@@ -1,0 +1,68 @@
+/** Copies a thrown value and its causes into plain data of bounded size. */
+
+import { abbreviate, MAX_NAME_LENGTH, MAX_STACK_BYTES } from './limits.ts'
+
+/** A thrown value, or one that has caused it. */
+export interface Cause {
+  readonly name: string
+  readonly message: string
+  /** Whatever its `code` was, such as `ECONNRESET` or `23505`. */
+  readonly code?: string | undefined
+  readonly stack?: string | undefined
+}
+
+export interface CauseOptions {
+  /** Gets each text before it is shortened. */
+  readonly edit?: (text: string) => string
+  /** Returns the frames of a stack. Without it, none is kept. */
+  readonly stackOf?: ((error: unknown) => string) | undefined
+}
+
+const MAX_CAUSES = 5
+/** More than their JSON text can have. */
+export const MAX_CAUSES_BYTES = 64 * 1024
+
+/** Returns the thrown value, then its `cause` or `errors`, and so on, up to five in all. Never throws. */
+export function causesOf(thrown: unknown, options: CauseOptions = {}): Cause[] {
+  const causes: Cause[] = []
+  const values = new Set([thrown])
+  for (const value of values) {
+    try {
+      causes.push(copyOf(value, options))
+      const { cause, errors } = Object(value)
+      if (cause != null) values.add(cause)
+      for (const each of Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : []) values.add(each)
+    } catch {
+      causes.push({ name: 'Error', message: 'the thrown value cannot be read' })
+    }
+    if (causes.length >= MAX_CAUSES) break
+  }
+  return causes.slice(0, MAX_CAUSES)
+}
+
+function copyOf(value: unknown, { edit = (text) => text, stackOf }: CauseOptions): Cause {
+  const { name, code } = Object(value)
+  const label = (text: unknown): string => abbreviate(edit(String(text)), MAX_NAME_LENGTH)
+  const stack = stackOf?.(value)
+  return {
+    name: typeof name === 'string' && name !== '' ? label(name) : 'Error',
+    message: abbreviate(edit(messageOf(value))),
+    ...((typeof code === 'string' || typeof code === 'number') && { code: label(code) }),
+    ...(stack && { stack: abbreviate(edit(stack), MAX_STACK_BYTES) }),
+  }
+}
+
+/** Many clients reject with a plain object. */
+export function messageOf(thrown: unknown): string {
+  if (typeof thrown !== 'object' || thrown === null) return String(thrown)
+  if ('message' in thrown) return String(thrown.message ?? '')
+  try {
+    return JSON.stringify(thrown) ?? ''
+  } catch {
+    return `an object with ${Object.keys(thrown).join(', ')}`
+  }
+}
+
+/** As in `Error 23505: the email is taken`. */
+export const describeCause = ({ name, code, message }: Cause): string =>
+  `${name}${code === undefined ? '' : ` ${code}`}${message && `: ${message}`}`
