@@ -35,7 +35,7 @@ export function runForDebugger<Shared>(
   return defineSimulation({
     ...options,
     actors: actors.map(withStops),
-    effects: stopping(effects),
+    effects: stopping(effects as Record<string, () => unknown>),
     ...(upgrade && { upgrade: { from: upgrade.from.map(withStops) } }),
   }).run(schedule)
 }

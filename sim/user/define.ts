@@ -6,7 +6,7 @@ import { withActors } from './generate.ts'
 import { withGuards } from './guards.ts'
 import { checkOptions, schedulesOf } from './options.ts'
 import { UserSuite } from './suite.ts'
-import type { SimulationOptions } from './types.ts'
+import type { Actors, SimulationOptions } from './types.ts'
 import { watched } from './watchdog.ts'
 
 /** The result of `defineSimulation`. Its methods are for `plasma sim`, and may change. */
@@ -19,10 +19,12 @@ export interface DefinedSimulation<Shared = undefined> extends SimulationOptions
  * Defines a simulation without running it. Pass the result to `simulate`, or make it the default export
  * of a module for `plasma sim fuzz --suite`. Throws a `TypeError` if an option is invalid.
  */
-export function defineSimulation<Shared = undefined>(
-  definition: SimulationOptions<Shared>,
-): DefinedSimulation<Shared> {
-  const options = checkOptions(definition)
+export function defineSimulation<
+  Shared = undefined,
+  A extends Actors = Actors,
+  Old extends Actors = A,
+>(definition: SimulationOptions<Shared, A, Old>): DefinedSimulation<Shared> {
+  const options = checkOptions(definition as SimulationOptions<Shared>)
   return {
     ...options,
     scheduleForSeed: schedulesOf(options),

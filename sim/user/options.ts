@@ -45,7 +45,7 @@ const FUNCTIONS: Rule = [
 ]
 const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a path']
 
-const ALLOWED = ['dead-letters', 'exceptions', 'invalid-calls']
+const ALLOWED = ['dead-letters', 'exceptions', 'invalid-calls', 'unread-signals', 'refused-steps']
 
 const RULES: Readonly<Record<keyof Options, Rule>> = {
   name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],

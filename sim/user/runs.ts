@@ -23,6 +23,7 @@ import {
   type MessageOf,
   ScopedContext,
 } from '../../src/runtime/index.ts'
+import { STEP_FAULT } from '../../src/workflows/parking.ts'
 import type { World } from '../engine/world/world.ts'
 import { sessionOf } from './endpoint.ts'
 import type { ExportedActor } from './exported.ts'
@@ -31,7 +32,7 @@ import { describeRun } from './story/describe-run.ts'
 import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
 import type { SimulationOptions } from './types.ts'
 import { frameLine } from './user-stack.ts'
-import { isWorkflow } from './workflows.ts'
+import { isWorkflow, type Mistake, mistakesOf } from './workflows.ts'
 
 /** A handler's run that may yet be committed. */
 interface Run {
@@ -41,6 +42,7 @@ interface Run {
   /** Those of the timers, messages and tasks that it has created. */
   readonly keys: readonly (readonly [key: string, step: string])[]
   readonly description: ReturnType<typeof describeRun> | undefined
+  readonly mistakes: readonly Mistake[]
   readonly onAdd: ReturnType<WatchRun> | undefined
 }
 
@@ -149,7 +151,9 @@ export class Runs {
       for (const task of result.record.lastSequence > record.lastSequence ? newTasks(actor) : [])
         keys.push([taskKey(invocation, task), 'task'])
     }
-    const made = { invocation, result, origin, keys, description, onAdd: watch?.(run, result) }
+    const mistakes = isWorkflow(definition) ? mistakesOf(run, result) : []
+    const onAdd = watch?.(run, result)
+    const made = { invocation, result, origin, keys, description, mistakes, onAdd }
     const name = nameOf(invocation)
     const isRefusedJoin = invocation.source === 'connect' && result.type === 'threw'
     const cannotRun = result.type === 'rejected' && result.code !== 'invalid'
@@ -289,9 +293,16 @@ export class Runs {
   }
 
   #check(run: Run): void {
-    const { result } = run
+    const { result, invocation } = run
+    for (const { option, ...mistake } of run.mistakes) {
+      const advice = `${mistake.advice} If this is intended, set allow: ['${option}'].`
+      if (!this.#options.allowed.includes(option))
+        this.#addViolation(option, invocation, { problem: mistake.problem, stack: '', advice })
+    }
     if (this.#options.allowed.includes('exceptions')) return
-    if (result.type === 'returned' && result.reported) this.#reportCaught(run, result.reported)
+    // A fake fails on purpose, and a handler's exception is reported where it is thrown.
+    const isCaught = result.type === 'returned' && result.reported?.name !== STEP_FAULT
+    if (isCaught && result.reported) this.#reportCaught(run, result.reported)
     const isUnexpected =
       result.type === 'rejected' || (result.type === 'threw' && result.code === undefined)
     if (!isUnexpected) return

@@ -10,7 +10,13 @@ import { withGuards } from './guards.ts'
 import { MAX_LATENCY_US } from './model/context.ts'
 import { checkOptions, invalidOptions, isRunnable, RUNNABLE, schedulesOf } from './options.ts'
 import { UserSuite } from './suite.ts'
-import type { ClientContext, ScenarioContext, ScenarioOptions, SimulationOptions } from './types.ts'
+import type {
+  Actors,
+  ClientContext,
+  ScenarioContext,
+  ScenarioOptions,
+  SimulationOptions,
+} from './types.ts'
 import { atCallSite, withStackOf } from './user-stack.ts'
 import { watched } from './watchdog.ts'
 
@@ -24,8 +30,8 @@ const WORKLOAD = workloadOf('c0')
  * it would in `simulate`, if `steps` waits for something that never comes, or if it does not await a call. The work of
  * actors that is pending when `steps` returns is dropped.
  */
-export async function scenario(
-  options: ScenarioOptions,
+export async function scenario<A extends Actors>(
+  options: ScenarioOptions<A>,
   steps: (context: ScenarioContext) => unknown,
 ): Promise<void> {
   const site = new Error()
@@ -42,7 +48,7 @@ export async function scenario(
     }
   }
   if (!isRunnable(steps)) throw withStackOf(site, invalidOptions(`steps must be ${RUNNABLE}`))
-  const simulation = atCallSite(site, () => simulationOf(options, workload))
+  const simulation = atCallSite(site, () => simulationOf(options as ScenarioOptions, workload))
   const base = schedulesOf(simulation)(1)
   const schedule = { ...base, workload: { ...base.workload, thinkTimeUs: 0 } }
   const createSuite = (sim: Simulation) => (suite = new ScenarioSuite(sim, simulation))

@@ -15,7 +15,7 @@ import { asCustom } from './generate.ts'
 import { hasNodes, invalidOptions, nameOf } from './options.ts'
 import { Progress } from './progress.ts'
 import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
-import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
+import type { Actors, SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { atCallSite, userFile, withStackOf } from './user-stack.ts'
 import { Vacuity } from './vacuity.ts'
 
@@ -45,9 +45,11 @@ export class SimulationFailure extends Error {
  * fails, with a `TypeError` if an option is invalid or no call of the workload succeeds, and with an `Error` if a
  * `sometimes` condition never holds.
  */
-export async function simulate<Shared = undefined>(
-  options: SimulationOptions<Shared> & SeedOptions,
-): Promise<SimulationResult> {
+export async function simulate<
+  Shared = undefined,
+  A extends Actors = Actors,
+  Old extends Actors = A,
+>(options: SimulationOptions<Shared, A, Old> & SeedOptions): Promise<SimulationResult> {
   const site = new Error()
   const { run, scheduleForSeed } = atCallSite(site, () => defineSimulation(options))
   const read = (file: string | undefined): Schedule | undefined =>

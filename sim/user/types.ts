@@ -1,7 +1,8 @@
 /** The types of a user's simulation. All durations are milliseconds of virtual time. */
 
-import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
-import type { EffectContext } from '../../src/actors/durable/effect.ts'
+import type { z } from 'zod'
+import type { DurableActor, EffectOf, StateOf } from '../../src/actors/durable/definition.ts'
+import type { Effect, EffectContext } from '../../src/actors/durable/effect.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
 import type { BrowserClient } from '../../src/client/browser/index.ts'
 import type { RowKey } from '../../src/core/durable/collection-keys.ts'
@@ -67,6 +68,20 @@ export interface FakeContext<Shared> extends EffectContext<string>, SimulatedSer
   readonly shared: Shared
 }
 
+export type Actors = readonly DurableActor[]
+
+type Named<E, Name> = E extends Effect ? (Name extends E['name'] ? E : never) : never
+type Awaitable<T> = T | Promise<T>
+
+/** By name, a function for each effect. They are unchecked if an actor's type does not tell the names. */
+export type Fakes<E extends Effect, Shared> = {
+  readonly [Name in E['name']]?: (
+    // biome-ignore lint/suspicious/noExplicitAny: no type is known
+    input: string extends E['name'] ? any : z.output<Named<E, Name>['input']>,
+    context: FakeContext<Shared>,
+  ) => string extends E['name'] ? unknown : Awaitable<z.input<Named<E, Name>['output']>>
+}
+
 export interface WorkloadContext<Shared> extends ClientContext {
   /** The number of this client, from 0. */
   readonly client: number
@@ -94,11 +109,15 @@ export interface CheckContext<Shared> extends ClientContext, InvariantContext<Sh
  * What to simulate. The functions run again for every seed, and many times while a failure is shrunk,
  * so they must keep their variables in `shared` and not outside.
  */
-export interface SimulationOptions<Shared = unknown> {
+export interface SimulationOptions<
+  Shared = unknown,
+  A extends Actors = Actors,
+  Old extends Actors = A,
+> {
   /** Shown in reports, and used in file names. Default: the kind of the first actor. */
   readonly name?: string
   /** The actors that every node loads. */
-  readonly actors: readonly DurableActor[]
+  readonly actors: A
   /**
    * `actor` runs the actors on a model of the cluster, and `cluster` on simulated nodes, hundreds of times slower.
    * Default: `actor`, unless `nodes` or `faults` needs nodes.
@@ -110,9 +129,18 @@ export interface SimulationOptions<Shared = unknown> {
    */
   readonly from?: string
   /** The code that runs `setup`. Each run replaces it with `actors` at some time, and may run both side by side. */
-  readonly upgrade?: { readonly from: readonly DurableActor[] }
-  /** What does not fail a run: dead letters, a handler's exceptions other than `ApplicationError`, or that all calls of a handler are invalid. */
-  readonly allow?: readonly ('dead-letters' | 'exceptions' | 'invalid-calls')[]
+  readonly upgrade?: { readonly from: Old }
+  /**
+   * What does not fail a run: dead letters, a handler's exceptions other than `ApplicationError`, that all calls of a handler
+   * are invalid, that a workflow completes with unread signals, or that it tries to do work after it has caught a cancellation.
+   */
+  readonly allow?: readonly (
+    | 'dead-letters'
+    | 'exceptions'
+    | 'invalid-calls'
+    | 'unread-signals'
+    | 'refused-steps'
+  )[]
   /** At the cluster level, from 1 to 7. Default: 3. */
   readonly nodes?: number
   /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
@@ -138,10 +166,7 @@ export interface SimulationOptions<Shared = unknown> {
    * By name, what runs instead of each effect's `run`, once `setup` has returned. A fake throws to fail its attempt,
    * but an `AssertionError`, a `TypeError` and the like fail the run. So does a wrong output, or a missing fake.
    */
-  readonly effects?: Readonly<
-    // biome-ignore lint/suspicious/noExplicitAny: a name does not tell the type of the input
-    Record<string, (input: any, context: FakeContext<NoInfer<Shared>>) => unknown>
-  >
+  readonly effects?: Fakes<EffectOf<(A | Old)[number]>, NoInfer<Shared>>
   /** Checked after `setup`, whenever a state or a row has changed or a fake has ended. One fails if it throws or returns false. */
   readonly invariants?: Readonly<
     Record<string, (context: InvariantContext<NoInfer<Shared>>) => unknown>
@@ -157,8 +182,8 @@ export interface SimulationOptions<Shared = unknown> {
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }
 
-export type ScenarioOptions = Pick<
-  SimulationOptions<undefined>,
+export type ScenarioOptions<A extends Actors = Actors> = Pick<
+  SimulationOptions<undefined, A>,
   'actors' | 'from' | 'effects' | 'allow'
 >
 

@@ -1,7 +1,10 @@
 /** What the simulator knows of the actors that `defineWorkflow` makes. */
 
+import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
+import { nameOf } from './states.ts'
+import { newEntries } from './story/describe-steps.ts'
 
 type Returned = Extract<InvocationResult, { type: 'returned' }>
 
@@ -10,6 +13,39 @@ export const isWorkflow = (definition: DurableActor | undefined): boolean =>
 
 export const isContinuation = ({ source, handler }: Invocation): boolean =>
   source === 'timer' && handler === 'proceed'
+
+/** What a workflow's handler has done that is seldom meant. */
+export interface Mistake {
+  readonly option: 'unread-signals' | 'refused-steps'
+  readonly problem: string
+  readonly advice: string
+}
+
+/** The steps that would have changed something. */
+const WORK = ['run', 'request', 'send', 'child']
+
+/** Call it before the run is settled. */
+export function mistakesOf(run: Parameters<Intercept>[0], result: InvocationResult): Mistake[] {
+  if (result.type !== 'returned') return []
+  const name = nameOf(run.invocation)
+  return newEntries(run, result.record).flatMap((entry): Mistake[] => {
+    if (entry.entry === 'refused' && entry.isRepeated && WORK.includes(entry.type)) {
+      const problem = `${name} has caught a cancellation, so its step "${entry.id}" was refused`
+      const advice =
+        'Put a compensation in flow.onFailure or flow.uninterruptible, or throw the cancellation again.'
+      return [{ option: 'refused-steps', problem, advice }]
+    }
+    // Their senders learn of a failure or a cancellation from the result.
+    if (
+      entry.entry !== 'unread' ||
+      JSON.parse(run.actor.state?.text ?? '{}').status !== 'completed'
+    )
+      return []
+    const problem = `${name} has completed, and has left unread: ${entry.message}`
+    const advice = 'Take such signals before the end, or reject them with accept.'
+    return [{ option: 'unread-signals', problem, advice }]
+  })
+}
 
 export function withoutExpiry(result: Returned): Returned {
   const timers = result.record.timers.filter(({ name }) => name !== 'expire')

@@ -6,63 +6,58 @@
  * sends nothing into a full outbox.
  */
 
-import {
-  type ApplicationError,
-  declareDurableActor,
-  parseJson,
-  strictJson,
-  z,
-} from 'plasma-cluster/actors'
-import { errorForUser, logConcealed } from './end-users.ts'
+import { declareDurableActor, parseJson, stringifyJson, z } from 'plasma-cluster/actors'
+import { extendLineage, type Origin } from './commands.ts'
 import { Execution } from './execution.ts'
-import { type Outcome, withoutStack } from './fiber.ts'
-import { append, type End, type Entry, lineOf, STEP_TYPES, type Start } from './journal.ts'
-import { answerWaiters, fitsMessage, isLargeOutcome, storeOutcome } from './outcome.ts'
+import { Faults } from './faults.ts'
+import { withoutStack } from './fiber.ts'
+import { valuesOf } from './indexes.ts'
+import { recordInput } from './inputs.ts'
+import {
+  append,
+  type End,
+  type Entry,
+  type Input,
+  lineOf,
+  STEP_TYPES,
+  type Start,
+} from './journal.ts'
+import { finish, outcomeToKeep } from './outcome.ts'
+import { errorOfBug, errorOfFault, park, RETRY, unpark } from './parking.ts'
+import type { Settings } from './settings.ts'
+import { Inbox, reportUnread } from './signals.ts'
 import { isLive, type RunContext, type RunState } from './state.ts'
-import type { RunOutcome } from './status.ts'
-import { StepError } from './step-error.ts'
+import type { RunOutcome, RunWait } from './status.ts'
 import type { OpenStep } from './step-table.ts'
-import type { WorkflowOptions } from './types.ts'
-import { describeIssue, shorten, sizeOf, store, summarize } from './values.ts'
+import { type Stored, sizeOf } from './values.ts'
 
 /** What a handler must have left for the largest step, which is a checkpoint. */
 const STEP_BUDGET = { rows: 400, bytes: 2_260_000 }
 const MAX_CANCELS = 32
 /** An input of 1 MiB in the journal, whose rows escape it again. */
 const MAX_INPUT_LINE_BYTES = 2_100_000
-/** A handler reads one signal of each name, and the tasks that it cancels. So only one of all those may be larger. */
-export const SMALL_BYTES = 65_536
-const MAX_MESSAGE_LENGTH = 1000
-const MAX_STACK_LENGTH = 1500
+/** A handler reads the tasks that it cancels, so only one of those may be larger. */
+const SMALL_BYTES = 65_536
 const SHOWN_STEPS = 10
 const SLOW_STEP_MS = 1000
-/** A parked run looks for new code after this share of the time that it has waited. */
-const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
 const REPLAY_BACKOFF_MS = 500
 const STALL = { firstMs: 10, maxMs: 10_000 }
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000
 
-export type Settings = WorkflowOptions & { readonly keepMs: number }
 /** `later`: the next thing needs another handler. `stalled`: it needs space in the outbox. */
 type Progress = 'acted' | 'later' | 'stalled' | 'idle'
-type StoredSignal = ReturnType<RunContext['collections']['signals']['range']>[number]
 
-/** Replaces the journal. `input` is the output of its schema. */
-export function beginJournal(
-  workflow: Settings,
-  state: RunState,
-  context: RunContext,
-  input: unknown,
-): void {
+export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)
+
+/** Begins a round. */
+export function beginJournal(state: RunState, context: RunContext, input: Input): void {
   const { journal } = context.collections
-  strictJson(input, 'input')
-  const time = state.journal !== '' && { atMs: context.nowMs }
-  const line = lineOf({ entry: 'input', ...time, ...store(workflow.input, input) })
+  const line = lineOf(input)
   if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
   append(journal, [line])
-  state.journal = (context.random() * 2 ** 53).toString(36)
+  state.journal = newId(context)
   // It may be from a discarded handler, which had the same random numbers.
   context.memory.value = undefined
 }
@@ -81,10 +76,11 @@ class Driver {
   readonly #state: RunState
   readonly #context: RunContext
   readonly #execution: Execution
+  readonly #inbox: Inbox
+  readonly #faults: Faults
   readonly #lines: string[] = []
-  /** The oldest signal of each name, or `taken`. */
-  readonly #signals = new Map<string, StoredSignal | 'taken'>()
-  readonly #cancelled = new Set<OpenStep>()
+  /** The steps whose tasks this handler has cancelled or withdrawn. */
+  readonly #released = new Set<OpenStep>()
   /** Of `#lines`, which are written at the end. */
   #lineBytes = 0
 
@@ -93,6 +89,8 @@ class Driver {
     this.#state = state
     this.#context = context
     this.#execution = Execution.recall(workflow, state, context)
+    this.#inbox = new Inbox(workflow, state, context)
+    this.#faults = new Faults(state, context, this.#execution.steps)
   }
 
   advance(entry: Entry | undefined): void {
@@ -100,10 +98,19 @@ class Driver {
     const { journal } = context.collections
     const isReplayed = execution.replay(journal, context.log) === 'done'
     context.memory.bytes = execution.bytes
-    this.#readAhead()
-    if (isReplayed && entry === undefined) this.#cancelTasks()
-    if (context.hasMissedRows) return
-    if (!isReplayed) {
+    // A put reads the row that it replaces.
+    journal.range({ from: journal.count(), limit: 1 })
+    // Without a view, an index may have to wait for the code to publish one.
+    if (!isReplayed || !this.#workflow.view || this.#state.view !== undefined)
+      this.#haltOnError(() => this.#checkIndexes())
+    if (isReplayed && entry === undefined) this.#haltOnError(() => this.#handleTasks())
+    this.#faults.readAhead()
+    if (context.hasMissedRows) {
+      // What it has thrown may be due to that.
+      if (execution.failure !== undefined) context.memory.value = undefined
+      return
+    }
+    if (!isReplayed && execution.failure === undefined) {
       if (entry !== undefined) append(journal, [lineOf(entry)])
       this.#continueReplay()
       return
@@ -112,14 +119,27 @@ class Driver {
     // The memory is invalid if this handler throws before it has written what it applies.
     execution.reader.row = Infinity
     if (entry?.entry === 'end') this.#noteIfSlow(entry)
-    if (entry !== undefined) this.#record(entry)
-    try {
-      this.#proceed()
-    } catch (error) {
-      this.#park(error as Error)
-    }
+    for (const each of entry ? [entry] : this.#faults.ends) this.#record(each)
+    this.#proceedOrPark()
     append(journal, this.#lines)
     execution.reader.row = journal.count()
+  }
+
+  #haltOnError(work: () => void): void {
+    try {
+      if (this.#execution.failure === undefined) work()
+    } catch (error) {
+      this.#execution.halt(error)
+    }
+  }
+
+  /** An index that throws would fail every handler of the run. */
+  #checkIndexes(): void {
+    const [workflow, state, execution] = [this.#workflow, this.#state, this.#execution]
+    if (workflow.indexes === undefined || state.forced !== undefined) return
+    const indexed = `${state.journal} ${stringifyJson(state.view)}`
+    if (execution.indexed !== indexed) valuesOf(workflow, state, this.#context)
+    if (!this.#context.hasMissedRows) execution.indexed = indexed
   }
 
   #noteIfSlow({ id, atMs }: End): void {
@@ -138,82 +158,81 @@ class Driver {
     this.#context.setTimer('proceed', isLost ? backoffMs * this.#context.random() : 0)
   }
 
-  #readAhead(): void {
-    const { journal, signals } = this.#context.collections
-    // A put reads the row that it replaces.
-    journal.range({ from: journal.count(), limit: 1 })
-    for (const name of signals.count() > 0 ? Object.keys(this.#workflow.signals ?? {}) : []) {
-      const [oldest] = signals.range({ prefix: [name], limit: 1 })
-      if (oldest !== undefined) this.#signals.set(name, oldest)
-    }
-  }
-
-  /** This reads the tasks' rows too. */
-  #cancelTasks(): void {
-    const { steps, failure } = this.#execution
-    for (const step of failure ? [] : steps.todo.values().take(MAX_CANCELS)) {
+  /** Cancels, withdraws and repeats tasks. That reads their rows, and does not advance the code. */
+  #handleTasks(): void {
+    const context = this.#context
+    for (const step of this.#execution.steps.todo.values().take(MAX_CANCELS)) {
       const task = pendingTask(step)
       if (task === undefined) continue
-      this.#context.cancel(task)
-      this.#cancelled.add(step)
-      if (step.start?.isLarge) return
+      if (step.waiter === undefined) context.cancel(task)
+      else if (this.#obstacleTo(step)) break
+      else if (!this.#faults.isIdle(task)) step.command?.withdraw?.(context, task)
+      this.#released.add(step)
+      if (step.start?.isLarge) break
+    }
+    this.#faults.review({
+      hasSpaceFor: () => !this.#obstacleTo(undefined) && context.budget.messageBytes > 0,
+      repeat: (step, repeats) => this.#beginWork(step, repeats),
+    })
+  }
+
+  /** What keeps this handler from doing more, or from doing this step's work. */
+  #obstacleTo(step: OpenStep | undefined): 'later' | 'stalled' | undefined {
+    const { write, messageBytes } = this.#context.budget
+    if (write.rows < STEP_BUDGET.rows || write.bytes - this.#lineBytes < STEP_BUDGET.bytes)
+      return 'later'
+    return step && sends(step) && messageBytes === 0 ? 'stalled' : undefined
+  }
+
+  #proceedOrPark(): void {
+    try {
+      this.#proceed()
+    } catch (error) {
+      park(this.#workflow, this.#state, this.#context, errorOfBug(error as Error))
+      Object.assign(this.#state, { waitingFor: [], waits: [] })
     }
   }
 
   /** Throws what parks the run. */
   #proceed(): void {
-    const [state, context, execution] = [this.#state, this.#context, this.#execution]
+    const [workflow, state, context] = [this.#workflow, this.#state, this.#context]
+    const execution = this.#execution
     let progress = this.#act()
     while (progress === 'acted') progress = this.#act()
+    if (progress === 'idle' && this.#faults.needsReview)
+      progress = context.budget.messageBytes === 0 ? 'stalled' : 'later'
+    this.#storeView()
     const ending = progress === 'idle' ? execution.ending : undefined
-    const outcome = ending && 'ok' in ending ? this.#outcomeToKeep(ending) : undefined
-    if (outcome === 'stalled') progress = outcome
     const isCheckpoint = ending !== undefined && 'checkpoint' in ending
-    if (isCheckpoint) this.#checkpoint(ending.checkpoint)
-    if (state.status === 'parked') this.#unpark(isCheckpoint)
-    const waiting = execution.steps.waitingFor(SHOWN_STEPS)
-    state.waitingFor = waiting.map(({ id }) => id)
-    state.sinceMs = waiting.map(({ start }) => start?.atMs ?? context.nowMs)
-    if (progress === 'idle') this.#setWakeUp()
-    if (this.#lines.length > 0) execution.stalls = 0
-    if (progress === 'later') context.setTimer('proceed', 0)
-    if (progress === 'stalled')
-      context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
+    if (isCheckpoint) this.#checkpoint(ending.checkpoint as Stored)
+    this.#checkIndexes()
+    const outcome = ending && 'ok' in ending ? outcomeToKeep(ending, state, context) : undefined
+    const fault = this.#faults.current
+    if (fault !== undefined) park(workflow, state, context, errorOfFault(fault))
+    else if (state.status === 'parked') {
+      const note = unpark(state, context)
+      if (!isCheckpoint) this.#record(note)
+    }
+    this.#storeWaits()
+    this.#scheduleNext(outcome === 'stalled' ? outcome : progress)
     if (typeof outcome === 'object') this.#finish(outcome)
-  }
-
-  /** Throws if it cannot be stored. */
-  #outcomeToKeep(ending: Outcome): RunOutcome | 'stalled' {
-    const ended = ending.ok
-      ? { status: 'completed', value: ending.value }
-      : failureOf(ending.error as ApplicationError)
-    const outcome = parseJson(strictJson(ended, 'result')) as RunOutcome
-    if (!isLargeOutcome(outcome)) return outcome
-    const { messageBytes } = this.#context.budget
-    if (messageBytes === 0) return 'stalled'
-    if (outcome.status === 'completed' && fitsMessage(outcome, messageBytes)) return outcome
-    const limit = outcome.status === 'completed' ? messageBytes : SMALL_BYTES
-    const text = `the result exceeds about ${limit} bytes; store it, and return a reference`
-    throw withoutStack(new RangeError(text))
   }
 
   /** Does the next thing that the code waits for. */
   #act(): Progress {
-    const { steps, failure } = this.#execution
+    const { steps, failure, refusal } = this.#execution
     if (failure !== undefined) throw failure
-    const { write, messageBytes } = this.#context.budget
-    if (write.rows < STEP_BUDGET.rows || write.bytes - this.#lineBytes < STEP_BUDGET.bytes)
-      return 'later'
-    const [step] = steps.todo
-    if (step === undefined) return this.#endFirstWait()
-    if (pendingTask(step) !== undefined && !this.#cancelled.has(step)) return 'later'
-    if (sends(step) && messageBytes === 0) return 'stalled'
-    try {
-      if (step.start === undefined) this.#begin(step)
-      else this.#stop(step.start)
-    } catch (error) {
-      throw withoutStack(new TypeError(`step "${step.id}": ${(error as Error)?.message}`))
-    }
+    const [step] = refusal ? [] : steps.todo
+    const isReleased = step !== undefined && this.#released.has(step)
+    const obstacle = this.#obstacleTo(isReleased && step.waiter ? undefined : step)
+    if (obstacle !== undefined) return obstacle
+    const atMs = this.#context.nowMs
+    if (refusal !== undefined) this.#record({ entry: 'refused', atMs, ...refusal })
+    else if (step === undefined) return this.#endFirstWait()
+    else if (step.start === undefined) this.#begin(step)
+    else if (pendingTask(step) !== undefined && !isReleased) return 'later'
+    else if (step.waiter !== undefined) this.#record({ entry: 'withdraw', id: step.id, atMs })
+    else this.#stop(step.start)
     return 'acted'
   }
 
@@ -221,13 +240,32 @@ class Driver {
     const { id, command } = step as Required<OpenStep>
     const { type, target, input } = command
     const atMs = this.#context.nowMs
-    const begun = command.begin(this.#context, [this.#state.journal, id])
-    const start = { entry: 'start', id, atMs, type, target, input: summarize(input) } as const
-    const isLarge = type === 'run' && sizeOf(input) > SMALL_BYTES
+    const begun = this.#beginWork(step)
+    const start = { entry: 'start', id, atMs, type, target, ...recordInput(input) } as const
+    const isLarge = type === 'run' && start.digest !== undefined && sizeOf(input) > SMALL_BYTES
     if ('value' in begun) {
       this.#record(start)
       this.#record({ entry: 'end', id, atMs, value: begun.value })
     } else this.#record({ ...start, ...begun, ...(isLarge && { isLarge }) })
+  }
+
+  #beginWork(step: OpenStep, repeats?: Origin['repeats']) {
+    const { id, command, waiter } = step as Required<OpenStep>
+    const { journal, isLegacy } = this.#state
+    const { lineage, isCompensating } = this.#execution
+    const { self, nowMs } = this.#context
+    try {
+      return command.begin(this.#context, {
+        data: [journal, id, isCompensating ? 'undo' : 'step'],
+        repeats,
+        startMs: step.start?.atMs ?? nowMs,
+        get lineage() {
+          return isLegacy ? undefined : extendLineage(lineage, self, waiter?.places ?? [])
+        },
+      })
+    } catch (error) {
+      throw withoutStack(new TypeError(`step "${id}": ${(error as Error)?.message}`))
+    }
   }
 
   #stop({ id, onStop }: Start): void {
@@ -243,27 +281,14 @@ class Driver {
   #endFirstWait(): Progress {
     const { waits } = this.#execution.steps
     const atMs = this.#context.nowMs
-    let oldest: (StoredSignal & { id: string }) | undefined
-    for (const [name, signal] of this.#signals) {
-      const id = waits.firstFor(name)?.id
-      if (id === undefined) continue
-      if (signal === 'taken') return 'later'
-      if (signal.key[1] < (oldest?.key[1] ?? Infinity)) oldest = { ...signal, id }
-    }
+    const signal = this.#inbox.next(waits)
+    if (signal === 'unknown') return 'later'
     const { id = '', dueMs = Infinity } = waits.firstSleep ?? {}
-    if (dueMs <= Math.min(atMs, oldest?.value.atMs ?? atMs))
+    if (dueMs <= atMs && dueMs < (signal?.value.atMs ?? Infinity))
       this.#record({ entry: 'end', id, atMs })
-    else if (oldest !== undefined) this.#take(oldest.id, oldest)
+    else if (signal !== undefined) this.#record(this.#inbox.take(signal))
     else return 'idle'
     return 'acted'
-  }
-
-  #take(id: string, { key, value }: StoredSignal): void {
-    const { collections, nowMs } = this.#context
-    collections.signals.delete(key)
-    this.#signals.set(key[0], 'taken')
-    if (collections.signals.count() === 0) this.#signals.clear()
-    this.#record({ entry: 'end', id, ...value, atMs: nowMs })
   }
 
   /** The code gets the entry as a replay would read it. */
@@ -281,86 +306,60 @@ class Driver {
     if (start) this.#context.traceStep(`step ${id}`, { startMs: start.atMs, error: error?.message })
   }
 
-  #setWakeUp(): void {
-    const context = this.#context
-    const dueMs = this.#execution.steps.waits.firstSleep?.dueMs
+  #storeView(): void {
+    const { view } = this.#execution
+    if (view !== undefined && view !== stringifyJson(this.#state.view))
+      this.#state.view = parseJson(view)
+  }
+
+  #storeWaits(): void {
+    const state = this.#state
+    const { steps } = this.#execution
+    const { nowMs } = this.#context
+    const waits = steps.waitingFor(SHOWN_STEPS).map(({ id: step, command, start }): RunWait => {
+      const { type = '', target } = command ?? {}
+      const old = type === 'limit' ? state.waits.find((each) => each.step === step) : undefined
+      const heldBy = old?.heldBy?.map((holder) => ({ ...holder }))
+      return { step, type, target, sinceMs: start?.atMs ?? nowMs, dueMs: start?.dueMs, heldBy }
+    })
+    state.waitingFor = waits.map(({ step }) => step)
+    state.waits = waits
+    state.steps = waits.length > 0 ? steps.names.list(nowMs) : undefined
+  }
+
+  #scheduleNext(progress: Progress): void {
+    const [context, execution] = [this.#context, this.#execution]
+    if (this.#lines.length > 0) execution.stalls = 0
+    if (progress === 'later') context.setTimer('proceed', 0)
+    if (progress === 'stalled')
+      context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
+    if (progress !== 'idle') return
+    const dueMs = execution.steps.waits.firstSleep?.dueMs
     if (dueMs === undefined) context.cancelTimer('wake')
     else context.setTimer('wake', Math.min(dueMs - context.nowMs, 50 * YEAR_MS))
   }
 
-  #checkpoint(input: unknown): void {
-    const { data, error } = this.#workflow.input.safeParse(input)
-    if (error) throw withoutStack(new TypeError(`step "checkpoint": ${describeIssue(error)}`))
-    beginJournal(this.#workflow, this.#state, this.#context, data)
+  #checkpoint(input: Stored): void {
+    const { lineage, dueCancellation: message } = this.#execution
+    const atMs = this.#context.nowMs
+    beginJournal(this.#state, this.#context, { entry: 'input', atMs, ...input, lineage })
     this.#lines.length = 0
-    const message = this.#execution.dueCancellation
     if (message === undefined) this.#state.isCancelled = undefined
     else this.#lines.push(lineOf({ entry: 'cancel', message }))
     this.#context.setTimer('proceed', 0)
   }
 
   #finish(outcome: RunOutcome): void {
-    const context = this.#context
-    const end = storeOutcome(this.#state, outcome, context)
-    this.#state.endedMs = context.nowMs
-    Object.assign(context.memory, { value: undefined, bytes: 0 })
-    if (outcome.status === 'completed' || !this.#workflow.authorize) context.emit('ended', end)
-    else {
-      // End users may subscribe too.
-      context.emit('ended', {
-        ...outcome,
-        error: errorForUser(this.#state, context.self),
-      } as RunOutcome)
-      logConcealed(this.#state, context)
-    }
-    context.collections.signals.clear()
-    answerWaiters(this.#state, context)
-    context.setTimer('expire', this.#workflow.keepMs)
-  }
-
-  #park(error: Error): void {
-    const [state, context] = [this.#state, this.#context]
-    const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
-    const stack = userFrames(error)
-    const isNew = state.error?.message !== message
-    if (isNew)
-      context.reportError(Object.assign(new Error(`the run is parked by ${message}`), { stack }))
-    state.status = 'parked'
-    state.error = { message, stack }
-    if (isNew && this.#workflow.authorize) logConcealed(state, context)
-    state.waitingFor = []
-    state.parkedMs ??= context.nowMs
-    const delayMs = RETRY.share * (context.nowMs - state.parkedMs)
-    context.setTimer('retry-parked', Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs)))
-  }
-
-  #unpark(isNewJournal: boolean): void {
-    const [state, context] = [this.#state, this.#context]
-    const { parkedMs: atMs = 0, error: { message = '' } = {} } = state
-    if (!isNewJournal) this.#record({ entry: 'parked', atMs, endedMs: context.nowMs, message })
-    Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
-    context.cancelTimer('retry-parked')
+    const note = reportUnread(this.#state, this.#context)
+    if (note !== undefined) this.#record(note)
+    finish(this.#workflow, this.#state, this.#context, outcome)
   }
 }
 
-const sends = ({ start, command }: OpenStep): boolean =>
-  start ? start.onStop !== undefined : command !== undefined && STEP_TYPES[command.type].sends
+function sends({ start, command, waiter }: OpenStep): boolean {
+  if (start === undefined) return command !== undefined && STEP_TYPES[command.type].sends
+  return waiter !== undefined || start.onStop !== undefined
+}
 
 const pendingTask = ({ start, end }: OpenStep): number | undefined =>
   end === undefined ? start?.task : undefined
-
-function failureOf(thrown: ApplicationError): RunOutcome {
-  const { code, data } = thrown
-  const error = { code, message: shorten(thrown.message, MAX_MESSAGE_LENGTH), data }
-  if (!(thrown instanceof StepError)) return { status: 'failed', error }
-  const { step, reason, isUndetermined } = thrown
-  const status = reason === 'cancelled' ? reason : 'failed'
-  return { status, error: { ...error, step: step || undefined, isUndetermined } }
-}
-
-function userFrames(error: Error): string {
-  const frames = `${error?.stack}`.split('\n').filter((line) => /^ {4}at /.test(line))
-  const end = frames.findIndex((line) => /RunFlow\.main|#advance|#proceed/.test(line))
-  const own = frames.slice(0, end < 0 ? undefined : end)
-  return shorten(own.filter((line) => /\d\)?$/.test(line)).join('\n'), MAX_STACK_LENGTH)
-}

@@ -3,6 +3,7 @@
 import type { Operation } from 'plasma-cluster/actors'
 import type { RunContext, RunState } from './state.ts'
 import type { RunError } from './status.ts'
+import type { StartOptions } from './types.ts'
 import { hashOf } from './values.ts'
 
 type Run = Pick<RunState, 'status' | 'error' | 'startedMs'>
@@ -10,26 +11,50 @@ type Run = Pick<RunState, 'status' | 'error' | 'startedMs'>
 /** The codes of a step that has failed without an `ApplicationError`. */
 const UNEXPECTED = ['threw', 'invalid-output']
 
-/** Force skips the compensations, and steps have the inputs and results of effects. */
-function needsPrincipal(operation: Operation): boolean {
-  if (operation.type !== 'call') return false
-  if (operation.name === 'cancel') return Object(operation.input).force === true
-  return operation.name === 'resume' || operation.name === 'steps'
+interface Request {
+  readonly user: { readonly id: string }
+  readonly state: object
+  readonly operation: Operation
 }
 
-/** `result` tells nothing that `status` does not. */
-const STATUS: Operation = { type: 'call', name: 'status', input: undefined }
+type Authorize = (request: Request) => boolean
 
-const isResult = (operation: Operation): boolean =>
-  operation.type === 'call' && operation.name === 'result'
-
-type Authorize = (request: { readonly operation: Operation }) => boolean
+const callOf = (name: string, input?: unknown): Operation => ({ type: 'call', name, input })
 
 export const forEndUsers =
   (authorize: Authorize): Authorize =>
-  (request) =>
-    !needsPrincipal(request.operation) &&
-    authorize(isResult(request.operation) ? { ...request, operation: STATUS } : request)
+  (request) => {
+    const { operation } = request
+    if (operation.type !== 'call') return authorize(request)
+    const { name, input } = operation
+    // Force skips the compensations, and steps have the inputs and results of effects.
+    if (name === 'resume' || name === 'steps') return false
+    if (name === 'cancel' && Object(input).force === true) return false
+    // It tells nothing that `status` does not.
+    if (name === 'result') return authorize(withOperation(request, callOf('status')))
+    return name === 'startWith'
+      ? mayStartWith(authorize, request, Object(input))
+      : authorize(request)
+  }
+
+const withOperation = (request: Request, operation: Operation, state = request.state): Request => ({
+  ...request,
+  operation,
+  state,
+})
+
+/** As the start, and then as the signal to a run of this user. */
+function mayStartWith(authorize: Authorize, request: Request, options: StartOptions): boolean {
+  const { input, reuse = 'never', signal } = options
+  // It would let a user do again what a key is meant to allow once.
+  if (reuse !== 'never') return false
+  if (authorize(withOperation(request, callOf('start', input))) !== true) return false
+  if (signal === undefined) return true
+  const { name, value } = Object(signal)
+  const isNew = Object(request.state).status === 'none'
+  const state = isNew ? { status: 'running', startedBy: request.user.id } : request.state
+  return typeof name === 'string' && authorize(withOperation(request, callOf(name, value), state))
+}
 
 const isUnexpected = ({ status, error }: Run): boolean =>
   status === 'parked' || UNEXPECTED.includes(error?.code ?? '')
@@ -40,10 +65,15 @@ const errorIdOf = ({ startedMs }: Run, { kind, key }: RunContext['self']): strin
 /** The run's error as an end user gets it. */
 export function errorForUser(run: Run, self: RunContext['self']): RunError | undefined {
   if (run.error === undefined) return undefined
-  const { step: _, stack: __, ...error } = run.error
+  const { message, code, data, isUndetermined } = run.error
+  const error = { message, code, data, isUndetermined }
   if (!isUnexpected(run)) return error
   return { ...error, message: `an unexpected error has occurred (ID ${errorIdOf(run, self)})` }
 }
+
+/** The message of an error in the reply to an end user's signal. */
+export const replyForUser = ({ code, message }: { code: string; message: string }): string =>
+  UNEXPECTED.includes(code) ? 'an unexpected error has occurred' : message
 
 /** Lets an operator find the exception behind that ID. */
 export function logConcealed(run: Run, { self, log }: RunContext): void {

@@ -3,19 +3,26 @@
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
-import { type Entry, JournalReader, type JournalRows } from './journal.ts'
+import {
+  type Entry,
+  type Input,
+  JournalReader,
+  type JournalRows,
+  type Lineage,
+  type Refusal,
+} from './journal.ts'
+import type { Settings } from './settings.ts'
 import type { RunState } from './state.ts'
 import { StepError } from './step-error.ts'
 import { StepTable } from './step-table.ts'
-import type { WorkflowOptions } from './types.ts'
-import { load, type Stored } from './values.ts'
+import { load } from './values.ts'
 
 /** The characters that one handler replays: about 500 small steps. */
 const SLICE_LENGTH = 100_000
 /** For estimates of memory. Code that has seen many values has probably dropped most of them. */
 const [BASE_BYTES, STEP_BYTES, MAX_BYTES] = [6144, 2048, 4 * 1024 * 1024]
 
-type Identity = Pick<RunState, 'journal' | 'forced'>
+type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'isLegacy'>
 
 export class Execution {
   readonly reader = new JournalReader()
@@ -24,18 +31,22 @@ export class Execution {
   ending: Ending | undefined
   /** The handlers in a row that have found the outbox full. */
   stalls = 0
-  readonly #workflow: WorkflowOptions
+  /** The round and the view for which the indexes are known to work. */
+  indexed: string | undefined
+  lineage: Lineage | undefined
+  readonly #workflow: Settings
   readonly #key: string
   readonly #identity: Identity
-  readonly #scheduler = new Scheduler()
+  readonly #scheduler: Scheduler
   #root: Fiber | undefined
+  #flow: RunFlow | undefined
   /** Set while the code runs for the first time. */
   #log: Logger | undefined
 
   /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
   static recall(
-    workflow: WorkflowOptions,
-    { journal, forced }: Identity,
+    workflow: Settings,
+    { id, journal, forced, isLegacy }: Identity,
     context: { self: { key: string }; memory: ActorMemory; collections: { journal: JournalRows } },
   ): Execution {
     const kept = context.memory.value
@@ -45,20 +56,35 @@ export class Execution {
       kept.#identity.forced === forced &&
       kept.reader.row <= context.collections.journal.count()
     if (isCurrent) return kept
-    const execution = new Execution(workflow, context.self.key, { journal, forced })
+    const execution = new Execution(workflow, context.self.key, { id, journal, forced, isLegacy })
     context.memory.value = execution
     return execution
   }
 
-  private constructor(workflow: WorkflowOptions, key: string, identity: Identity) {
+  private constructor(workflow: Settings, key: string, identity: Identity) {
     this.#workflow = workflow
     this.#key = key
     this.#identity = identity
+    this.#scheduler = new Scheduler(identity.isLegacy === true)
     this.steps = new StepTable(this.#scheduler, workflow)
   }
 
   get failure(): Error | undefined {
     return this.#scheduler.failure
+  }
+
+  /** The first that the journal lacks. */
+  get refusal(): Refusal | undefined {
+    return this.#scheduler.refusals[0]
+  }
+
+  get isCompensating(): boolean {
+    return this.#scheduler.isCompensating
+  }
+
+  /** The JSON text that the code has last published in this round. */
+  get view(): string | undefined {
+    return this.#flow?.view
   }
 
   /** The message of a cancellation that the code has not seen. */
@@ -68,6 +94,10 @@ export class Execution {
 
   get bytes(): number {
     return Math.min(MAX_BYTES, BASE_BYTES + STEP_BYTES * this.steps.size + this.reader.length)
+  }
+
+  halt(error: unknown): void {
+    this.#scheduler.halt(error)
   }
 
   /** Applies a slice of the rows. A rerun of a handler ends at the same place, so it needs few loads. */
@@ -106,22 +136,25 @@ export class Execution {
     else if (entry.entry === 'start') this.steps.onStart(entry)
     else if (entry.entry === 'end') this.steps.onEnd(entry)
     else if (entry.entry === 'stop') this.steps.onStop(entry.id)
+    else if (entry.entry === 'withdraw') this.steps.onWithdraw(entry.id)
+    else if (entry.entry === 'refused') this.#scheduler.refusals.shift()
     else if (entry.entry === 'cancel') {
       // It would hide a new step, by interrupting it.
       this.steps.verifyOrder()
       this.#root?.cancel(entry.message)
-    } else if (entry.entry !== 'parked') {
+    } else if (entry.entry !== 'parked' && entry.entry !== 'unread') {
       const problem = `the journal has the unknown entry ${JSON.stringify(entry satisfies never)}`
       this.steps.mismatch(problem, 'deploy with the release that has written it')
     }
   }
 
-  #begin(input: Stored): void {
+  #begin(input: Input): void {
     const end = (ending: Ending): void => {
       this.ending = ending
       this.steps.onCodeEnded()
     }
-    const { forced: message } = this.#identity
+    const { forced: message, id, journal } = this.#identity
+    this.lineage = input.lineage
     if (message !== undefined) {
       const error = new StepError('', { reason: 'cancelled', message, isUndetermined: true })
       end({ ok: false, error })
@@ -133,8 +166,8 @@ export class Execution {
     const at = (level: keyof Logger) => (message: string, fields?: object) =>
       this.#log?.[level](message, fields)
     const log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
-    const run = { key: this.#key, log }
-    const flow = new RunFlow(this.#workflow, run, this.#scheduler, this.steps, end)
-    this.#root = new Fiber(this.#scheduler, '', flow.main(value), end)
+    const run = { workflow: this.#workflow, key: this.#key, id, journal, log }
+    this.#flow = new RunFlow(run, this.#scheduler, this.steps, end)
+    this.#root = new Fiber(this.#scheduler, '', this.#flow.main(value), end)
   }
 }

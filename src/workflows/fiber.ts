@@ -1,5 +1,7 @@
 /** Runs the generators of one run, one at a time, in the order in which they were resumed. */
 
+import { causesOf } from 'plasma-cluster/actors'
+import type { Refusal } from './journal.ts'
 import { isExpected, StepError } from './step-error.ts'
 
 export type Outcome =
@@ -18,8 +20,17 @@ export class Scheduler {
   readonly unused = new Map<object, string>()
   /** A bug, or a journal that does not fit. No generator is resumed or closed after it. */
   failure: Error | undefined
+  /** Those that the journal lacks. */
+  readonly refusals: Refusal[] = []
+  /** The run's function has ended, and its compensations run. */
+  isCompensating = false
+  readonly isLegacy: boolean
   #current: Fiber | undefined
   readonly #ready: [Fiber, Outcome][] = []
+
+  constructor(isLegacy: boolean) {
+    this.isLegacy = isLegacy
+  }
 
   get current(): Fiber {
     if (this.#current === undefined) throw new TypeError('a flow works only within its own run')
@@ -27,7 +38,7 @@ export class Scheduler {
   }
 
   halt(error: unknown): Error {
-    this.failure ??= error instanceof Error ? error : new Error(`it threw ${describe(error)}`)
+    this.failure ??= error instanceof Error ? error : asError(error)
     return this.failure
   }
 
@@ -71,8 +82,8 @@ export class Scheduler {
   }
 }
 
-const describe = (thrown: unknown): string =>
-  typeof thrown === 'object' ? 'an object that is not an Error' : String(thrown)
+const asError = (thrown: unknown): Error =>
+  withoutStack(new Error(`it threw ${causesOf(thrown)[0]?.message}`, { cause: thrown }))
 
 /** For an error that no line of the user's code has thrown. */
 export const withoutStack = (error: Error): Error => Object.assign(error, { stack: '' })
@@ -87,11 +98,15 @@ export class Fiber {
   shields = 0
   /** It is one step in a race. No other step can take its ID, and no code could use its late result. */
   isLoneRacer = false
+  /** Hashes of the limiters' keys at which it, or a branch around it, has a place. */
+  places: readonly string[] = []
+  /** How often it has been thrown its cancellation. */
+  interruptions = 0
   /** Interrupts what it waits for. */
   onCancel: (() => void) | undefined
   readonly #scheduler: Scheduler
   readonly #counts = new Map<string, number>()
-  #cancellation: { readonly message: string; isThrown: boolean } | undefined
+  #cancellation: string | undefined
 
   constructor(scheduler: Scheduler, path: string, steps: Steps, onEnd: Fiber['onEnd']) {
     this.#scheduler = scheduler
@@ -101,19 +116,21 @@ export class Fiber {
     this.resume({ ok: true, value: undefined })
   }
 
-  /** The message of a cancellation that the next wait must throw. */
+  /** The message of a cancellation that the next step must throw. */
   get dueCancellation(): string | undefined {
-    return this.shields > 0 || this.wasInterrupted ? undefined : this.#cancellation?.message
+    const isSpent = this.#scheduler.isLegacy && this.interruptions > 0
+    return this.shields > 0 || isSpent ? undefined : this.#cancellation
   }
 
-  get wasInterrupted(): boolean {
-    return this.#cancellation?.isThrown === true
+  /** What `nextId` would return. */
+  peekId(name: string): string {
+    const count = (this.#counts.get(name) ?? 0) + 1
+    return `${this.path}${escapeName(name)}${count > 1 ? `#${count}` : ''}`
   }
 
   nextId(name: string): string {
-    const count = (this.#counts.get(name) ?? 0) + 1
-    this.#counts.set(name, count)
-    const id = `${this.path}${escapeName(name)}${count > 1 ? `#${count}` : ''}`
+    const id = this.peekId(name)
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
     if (id.length <= MAX_ID_LENGTH) return id
     const problem = `the ID of step "${id.slice(0, 80)}…" exceeds ${MAX_ID_LENGTH} characters`
     throw this.#scheduler.halt(new RangeError(`${problem}; use shorter names, or nest less`))
@@ -124,22 +141,17 @@ export class Fiber {
     this.#scheduler.enqueue(this, outcome)
   }
 
-  /** Only the first counts, so that the fiber can compensate. */
   cancel(message: string): void {
     if (this.#cancellation !== undefined) return
-    this.#cancellation = { message, isThrown: false }
+    this.#cancellation = message
     if (this.shields === 0) this.onCancel?.()
   }
 
   /** Returns the error for the cancellation that is due. */
-  takeCancellation(step: string, isUndetermined: boolean): StepError {
-    const message = this.dueCancellation ?? ''
-    this.#cancellation = { message, isThrown: true }
+  interrupt(step: string, isUndetermined: boolean): StepError {
+    const message = this.#cancellation ?? ''
+    this.interruptions++
     return new StepError(step, { reason: 'cancelled', message, isUndetermined })
-  }
-
-  throwIfCancelled(name: string): void {
-    if (this.dueCancellation !== undefined) throw this.takeCancellation(this.path + name, false)
   }
 }
 

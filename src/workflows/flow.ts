@@ -1,53 +1,82 @@
 /** The `flow` that a workflow's function gets. Each of its steps becomes a command, or a group of branches. */
 
+import { type Effect, type Logger, stringifyJson, type z } from 'plasma-cluster/actors'
 import {
-  type DurableContext,
-  type Effect,
-  type Logger,
-  parseJson,
-  strictJson,
-} from 'plasma-cluster/actors'
+  type Call,
+  type Command,
+  childCommand,
+  childKey,
+  effectCommand,
+  hashOfActor,
+  immediate,
+  limitCommand,
+  replyCommand,
+  requestCommand,
+  resultCommand,
+  sendCommand,
+} from './commands.ts'
 import { type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import { Group, type GroupOptions } from './group.ts'
-import { STEP_TYPES, type StepType } from './journal.ts'
+import { STEP_TYPES } from './journal.ts'
 import type { Limiter } from './limiter.ts'
-import { ON_REPLY, ON_RUN, onEffect } from './state.ts'
+import type { Settings } from './settings.ts'
 import { isExpected, StepError } from './step-error.ts'
-import type { Command, OpenStep, StepTable } from './step-table.ts'
-import type { Branch, Branches, Flow, Receiver, Step, Workflow, WorkflowOptions } from './types.ts'
+import type { OpenStep, StepTable } from './step-table.ts'
+import type { Branch, Branches, Flow, Receiver, Step, Workflow } from './types.ts'
+import { byteLength, copyJson, describeIssue, store } from './values.ts'
 
 /** How the function has ended, or the input with which it starts again. */
 export type Ending = Outcome | { readonly checkpoint: unknown }
 
-type Methods = Record<string, (input?: unknown) => number>
+interface Run extends Pick<Flow, 'key' | 'id' | 'log'> {
+  readonly workflow: Settings
+  readonly journal: string
+}
+
 type SleepArguments = [ms: number] | [name: string, ms: number]
 type Concurrency = { readonly concurrency?: number }
+type GroupOf = Omit<GroupOptions, 'id'> & { readonly name: string; readonly type: string }
+
+/** A branch that has been thrown its cancellation so often is not going to end. */
+const MAX_INTERRUPTIONS = 100
+/** Every commit of the run writes it. */
+const MAX_VIEW_BYTES = 32 * 1024
 
 /** `Flow` has the types and the documentation. */
 export class RunFlow implements Record<keyof Flow, unknown> {
   readonly key: string
+  readonly id: string
   readonly log: Logger
-  readonly #workflow: WorkflowOptions
+  /** The JSON text that was last published. */
+  view: string | undefined
+  readonly #workflow: Settings
+  readonly #journal: string
   readonly #scheduler: Scheduler
   readonly #table: StepTable
   readonly #onCheckpoint: (ending: Ending) => void
   readonly #compensations: (() => Steps)[] = []
   readonly #changes = new Map<string, unknown>()
-  #heldPlaces = 0
+  /** The signals whose senders wait. */
+  #unanswered = 0
 
   constructor(
-    workflow: WorkflowOptions,
-    { key, log }: Pick<Flow, 'key' | 'log'>,
+    { workflow, key, id, journal, log }: Run,
     scheduler: Scheduler,
     table: StepTable,
     onCheckpoint: (ending: Ending) => void,
   ) {
     this.key = key
+    this.id = id
     this.log = log
     this.#workflow = workflow
+    this.#journal = journal
     this.#scheduler = scheduler
     this.#table = table
     this.#onCheckpoint = onCheckpoint
+  }
+
+  get self(): Workflow {
+    return this.#workflow.definition()
   }
 
   /** The user's function, followed by its compensations. */
@@ -61,60 +90,77 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   readonly run = (name: string, effect: Effect, value?: unknown) => {
-    const isListed = this.#workflow.effects?.includes(effect) === true
-    this.#require(isListed, name, `needs an effect that is listed in the workflow's "effects"`)
-    const input = this.#copy(name, value)
-    const begin: Command['begin'] = (context, data) => ({
-      task: context.run(effect, input, { onResult: onEffect(effect), data }),
-    })
-    const { name: target, output: schema } = effect
-    return this.#command({ name, type: 'run', target, input, schema, begin })
+    const copy = this.#workflow.effects.get(effect)
+    this.#require(
+      copy !== undefined,
+      name,
+      `needs an effect that is listed in the workflow's "effects"`,
+    )
+    return this.#command(effectCommand(name, effect, copy as Effect, this.#copy(name, value)))
   }
 
-  readonly request = (name: string, actor: Receiver, key: string) =>
-    this.#methods(name, actor, key, (method, input) => ({
-      // The result of a run may take long, so a cancellation must not wait for it.
-      type:
-        'role' in actor && actor.role === 'workflow' && method === 'result' ? 'result' : 'request',
-      begin: (context, data) => ({
-        task: invoke(context.request(actor, key, { onResult: ON_REPLY, data }), method, input),
-      }),
-    }))
+  readonly request = (
+    name: string,
+    actor: Receiver,
+    key: string,
+    options?: { timeoutMs?: number },
+  ) => {
+    const { timeoutMs } = options ?? {}
+    const isValid = timeoutMs === undefined || (Number.isFinite(timeoutMs) && timeoutMs > 0)
+    this.#require(isValid, name, `needs a timeout in milliseconds, not ${timeoutMs}`)
+    const { isLegacy } = this.#scheduler
+    return this.#methods(name, actor, key, (call) =>
+      requestCommand(name, call, { timeoutMs, isLegacy }),
+    )
+  }
 
   readonly send = (name: string, actor: Receiver, key: string) =>
-    this.#methods(name, actor, key, (method, input) => ({
-      type: 'send',
-      begin: (context) => ({ value: invoke(context.send(actor, key), method, input) }),
-    }))
+    this.#methods(name, actor, key, (call) => sendCommand(name, call))
 
   readonly sleep = (...args: SleepArguments) => this.#sleep(args, (ms, nowMs) => nowMs + ms)
 
   readonly sleepUntil = (...args: SleepArguments) => this.#sleep(args, (unixMs) => unixMs)
 
   readonly signal = (name: string) => {
-    const { signals = {} } = this.#workflow
-    this.#require(Object.hasOwn(signals, name), name, `is not among the workflow's "signals"`)
-    const schema = signals[name] as NonNullable<Command['schema']>
-    return this.#command({ name, type: 'signal', target: name, schema, begin: () => ({}) })
+    const { command, reply } = this.#signalOf(name)
+    this.#require(reply === undefined, name, 'has a reply; take it with flow.answer')
+    return this.#command(command)
   }
 
-  readonly child = (name: string, workflow: Workflow, key: string, value: unknown) => {
-    const target = this.#otherRun(name, workflow, key)
-    const input = this.#copy(name, value)
-    const begin: Command['begin'] = (context, data) => ({
-      task: invoke(context.request(workflow, key, { onResult: ON_RUN, data }), 'as-child', input),
-      onStop: { kind: workflow.kind, key, handler: 'cancel' },
-    })
-    const command: Command = { name, type: 'child', target, input, begin }
-    return this.#step(name, () => this.#child(command, workflow, key), true)
+  readonly answer = (name: string, handle: (value: unknown) => unknown) => {
+    const { command, reply } = this.#signalOf(name)
+    this.#require(reply !== undefined, name, 'has no "reply"; take it with flow.signal')
+    this.#require(typeof handle === 'function', name, 'needs a function that returns the reply')
+    return this.#step(name, () => this.#answer(command, reply as z.ZodType, handle))
+  }
+
+  readonly publish = (value: unknown): void => {
+    const { view: schema } = this.#workflow
+    this.#require(schema !== undefined, 'publish', `needs the workflow's "view"`)
+    const given = this.#copy('publish', value)
+    const parsed = this.#parse('publish', schema as z.ZodType, given)
+    const text = stringifyJson(store(schema as z.ZodType, given, parsed).given)
+    this.#require(byteLength(text) <= MAX_VIEW_BYTES, 'publish', 'has more than 32 KiB')
+    this.view = text
+  }
+
+  readonly child = (
+    name: string,
+    workflow: Workflow,
+    keyOrOptions: unknown = {},
+    value?: unknown,
+  ) => {
+    const key = typeof keyOrOptions === 'string' ? keyOrOptions : undefined
+    const isValid = key !== undefined || hasOnlyInput(keyOrOptions)
+    this.#require(isValid, name, 'needs { input }, or a key and an input')
+    this.#requireOtherRun(name, workflow, key)
+    const input = this.#copy(name, key === undefined ? Object(keyOrOptions).input : value)
+    return this.#step(name, () => this.#child(name, workflow, key, input), true)
   }
 
   readonly result = (name: string, workflow: Workflow, key: string) => {
-    const target = this.#otherRun(name, workflow, key)
-    const begin: Command['begin'] = (context, data) => ({
-      task: context.request(workflow, key, { onResult: ON_RUN, data }).result(),
-    })
-    return this.#command({ name, type: 'result', target, begin })
+    this.#requireOtherRun(name, workflow, key)
+    return this.#command(resultCommand(name, workflow, key))
   }
 
   readonly now = () => this.#command(immediate('now', 'now', ({ nowMs }) => nowMs))
@@ -122,32 +168,41 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   readonly random = () => this.#command(immediate('random', 'random', ({ random }) => random()))
 
   readonly all = (name: string, branches: Branches, options?: Concurrency) => {
-    const group = { ...this.#groupOf(name, branches, options), isDecisive: isFailure }
-    return this.#step(name, () => this.#collect(name, group, branches, unwrap))
+    const group = this.#groupOf(name, 'all', branches, ({ ok }) => !ok, options)
+    return this.#step(name, () => this.#collect(group, branches, unwrap))
   }
 
   readonly allSettled = (name: string, branches: Branches, options?: Concurrency) => {
-    const group = { ...this.#groupOf(name, branches, options), isDecisive: () => false }
-    return this.#step(name, () => this.#collect(name, group, branches, (outcome) => outcome))
+    const group = this.#groupOf(name, 'allSettled', branches, () => false, options)
+    return this.#step(name, () => this.#collect(group, branches, (outcome) => outcome))
   }
 
   readonly race = (name: string, branches: Branches) => {
-    const group = { ...this.#groupOf(name, branches, {}, true), isDecisive: () => true }
+    const group = this.#groupOf(name, 'race', branches, () => true)
     const isValid = group.branches.length > 0 && !Object.hasOwn(branches, 'winner')
     this.#require(isValid, name, 'needs at least one branch, and none named "winner"')
-    return this.#step(name, () => this.#race(name, group))
+    return this.#step(name, () => this.#race(group))
   }
 
-  readonly limit = (name: string, limiter: Limiter, key: string, branch: Branch) => {
+  readonly beside = (name: string, main: Branch, side: Branch) => {
+    const isDecisive = ({ ok }: Outcome, branch: string) => !ok || branch === 'main'
+    const group = this.#groupOf(name, 'beside', { main, side }, isDecisive)
+    return this.#step(name, () => this.#collect(group, [], unwrap))
+  }
+
+  readonly limit = (
+    name: string,
+    limiter: Limiter,
+    key: string,
+    branch: Branch,
+    options?: { priority?: number },
+  ) => {
     this.#require(limiter?.role === 'limiter', name, 'needs the result of defineLimiter')
     const steps = this.#stepsOf(name, branch)
-    const { kind } = limiter
-    const begin: Command['begin'] = (context, data) => {
-      const task = context.request(limiter, key, { onResult: ON_REPLY, data }).acquire()
-      return { task, onStop: { kind, key, handler: 'release', input: task } }
-    }
-    const command: Command = { name, type: 'limit', target: `${kind}/${key}`, begin }
-    return this.#step(name, () => this.#hold(command, steps))
+    const command = limitCommand(name, limiter, key, options?.priority)
+    return this.#step(name, () =>
+      this.#hold(command, hashOfActor({ kind: limiter.kind, key }), steps),
+    )
   }
 
   readonly onFailure = (branch: Branch): void => {
@@ -186,14 +241,31 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   *#perform(command: Command): Steps {
-    this.#ask(command)
+    yield* this.#ask(command)
     return yield SUSPENSION
   }
 
-  #ask(command: Command): OpenStep {
-    const fiber = this.#scheduler.current
-    if (STEP_TYPES[command.type].waits) fiber.throwIfCancelled(command.name)
+  /** The fiber must suspend next. */
+  *#ask(command: Command): Steps<OpenStep> {
+    const { current: fiber, isLegacy } = this.#scheduler
+    if (!isLegacy || STEP_TYPES[command.type].waits) yield* this.#refuseIfCancelled(command)
     return this.#table.ask(fiber.nextId(command.name), command)
+  }
+
+  *#refuseIfCancelled({ name, type, target }: { name: string; type: string; target?: string }) {
+    const scheduler = this.#scheduler
+    const fiber = scheduler.current
+    if (fiber.dueCancellation === undefined) return
+    const id = scheduler.isLegacy ? fiber.path + name : fiber.nextId(name)
+    if (fiber.interruptions < MAX_INTERRUPTIONS) {
+      const refusal = { id, type, target, isRepeated: fiber.interruptions > 0 }
+      if (!scheduler.isLegacy) scheduler.refusals.push(refusal)
+      throw fiber.interrupt(id, false)
+    }
+    const fix = `throw a StepError again if its reason is 'cancelled'`
+    scheduler.halt(new Error(`the code keeps catching its cancellation, at step "${id}"; ${fix}`))
+    // It would catch an exception too.
+    yield SUSPENSION
   }
 
   #sleep(args: SleepArguments, dueMsOf: (ms: number, nowMs: number) => number): Step<unknown> {
@@ -205,96 +277,113 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#command({ name, type: 'sleep', input, begin })
   }
 
-  #methods(
-    name: string,
-    actor: Receiver,
-    key: string,
-    commandOf: (method: string, input: unknown) => Omit<Command, 'name'>,
-  ) {
-    const { handlers, inputs, kind } = Object(actor)
+  #signalOf(name: string) {
+    const signal = this.#workflow.signals.get(name)
+    this.#require(signal !== undefined, name, `is not among the workflow's "signals"`)
+    const schema = signal?.input as z.ZodType
+    const command: Command = { name, type: 'signal', target: name, schema, begin: () => ({}) }
+    return { command, reply: signal?.reply }
+  }
+
+  *#answer(command: Command, schema: z.ZodType, handle: (value: unknown) => unknown): Steps {
+    const fiber = this.#scheduler.current
+    const name = `${command.name}:reply`
+    const taken = yield* this.#ask(command)
+    const value = yield SUSPENSION
+    const { interruptions } = fiber
+    this.#unanswered++
+    const outcome = yield* settle(() => handle(value))
+    this.#unanswered--
+    const reply = outcome.ok
+      ? { ok: outcome.ok, value: this.#parse(name, schema, this.#copy(name, outcome.value)) }
+      : outcome
+    yield* this.#shield(() => this.#perform(replyCommand(name, taken.end?.waiter, reply)))
+    if (!outcome.ok && fiber.interruptions > interruptions) throw outcome.error
+    return outcome
+  }
+
+  #methods(name: string, actor: Receiver, key: string, commandOf: (call: Call) => Command) {
+    const { handlers, inputs } = Object(actor)
     this.#require((handlers ?? inputs) !== undefined, name, 'needs an actor and a key')
-    const stepOf = (method: string) => (value: unknown) => {
-      const input = this.#copy(name, value)
-      const target = `${kind}/${key}.${method}`
-      return this.#command({ name, target, input, ...commandOf(method, input) })
-    }
+    const stepOf = (method: string) => (value: unknown) =>
+      this.#command(commandOf({ actor, key, method, input: this.#copy(name, value) }))
     return Object.fromEntries(Object.keys(handlers ?? inputs).map((each) => [each, stepOf(each)]))
   }
 
-  #otherRun(name: string, workflow: Workflow, key: string): string {
+  #requireOtherRun(name: string, workflow: Workflow, key: string | undefined): void {
     this.#require(workflow?.role === 'workflow', name, 'needs the result of defineWorkflow')
     const isSelf = workflow.kind === this.#workflow.kind && key === this.key
     this.#require(!isSelf, name, 'would wait for its own run; use another key')
-    return `${workflow.kind}/${key}`
   }
 
-  #groupOf(name: string, given: Branches, options: Concurrency = {}, isRace = false) {
-    const { concurrency = Infinity } = options
+  *#child(name: string, actor: Workflow, given: string | undefined, input: unknown): Steps {
+    const { current: fiber, isLegacy } = this.#scheduler
+    const parent = { kind: this.#workflow.kind, key: this.key }
+    const key = given ?? childKey(parent, this.#journal, fiber.peekId(name))
+    try {
+      return yield* this.#perform(childCommand(name, { actor, key, input }, isLegacy))
+    } catch (error) {
+      const { reason, isUndetermined } = error as StepError
+      if (isLegacy && reason === 'cancelled' && isUndetermined && !fiber.isLoneRacer)
+        yield* this.allSettled(`${name}:cancelled`, { child: this.result('end', actor, key) })
+      throw error
+    }
+  }
+
+  #groupOf(
+    name: string,
+    type: string,
+    given: Branches,
+    isDecisive: GroupOptions['isDecisive'],
+    { concurrency = Infinity }: Concurrency = {},
+  ): GroupOf {
     const isObject = typeof given === 'object' && given !== null && !(Symbol.iterator in given)
     this.#require(isObject || Array.isArray(given), name, 'needs an array or an object of branches')
     this.#require(concurrency >= 1, name, 'needs a concurrency of at least 1')
     const branches = Object.entries(given).map(([key, branch]) => ({
       name: key,
-      isLoneRacer: isRace && Object(branch).isSingle === true,
+      isLoneRacer: type === 'race' && Object(branch).isSingle === true,
       steps: this.#stepsOf(name, branch),
     }))
-    return { branches, concurrency }
+    return { name, type, branches, concurrency, isDecisive }
   }
 
-  *#join(name: string, options: Omit<GroupOptions, 'id'>) {
-    const fiber = this.#scheduler.current
-    fiber.throwIfCancelled(name)
-    const id = fiber.nextId(name)
+  *#join(options: GroupOf) {
+    yield* this.#refuseIfCancelled(options)
+    const id = this.#scheduler.current.nextId(options.name)
     const group = new Group(this.#scheduler, { ...options, id })
     yield* group.run()
     return { id, decision: group.decision, outcomes: group.outcomes }
   }
 
-  *#collect(
-    name: string,
-    group: Omit<GroupOptions, 'id'>,
-    shape: Branches,
-    convert: (outcome: Outcome) => unknown,
-  ): Steps {
-    const { decision, outcomes } = yield* this.#join(name, group)
+  *#collect(group: GroupOf, shape: Branches, convert: (outcome: Outcome) => unknown): Steps {
+    const { decision, outcomes } = yield* this.#join(group)
     if (decision !== undefined) return unwrap(decision.outcome)
     const values = outcomes.map(convert)
     if (Array.isArray(shape)) return values
     return Object.fromEntries(group.branches.map((branch, i) => [branch.name, values[i]]))
   }
 
-  *#race(name: string, group: Omit<GroupOptions, 'id'>): Steps {
-    const { id, decision } = yield* this.#join(name, group)
+  *#race(group: GroupOf): Steps {
+    const { id, decision } = yield* this.#join(group)
     const { name: winner, outcome } = decision as NonNullable<typeof decision>
     // Code that would choose another winner then does not fit the journal.
-    this.#table.ask(id, { ...immediate(name, 'race', () => undefined), target: winner })
+    this.#table.ask(id, { ...immediate(group.name, 'race', () => undefined), target: winner })
     yield SUSPENSION
     return { winner, [winner]: unwrap(outcome) }
   }
 
-  /** A cancelled child compensates before its parent goes on. */
-  *#child(command: Command, workflow: Workflow, key: string): Steps {
-    try {
-      return yield* this.#perform(command)
-    } catch (error) {
-      const { reason, isUndetermined } = error as StepError
-      if (reason === 'cancelled' && isUndetermined && !this.#scheduler.current.isLoneRacer)
-        yield* this.allSettled(`${command.name}:cancelled`, {
-          child: this.result('end', workflow, key),
-        })
-      throw error
-    }
-  }
-
-  *#hold(command: Command, steps: () => Steps): Steps {
-    const place = this.#ask(command)
+  *#hold(command: Command, place: string, steps: () => Steps): Steps {
+    const fiber = this.#scheduler.current
+    const { places } = fiber
+    const step = yield* this.#ask(command)
     yield SUSPENSION
-    this.#heldPlaces++
+    fiber.places = [...places, place]
     try {
       return yield* steps()
     } finally {
-      this.#heldPlaces--
-      this.#table.abandon(place)
+      fiber.places = places
+      this.#table.abandon(step)
     }
   }
 
@@ -310,19 +399,18 @@ export class RunFlow implements Record<keyof Flow, unknown> {
 
   /** One that fails leaves work undone, so it parks the run, after the others. */
   *#compensate(): Steps<void> {
-    let problem: string | undefined
+    this.#scheduler.isCompensating = true
+    let first: Error | undefined
     for (let steps = this.#compensations.pop(); steps; steps = this.#compensations.pop()) {
-      try {
-        yield* steps()
-      } catch (error) {
-        if (!isExpected(error)) throw error
-        problem ??= `${error instanceof StepError ? `step "${error.step}"` : 'a branch'} of onFailure has failed: ${error.message}`
-      }
+      const outcome = yield* settle(steps)
+      if (!outcome.ok) first ??= outcome.error as Error
     }
-    if (problem)
-      throw new Error(
-        `${problem}; catch that error or cancel the run by force, and give such effects attempts: Infinity`,
-      )
+    if (first === undefined) return
+    const subject = first instanceof StepError ? `step "${first.step}"` : 'a branch'
+    const fix = 'catch that error, or cancel the run by force'
+    throw new Error(`${subject} of onFailure has failed: ${first.message}; ${fix}`, {
+      cause: first,
+    })
   }
 
   *#changed(name: string): Steps {
@@ -336,19 +424,21 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   *#checkpoint(input: unknown): Steps<void> {
-    const fiber = this.#scheduler.current
-    const isOutermost = fiber.path === '' && fiber.shields === 0 && this.#heldPlaces === 0
+    const { path, shields, places } = this.#scheduler.current
+    const isOutermost = path === '' && shields + places.length + this.#unanswered === 0
     this.#require(isOutermost, 'checkpoint', 'is within a branch; return from that first')
-    fiber.throwIfCancelled('checkpoint')
-    this.#onCheckpoint({ checkpoint: input })
+    yield* this.#refuseIfCancelled({ name: 'checkpoint', type: 'checkpoint' })
+    const { input: schema } = this.#workflow
+    this.#onCheckpoint({
+      checkpoint: store(schema, input, this.#parse('checkpoint', schema, input)),
+    })
     yield SUSPENSION
   }
 
   #stepsOf(name: string, branch: Branch): () => Steps {
     const check = (step: unknown): Step<unknown> => {
-      const isStep = Symbol.iterator in Object(step) && !('length' in Object(step))
       const expected = 'a step without its yield*, a generator, or a function that returns one'
-      this.#require(isStep, name, `has a branch that is not ${expected}`)
+      this.#require(isStep(step), name, `has a branch that is not ${expected}`)
       return step as Step<unknown>
     }
     if (typeof branch !== 'function') this.#scheduler.unused.delete(check(branch))
@@ -360,10 +450,16 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   /** The code may change the value before the step begins. */
   #copy(name: string, value: unknown): unknown {
     try {
-      return parseJson(strictJson(value, `in step "${name}", input`))
+      return copyJson(value, `in step "${name}", input`)
     } catch (error) {
       throw this.#scheduler.halt(error)
     }
+  }
+
+  #parse(name: string, schema: z.ZodType, value: unknown): unknown {
+    const { data, error } = schema.safeParse(value)
+    if (error) this.#require(false, name, `has an invalid ${describeIssue(error)}`)
+    return data
   }
 
   /** A mistake halts the run, so that no `catch` compensates for it. */
@@ -375,21 +471,25 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 }
 
-function immediate(
-  name: string,
-  type: StepType,
-  read: (context: DurableContext) => unknown,
-): Command {
-  return { name, type, begin: (context) => ({ value: read(context) }) }
-}
+const isStep = (value: unknown): value is Step<unknown> =>
+  Symbol.iterator in Object(value) && !('length' in Object(value))
 
-function invoke(methods: object, name: string, input: unknown): number {
-  const method = (methods as Methods)[name]
-  if (method === undefined) throw new TypeError(`${name} cannot be sent in this way`)
-  return method(input)
-}
+const hasOnlyInput = (options: unknown): boolean =>
+  typeof options === 'object' &&
+  options !== null &&
+  !Array.isArray(options) &&
+  Object.keys(options).every((name) => name === 'input')
 
-const isFailure = ({ ok }: Outcome): boolean => !ok
+/** `run` returns a value, or a step for it. A bug is thrown on. */
+function* settle(run: () => unknown): Steps<Outcome> {
+  try {
+    const result = run()
+    return { ok: true, value: isStep(result) ? yield* result : result }
+  } catch (error) {
+    if (isExpected(error)) return { ok: false, error }
+    throw error
+  }
+}
 
 function unwrap(outcome: Outcome): unknown {
   if (outcome.ok) return outcome.value

@@ -1,4 +1,4 @@
-/** The branches of one `all`, `allSettled` or `race`. None of them outlives it. */
+/** The branches of one `all`, `allSettled`, `race` or `beside`. None of them outlives it. */
 
 import { escapeName, Fiber, type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import type { StepError } from './step-error.ts'
@@ -8,7 +8,7 @@ export interface GroupOptions {
   readonly branches: readonly { name: string; steps: () => Steps; isLoneRacer: boolean }[]
   readonly concurrency: number
   /** Whether this outcome ends the group early. */
-  isDecisive(outcome: Outcome): boolean
+  isDecisive(outcome: Outcome, name: string): boolean
 }
 
 export class Group {
@@ -42,7 +42,7 @@ export class Group {
     yield SUSPENSION
     if (!isCancelled || !this.#isCutShort) return
     const mayHaveRun = (each: Outcome) => each.ok || (each.error as StepError).isUndetermined
-    throw parent.takeCancellation(this.#options.id, this.outcomes.some(mayHaveRun))
+    throw parent.interrupt(this.#options.id, this.outcomes.some(mayHaveRun))
   }
 
   #proceed(): void {
@@ -54,6 +54,7 @@ export class Group {
       const onEnd = (outcome: Outcome): void => this.#onEnd(fiber, index, name, outcome)
       const fiber = new Fiber(this.#scheduler, `${id}/${escapeName(name)}/`, steps(), onEnd)
       fiber.isLoneRacer = isLoneRacer
+      fiber.places = this.#parent.places
       this.#running.add(fiber)
       this.#started++
     }
@@ -64,8 +65,8 @@ export class Group {
     const { id, isDecisive } = this.#options
     this.#running.delete(fiber)
     this.outcomes[index] = outcome
-    this.#isCutShort ||= fiber.wasInterrupted
-    if (this.decision === undefined && isDecisive(outcome)) {
+    this.#isCutShort ||= fiber.interruptions > 0
+    if (this.decision === undefined && isDecisive(outcome, name)) {
       this.decision = { name, outcome }
       this.#stop(`branch ${name} has ended ${id}`)
     }

@@ -1,7 +1,23 @@
-/** `plasma-cluster/workflows`: workflows and limiters. It is a library of durable actors, and is deployed with its user's code. */
+/** `plasma-cluster/workflows`: workflows, limiters and schedules. It is a library of durable actors, and is deployed with its user's code. */
 
 export { defineWorkflow } from './define.ts'
 export { defineLimiter, type Limiter, type LimiterOptions } from './limiter.ts'
-export type { RunEnd, RunError, RunOutcome, RunStatus, StepStatus } from './status.ts'
+export {
+  defineSchedule,
+  type Schedule,
+  type ScheduleOptions,
+  type ScheduleStatus,
+} from './schedule.ts'
+export type { RunEnd, RunError, RunOutcome, RunStatus, RunWait, StepStatus } from './status.ts'
 export { StepError } from './step-error.ts'
-export type { Branch, Flow, Settled, Step, Workflow, WorkflowOptions } from './types.ts'
+export type {
+  Branch,
+  Flow,
+  Settled,
+  SignalOptions,
+  StartOptions,
+  Step,
+  Steps,
+  Workflow,
+  WorkflowOptions,
+} from './types.ts'

@@ -1,55 +1,85 @@
-/** The indexes of a workflow: those that every workflow has, and those of its input. */
+/** The indexes of a workflow: those that every workflow has, and those of its input and its view. */
 
-import type { Indexed, QueryContext } from 'plasma-cluster/actors'
-import type { Settings } from './driver.ts'
-import { JournalReader } from './journal.ts'
-import { type collections, isLive, type RunState } from './state.ts'
-import { load, type Stored, shorten } from './values.ts'
+import { checkIndexValue, type Indexed, parseJson, stringifyJson } from 'plasma-cluster/actors'
+import { inputOf } from './journal.ts'
+import type { Settings } from './settings.ts'
+import { isLive, type RunRows, type RunState } from './state.ts'
+import { stepNamesOf } from './step-names.ts'
+import type { RunIndex } from './types.ts'
+import { load } from './values.ts'
 
-type Context = Pick<QueryContext<typeof collections>, 'collections'>
-type Index = (state: RunState, context: Context) => Indexed
+type Index = (state: RunState, context: RunRows) => Indexed
 
-/** In any script, it fits in the value of an index. */
-const MAX_NAME_LENGTH = 100
+/** The other half of what an actor may have is for these. */
+const MAX_VALUES = 32
 
-export const RUN_INDEXES: Record<string, Index> = {
+const RUN_INDEXES: Record<RunIndex, Index> = {
   status: (state) =>
     state.status === 'none'
       ? null
       : [state.status, state.endedMs ?? state.parkedMs ?? state.startedMs ?? 0],
-  step: (state) =>
-    isLive(state)
-      ? new Set(state.waitingFor.map((id, i) => [stepNameOf(id), state.sinceMs?.[i] ?? 0]))
-      : null,
+  step: (state) => (isLive(state) ? new Set(state.steps?.map(([name, ms]) => [name, ms])) : null),
   started: (state) => state.startedMs,
   duration: ({ startedMs = 0, endedMs }) => endedMs && endedMs - startedMs,
   retries: (state) => state.retries,
-  slow: ({ slowest }) => slowest && [slowest.ms, stepNameOf(slowest.step)],
+  slow: ({ slowest }) => slowest && [slowest.ms, stepNamesOf(slowest.step).at(-1) ?? ''],
+  unread: ({ unread, endedMs }) => unread && endedMs,
 }
 
-/** Without the numbers that tell the steps of a loop apart. */
-const stepNameOf = (id: string): string => shorten(id.replace(/#\d+/g, ''), MAX_NAME_LENGTH)
+/** A new copy. Undefined also if the present schema rejects it, until the code publishes another. */
+export function viewOf({ view: schema }: Settings, { view }: Pick<RunState, 'view'>): unknown {
+  if (schema === undefined || view === undefined) return undefined
+  return load(schema, { given: parseJson(stringifyJson(view)) }).value
+}
 
 export function indexesOf(workflow: Settings): Record<string, Index> {
-  const indexes = { ...RUN_INDEXES }
+  const indexes: Record<string, Index> = { ...RUN_INDEXES }
   for (const [name, attribute] of Object.entries(workflow.indexes ?? {})) {
-    const read = (context: Context): Indexed => {
-      // It is absent while its rows are being loaded.
-      const [entry] = new JournalReader().read(context.collections.journal).next().value ?? []
-      const input = entry && load(workflow.input, entry as Stored)
-      return input && input.problem === undefined ? attribute(input.value) : null
-    }
     const index: Index = (state, context) => {
+      // The driver has checked a run that goes on. A bug must not fail the handlers of any other.
+      if (state.status === 'running') return evaluate(workflow, state, context, attribute)
       try {
-        return read(context)
-      } catch (error) {
-        // A bug in an index must not keep a run from being cancelled.
-        if (state.isCancelled) return null
-        throw error
+        return valuesOf(workflow, state, context).get(name)
+      } catch {
+        return null
       }
     }
     // An index is rebuilt when its text changes.
     indexes[name] = Object.assign(index, { toString: () => `${attribute}` })
   }
   return indexes
+}
+
+function evaluate(
+  workflow: Settings,
+  state: RunState,
+  { collections }: RunRows,
+  attribute: (input: unknown, view: unknown) => Indexed,
+): Indexed {
+  const entry = inputOf(collections.journal)
+  const input = entry && load(workflow.input, entry)
+  if (input === undefined || input.problem !== undefined) return null
+  return attribute(input.value, viewOf(workflow, state))
+}
+
+/** Throws what would fail the run's handler. */
+export function valuesOf(workflow: Settings, state: RunState, context: RunRows) {
+  const byName = new Map<string, Indexed>()
+  let count = 0
+  for (const [name, attribute] of Object.entries(workflow.indexes ?? {})) {
+    try {
+      const indexed = evaluate(workflow, state, context, attribute)
+      const values = (indexed instanceof Set ? [...indexed] : [indexed]).filter(
+        (each) => each != null,
+      )
+      for (const value of values) checkIndexValue(value)
+      count += values.length
+      byName.set(name, indexed)
+    } catch (error) {
+      const { message = error, stack = '' } = Object(error)
+      throw Object.assign(new TypeError(`the index ${name} has failed: ${message}`), { stack })
+    }
+  }
+  if (count <= MAX_VALUES) return byName
+  throw new RangeError(`a run has at most ${MAX_VALUES} values in its workflow's indexes`)
 }

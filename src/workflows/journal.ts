@@ -11,6 +11,7 @@ import {
   type ResultError,
   stringifyJson,
 } from 'plasma-cluster/actors'
+import type { RecordedInput } from './inputs.ts'
 import type { Stored } from './values.ts'
 
 /**
@@ -26,6 +27,7 @@ export const STEP_TYPES = {
   sleep: { waits: true, sends: false, worksElsewhere: false },
   signal: { waits: true, sends: false, worksElsewhere: false },
   send: { waits: false, sends: true, worksElsewhere: false },
+  reply: { waits: false, sends: true, worksElsewhere: false },
   now: { waits: false, sends: false, worksElsewhere: false },
   random: { waits: false, sends: false, worksElsewhere: false },
   race: { waits: false, sends: false, worksElsewhere: false },
@@ -34,13 +36,13 @@ export const STEP_TYPES = {
 
 export type StepType = keyof typeof STEP_TYPES
 
-export interface Start {
+export interface Start extends RecordedInput {
   readonly entry: 'start'
   readonly id: string
   readonly atMs: number
   readonly type: StepType
   readonly target?: string | undefined
-  /** A summary. */
+  /** Plasma 0.3.0 has written this summary instead of `given`. */
   readonly input?: unknown
   /** The ID of its effect or request. */
   readonly task?: number
@@ -56,18 +58,45 @@ export interface End extends Stored {
   readonly id: string
   readonly atMs: number
   readonly error?: ResultError
+  /** Of a signal that has a reply. */
+  readonly waiter?: number
+}
+
+/** A step that a cancellation has kept from beginning. `isRepeated`: its branch had been thrown that before. */
+export interface Refusal {
+  readonly id: string
+  readonly type: string
+  readonly target?: string | undefined
+  readonly isRepeated: boolean
+}
+
+/** Hashes of the nearest runs that wait for a child, and of the places that they hold meanwhile. */
+export interface Lineage {
+  readonly ancestors: readonly string[]
+  readonly places: readonly string[]
+}
+
+export interface Input extends Stored {
+  readonly entry: 'input'
+  /** Only that of a checkpoint has a time. */
+  readonly atMs?: number
+  readonly lineage?: Lineage | undefined
 }
 
 export type Entry =
-  /** Only that of a checkpoint has a time. */
-  | ({ readonly entry: 'input'; readonly atMs?: number } & Stored)
+  | Input
   | Start
   | End
   /** The code no longer waits for the step, or has given back its place at a limiter. */
   | { readonly entry: 'stop'; readonly id: string; readonly atMs: number }
+  /** The step's receiver was asked to end it. */
+  | { readonly entry: 'withdraw'; readonly id: string; readonly atMs: number }
+  | ({ readonly entry: 'refused'; readonly atMs: number } & Refusal)
   | { readonly entry: 'cancel'; readonly message: string }
   /** Written when the run continues. A replay ignores it. */
   | { readonly entry: 'parked'; atMs: number; endedMs: number; message: string }
+  /** Written when the run ends. */
+  | { readonly entry: 'unread'; atMs: number; message: string }
 
 export type JournalRows = ReadonlyCollection<number, string>
 
@@ -93,6 +122,10 @@ export function append(journal: Collection<number, string>, lines: readonly stri
   }
 }
 
+/** Undefined while its rows are being loaded. */
+export const inputOf = (journal: JournalRows): Input | undefined =>
+  new JournalReader().read(journal, 1).next().value?.[0]
+
 export class JournalReader {
   /** The next row. */
   row: number
@@ -105,9 +138,9 @@ export class JournalReader {
   }
 
   /** Yields the entries of each further row, until the journal ends or a row is not in memory. */
-  *read(journal: JournalRows): Generator<Entry[]> {
-    while (this.row < journal.count()) {
-      const rows = journal.range({ from: this.row, limit: PAGE_ROWS })
+  *read(journal: JournalRows, firstRows = PAGE_ROWS): Generator<Entry[]> {
+    for (let limit = firstRows; this.row < journal.count(); limit = PAGE_ROWS) {
+      const rows = journal.range({ from: this.row, limit })
       for (const { value } of rows) {
         const text = this.#partial + value
         this.row++
@@ -115,7 +148,7 @@ export class JournalReader {
         this.#partial = text.endsWith('\n') ? '' : text
         if (this.#partial === '') yield parseLines(text)
       }
-      if (rows.length < PAGE_ROWS) return
+      if (rows.length < limit) return
     }
   }
 }

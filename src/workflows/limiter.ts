@@ -6,6 +6,7 @@ import {
   collection,
   type DurableActor,
   type DurableContext,
+  declareDurableActor,
   defineDurableActor,
   internalHandler,
   query,
@@ -33,7 +34,7 @@ export type Limiter = DurableActor<
   unknown,
   {
     /** The reply comes when the requester has a place. */
-    acquire: Method<void, void, 'internal'>
+    acquire: Method<AcquireOptions | undefined, void, 'internal'>
     /** Takes the ID of the sender's request, and frees its place or ends its wait. */
     release: Method<number, void, 'internal'>
     /** `holders` has the oldest 20. */
@@ -43,13 +44,26 @@ export type Limiter = DurableActor<
       'query'
     >
   }
-> & { readonly role: 'limiter' }
+> & { readonly role: 'limiter'; readonly concurrency: number | undefined }
+
+interface AcquireOptions {
+  /** A higher one goes first: -1000 to 1000, by default 0. */
+  readonly priority?: number | undefined
+  /** The requester's handler that is asked with the oldest holders when the queue stops moving, and with none when it moves again. */
+  readonly onStall?: string | undefined
+}
 
 /** The places that one handler gives out or probes. */
 const BATCH = 32
 const SHOWN_HOLDERS = 20
-/** While others wait, holders are probed this soon after a request, and then ever more rarely. */
+const NAMED_HOLDERS = 5
+/** While others wait, holders are probed and options read this soon after a request, and then ever more rarely. */
 const PROBE_MS = 5000
+const MAX_PROBE_MS = 300_000
+const NOTICE_MS = 100
+const MAX_PRIORITY = 1000
+/** More than the tickets of one key. */
+const PRIORITY_STEP = 2 ** 42
 
 const duration = z.number().min(1).max(MAX_DELAY_MS)
 const limiterOptions = z
@@ -61,19 +75,43 @@ const limiterOptions = z
   })
   .refine(({ concurrency, rate }) => concurrency ?? rate, 'set concurrency, rate or both')
 
-const limiterState = z.object({ lastTicket: z.int().default(0), probeMs: z.number().optional() })
+const acquireOptions = z
+  .strictObject({
+    priority: z.int().min(-MAX_PRIORITY).max(MAX_PRIORITY).optional(),
+    onStall: z
+      .string()
+      .regex(/^[A-Za-z][\w-]{0,62}$/)
+      .optional(),
+  })
+  .optional()
+
+const limiterState = z.object({
+  lastTicket: z.int().default(0),
+  probeMs: z.number().optional(),
+  /** While no place is given out: since when, and the holders that the waiters are told of. */
+  stall: z.custom<{ sinceMs: number; holders: ActorId[] }>().optional(),
+  /** It grows with each stall, so that long holds do not cost a message to each waiter. */
+  minStallMs: z.number().optional(),
+  /** The last waiter that knows of the latest change. */
+  notified: z.int().optional(),
+})
+type Waiter = Requester & Pick<AcquireOptions, 'onStall'>
 type State = z.output<typeof limiterState>
 
 const byTicket = { key: z.int() }
 const collections = {
-  waiting: collection(z.custom<Requester>(), byTicket),
+  /** In the order of their turns. */
+  waiting: collection(z.custom<Waiter>(), byTicket),
   holders: collection(z.custom<Requester & { sinceMs: number }>(), byTicket),
   /** Of those two, by `requestKey`. */
   tickets: collection(z.int()),
   /** When the latest places were given out. */
   grants: collection(z.number(), byTicket),
 }
-type Context = DurableContext<'admit' | 'probe' | 'probe-more' | 'expire', typeof collections>
+type Context = DurableContext<
+  'admit' | 'probe' | 'probe-more' | 'notify' | 'expire',
+  typeof collections
+>
 
 /** An actor's key may be too long for that of a row. */
 const requestKey = ({ kind, key, id }: ActorId & { id: number }): string =>
@@ -82,7 +120,7 @@ const requestKey = ({ kind, key, id }: ActorId & { id: number }): string =>
 /** Defines a limiter. Export it like an actor. Throws a `TypeError` if an option is invalid. */
 export function defineLimiter(options: LimiterOptions): Limiter {
   checkOptions(`limiter ${options?.kind}`, limiterOptions, options)
-  return defineDurableActor({
+  const definition = defineDurableActor({
     kind: options.kind,
     role: 'limiter',
     state: limiterState,
@@ -90,25 +128,34 @@ export function defineLimiter(options: LimiterOptions): Limiter {
     timers: {
       admit: (state, _, context) => admit(options, state, context),
       probe(state, _, context) {
-        const [newest] = context.collections.holders.range({ limit: 1, reverse: true })
-        const stalledMs = context.nowMs - (newest?.value.sinceMs ?? context.nowMs)
+        const stalledMs = context.nowMs - lastGrantMs(context)
         state.probeMs = undefined
+        admit(options, state, context, Math.min(MAX_PROBE_MS, Math.max(PROBE_MS, stalledMs / 2)))
+        if (!isFull(options, context)) return
         probe(context, 0)
-        admit(options, state, context, Math.max(PROBE_MS, stalledMs / 2))
+        noteStall(state, context)
       },
+      notify: (state, _, context) => notifyMore(state, context),
       'probe-more': (_, after, context) => probe(context, Number(after)),
-      expire: (_, _id, context) => context.deleteSelf(),
+      expire(_, _id, context) {
+        const leftMs = lastGrantMs(context) + (options.rate?.perMs ?? 0) - context.nowMs
+        if (leftMs > 0 && context.collections.grants.count() > 0) context.setTimer('expire', leftMs)
+        else context.deleteSelf()
+      },
     },
     onWithdraw(state, requester, context) {
       remove(context, requestKey(requester))
       admit(options, state, context)
     },
     handlers: {
-      acquire: internalHandler(z.void(), (state, _, context) => {
-        const requester = context.defer()
-        context.collections.waiting.put(++state.lastTicket, requester)
-        context.collections.tickets.put(requestKey(requester), state.lastTicket)
+      acquire: internalHandler(acquireOptions, (state, given, context) => {
+        const { priority = 0, onStall } = given ?? {}
+        const waiter = { ...context.defer(), onStall }
+        const ticket = ++state.lastTicket - priority * PRIORITY_STEP
+        context.collections.waiting.put(ticket, waiter)
+        context.collections.tickets.put(requestKey(waiter), ticket)
         admit(options, state, context)
+        if (state.stall !== undefined) notify(state, context, waiter)
       }),
       release: internalHandler(z.int(), (state, id, context) => {
         remove(context, requestKey({ ...(context.sender as ActorId), id }))
@@ -121,6 +168,7 @@ export function defineLimiter(options: LimiterOptions): Limiter {
       })),
     },
     results: {
+      notified: { of: z.unknown(), run() {} },
       probed: {
         of: z.boolean(),
         data: z.string(),
@@ -131,25 +179,36 @@ export function defineLimiter(options: LimiterOptions): Limiter {
         },
       },
     },
-  }) as never
+  })
+  return { ...definition, concurrency: options.concurrency } as never
+}
+
+const isFull = ({ concurrency = Infinity }: LimiterOptions, { collections }: Context): boolean =>
+  collections.waiting.count() > 0 && collections.holders.count() >= concurrency
+
+function lastGrantMs({ collections: { holders, grants }, nowMs }: Context): number {
+  const newest = { limit: 1, reverse: true }
+  return grants.range(newest)[0]?.value ?? holders.range(newest)[0]?.value.sinceMs ?? nowMs
 }
 
 /** Gives out the free places, and sets the timers for those that still wait. */
 function admit(options: LimiterOptions, state: State, context: Context, probeAfterMs = PROBE_MS) {
   const { waiting, holders } = context.collections
+  const { lastTicket } = state
   let waitMs = 0
   for (let granted = 0; granted < BATCH; granted++) {
     const [first] = waiting.range({ limit: 1 })
     if (first === undefined) break
     waitMs = Math.max(makeRoom(options, context), expireGrant(options, context))
     if (waitMs > 0) break
-    grant(options, context, first.key, first.value)
+    waiting.delete(first.key)
+    grant(options, context, ++state.lastTicket, first.value)
   }
   if (waiting.count() > 0 && waitMs < Infinity) context.setTimer('admit', waitMs)
   else context.cancelTimer('admit')
 
-  const isFull = waiting.count() > 0 && holders.count() >= (options.concurrency ?? Infinity)
-  if (isFull && context.nowMs + probeAfterMs < (state.probeMs ?? Infinity)) {
+  if (state.lastTicket > lastTicket || waiting.count() === 0) endStall(state, context)
+  if (waiting.count() > 0 && context.nowMs + probeAfterMs < (state.probeMs ?? Infinity)) {
     state.probeMs = context.nowMs + probeAfterMs
     context.setTimer('probe', probeAfterMs)
   }
@@ -181,11 +240,14 @@ function expireGrant(
   return grants.count() < rate.count ? 0 : Math.max(1, leftMs)
 }
 
-function grant(options: LimiterOptions, context: Context, ticket: number, to: Requester): void {
-  const { waiting, holders, tickets, grants } = context.collections
-  waiting.delete(ticket)
+function grant(options: LimiterOptions, context: Context, ticket: number, waiter: Waiter): void {
+  const { holders, tickets, grants } = context.collections
+  const { onStall: _, ...to } = waiter
   if (options.concurrency === undefined) tickets.delete(requestKey(to))
-  else holders.put(ticket, { ...to, sinceMs: context.nowMs })
+  else {
+    holders.put(ticket, { ...to, sinceMs: context.nowMs })
+    tickets.put(requestKey(to), ticket)
+  }
   if (options.rate !== undefined) grants.put(ticket, context.nowMs)
   context.reply(to, undefined)
 }
@@ -199,6 +261,44 @@ function remove(context: Context, request: string): void {
   tickets.delete(request)
   waiting.delete(ticket)
   holders.delete(ticket)
+}
+
+function noteStall(state: State, context: Context): void {
+  const sinceMs = lastGrantMs(context)
+  if (state.stall !== undefined || context.nowMs - sinceMs < (state.minStallMs ?? PROBE_MS)) return
+  const oldest = context.collections.holders.range({ limit: NAMED_HOLDERS })
+  state.stall = { sinceMs, holders: oldest.map(({ value: { kind, key } }) => ({ kind, key })) }
+  notifyAll(state, context)
+}
+
+function endStall(state: State, context: Context): void {
+  const { stall } = state
+  const hasWaiters = context.collections.waiting.count() > 0
+  if (!hasWaiters && state.minStallMs !== undefined) state.minStallMs = undefined
+  if (stall === undefined) return
+  state.stall = undefined
+  if (!hasWaiters) return
+  state.minStallMs = Math.min(MAX_PROBE_MS, 2 * (context.nowMs - stall.sinceMs))
+  notifyAll(state, context)
+}
+
+function notifyAll(state: State, context: Context): void {
+  state.notified = undefined
+  context.setTimer('notify', 0)
+}
+
+function notifyMore(state: State, context: Context): void {
+  const page = context.collections.waiting.range({ after: state.notified, limit: BATCH })
+  for (const { value } of page) notify(state, context, value)
+  state.notified = page.at(-1)?.key
+  if (page.length === BATCH) context.setTimer('notify', NOTICE_MS)
+}
+
+/** As a request, whose exception leaves no dead letter. */
+function notify({ stall }: State, context: Context, { kind, key, onStall }: Waiter): void {
+  if (onStall === undefined) return
+  const receiver = declareDurableActor(kind, { [onStall]: z.unknown() })
+  context.request(receiver, key, { onResult: 'notified' })[onStall]?.(stall?.holders ?? [])
 }
 
 /** Asks whether the holders after this ticket still exist. */

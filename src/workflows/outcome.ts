@@ -1,57 +1,145 @@
 /** How a run keeps its outcome, and passes it to those that wait for it. */
 
-import type { QueryContext } from '../actors/index.ts'
-import { errorForUser } from './end-users.ts'
-import type { collections, RunContext, RunState } from './state.ts'
+import { ApplicationError } from 'plasma-cluster/actors'
+import { errorForUser, logConcealed } from './end-users.ts'
+import { type Outcome, withoutStack } from './fiber.ts'
+import { causesInRun, MAX_MESSAGE_LENGTH } from './parking.ts'
+import { type Settings, WEEK_MS } from './settings.ts'
+import { type EndedRun, isLive, type RunContext, type RunRows, type RunState } from './state.ts'
 import type { RunEnd, RunOutcome } from './status.ts'
-import { sizeOf } from './values.ts'
+import { StepError } from './step-error.ts'
+import { copyJson, isObject, jsonOf, shorten, sizeOf } from './values.ts'
 
 /** A larger value stays out of the state and the event. */
 const SMALL_OUTCOME_BYTES = 62_000
-/** What the reply of `status` adds to an outcome, or that to a waiter with its rows. */
-const STATUS_BYTES = 256
+/** What the reply of `status` adds to an outcome besides the view, or that to a waiter with its rows. */
+const STATUS_BYTES = 2048
 const REPLY_BYTES = 4096
 const WAITERS_PER_HANDLER = 128
+/** As deep as JSON may be. It also ends a cycle. */
+const MAX_DEPTH = 100
 
-type Rows = Pick<QueryContext<typeof collections>, 'collections'>
+export const storedValue = (
+  { id, value, isValueLarge }: EndedRun,
+  { collections }: RunRows,
+): unknown => (isValueLarge ? collections.result.get(id) : value)
 
-export const storedValue = ({ value, isValueLarge }: RunState, { collections }: Rows): unknown =>
-  isValueLarge ? collections.result.get('value') : value
-
-export function outcomeFor(isUser: boolean, state: RunState, context: RunContext): RunOutcome {
-  const error = isUser ? errorForUser(state, context.self) : state.error
-  return { status: state.status, value: storedValue(state, context), error } as RunOutcome
+export function outcomeFor(isUser: boolean, run: EndedRun, context: RunContext): RunOutcome {
+  const error = isUser ? errorForUser(run, context.self) : run.error
+  return { status: run.status, value: storedValue(run, context), error } as RunOutcome
 }
 
-export const isLargeOutcome = (outcome: RunOutcome): boolean =>
-  sizeOf(outcome) > SMALL_OUTCOME_BYTES
+/** Throws if it cannot be stored. `stalled`: that is not known while the outbox is full. */
+export function outcomeToKeep(ending: Outcome, { view }: RunState, context: RunContext) {
+  const ended = ending.ok
+    ? { status: 'completed', value: jsonOf(ending.value) ? ending.value : withNulls(ending.value) }
+    : failureOf(ending.error as ApplicationError)
+  const outcome = copyJson(ended, 'result') as RunOutcome
+  const bytes = sizeOf(outcome)
+  if (bytes <= SMALL_OUTCOME_BYTES) return outcome
+  const { messageBytes } = context.budget
+  if (messageBytes === 0) return 'stalled'
+  const limit = outcome.status === 'completed' ? messageBytes : SMALL_OUTCOME_BYTES
+  if (bytes + sizeOf(view) + STATUS_BYTES <= limit) return outcome
+  const text = `the result exceeds about ${limit} bytes; store it, and return a reference`
+  throw withoutStack(new RangeError(text))
+}
 
-/** Whether it can be sent in a message of this size, also as part of the status. */
-export const fitsMessage = (outcome: RunOutcome, messageBytes: number): boolean =>
-  sizeOf(outcome) + STATUS_BYTES <= messageBytes
+/** `flow.all` returns `undefined` for a branch without a value. */
+function withNulls(value: unknown, depth = 0): unknown {
+  if (depth > MAX_DEPTH)
+    throw withoutStack(new TypeError('the result is circular, or nested too deeply'))
+  if (Array.isArray(value)) return Array.from(value, (each) => withNulls(each ?? null, depth + 1))
+  if (!isObject(value)) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([name, each]) => [name, withNulls(each, depth + 1)]),
+  )
+}
+
+function failureOf(thrown: ApplicationError): RunOutcome {
+  const { code, data } = thrown
+  const error = { code, message: shorten(thrown.message || code, MAX_MESSAGE_LENGTH), data }
+  if (!(thrown instanceof StepError))
+    return { status: 'failed', error: { ...error, causes: causesInRun(thrown) } }
+  const { step, reason, isUndetermined, cause } = thrown
+  const status = reason === 'cancelled' ? reason : 'failed'
+  const causes = cause && causesInRun(cause)
+  return { status, error: { ...error, step: step || undefined, isUndetermined, causes } }
+}
+
+export function finish(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  outcome: RunOutcome,
+) {
+  const end = storeOutcome(state, outcome, context)
+  state.endedMs = context.nowMs
+  Object.assign(context.memory, { value: undefined, bytes: 0 })
+  if (outcome.status === 'completed' || !workflow.authorize) context.emit('ended', end)
+  else {
+    // End users may subscribe too.
+    context.emit('ended', { ...outcome, error: errorForUser(state, context.self) } as RunOutcome)
+    logConcealed(state, context)
+  }
+  answerWaiters(state, context)
+  scheduleExpiry(workflow.keepMs, context)
+}
+
+/** A deployment may lower `keepMs` meanwhile. */
+export const scheduleExpiry = (leftMs: number, context: RunContext): void =>
+  context.setTimer('expire', Math.min(leftMs, WEEK_MS))
 
 /** Returns what the event says of it. */
-export function storeOutcome(state: RunState, outcome: RunOutcome, context: RunContext): RunEnd {
-  if (outcome.status !== 'completed' || !isLargeOutcome(outcome)) {
+function storeOutcome(state: RunState, outcome: RunOutcome, context: RunContext): RunEnd {
+  if (outcome.status !== 'completed' || sizeOf(outcome) <= SMALL_OUTCOME_BYTES) {
     Object.assign(state, outcome)
     return outcome
   }
-  context.collections.result.put('value', outcome.value)
+  context.collections.result.put(state.id, outcome.value)
   Object.assign(state, { status: outcome.status, isValueLarge: true })
   return { status: 'large' }
 }
 
+/** Call it before another run takes the key. */
+export function keepForWaiters(state: RunState, { collections }: RunContext): void {
+  const { id, status, value, isValueLarge, error, startedMs } = state
+  if (collections.waiters.count() === 0) collections.result.clear()
+  else collections.earlier.put(id, { id, status, value, isValueLarge, error, startedMs })
+}
+
 /** Replies to as many waiters as fit, and leaves the others to the timer. That waits itself while the outbox is full. */
 export function answerWaiters(state: RunState, context: RunContext, atLeast = 0): void {
-  const { waiters } = context.collections
-  if (waiters.count() === 0) return
-  const outcome = outcomeFor(false, state, context)
-  const bytes = REPLY_BYTES + sizeOf(outcome)
-  for (const [index, { key, value }] of waiters.range({ limit: WAITERS_PER_HANDLER }).entries()) {
+  const { waiters, earlier } = context.collections
+  const page = waiters.count() > 0 ? waiters.range({ limit: WAITERS_PER_HANDLER }) : []
+  const outcomeOf = outcomesOf(state, context)
+  for (const [index, { key, value: waiter }] of page.entries()) {
+    const ended = outcomeOf(waiter.run ?? '')
+    if (ended === undefined) break
     const { write, messageBytes } = context.budget
-    if (index >= atLeast && (messageBytes === 0 || write.bytes < 2 * bytes)) break
-    context.reply(value, value.isUser && state.error ? outcomeFor(true, state, context) : outcome)
+    if (index >= atLeast && (messageBytes === 0 || write.bytes < 2 * ended.bytes))
+      return context.setTimer('answer', 0)
+    const outcome = waiter.isUser ? ended.forUser : ended.outcome
+    context.reply(waiter, waiter.isSignal ? unanswered() : outcome)
     waiters.delete(key)
+    if (index === WAITERS_PER_HANDLER - 1) return context.setTimer('answer', 0)
   }
-  if (waiters.count() > 0) context.setTimer('answer', 0)
+  if (earlier.count() > 0) earlier.clear()
 }
+
+/** Returns a function that reads the outcome of the run with an ID once. A run that goes on has none. */
+function outcomesOf(state: RunState, context: RunContext) {
+  const read = (id: string) => {
+    const { earlier } = context.collections
+    const run = (earlier.count() > 0 ? earlier.get(id) : undefined) ?? state
+    if (isLive(run)) return undefined
+    const outcome = outcomeFor(false, run, context)
+    const forUser = run.error ? outcomeFor(true, run, context) : outcome
+    return { id, outcome, forUser, bytes: REPLY_BYTES + sizeOf(outcome) }
+  }
+  let last: ReturnType<typeof read>
+  return (id: string) => (last?.id === id ? last : (last = read(id)))
+}
+
+const unanswered = () =>
+  new ApplicationError('unanswered', 'the run has ended before it replied to this signal')

@@ -1,18 +1,37 @@
 /** What the actor of a run stores. */
 
-import { collection, type DurableContext, type Requester, z } from 'plasma-cluster/actors'
-import type { RunEnd, RunError } from './status.ts'
+import {
+  type ActorId,
+  collection,
+  type DurableContext,
+  type QueryContext,
+  type Requester,
+  type ResultError,
+  z,
+} from 'plasma-cluster/actors'
+import type { RunEnd, RunError, RunWait } from './status.ts'
 import type { Stored } from './values.ts'
 
 export const runState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
+  /** Empty for a run of Plasma 0.3.0. */
+  id: z.string().default(''),
+  /** Names the round. It changes at each checkpoint, so that a late result cannot end a new step with the same ID. */
+  journal: z.string().default(''),
+  /** See `legacy.ts`. */
+  isLegacy: z.boolean().optional(),
+  /** Of a child: its parent's round, and the request by which that waits. */
+  owner: z.custom<Requester & { journal: string }>().optional(),
   waitingFor: z.array(z.string()).default([]),
-  /** When each of those has begun. */
-  sinceMs: z.array(z.number()).optional(),
+  waits: z.custom<RunWait[]>().default([]),
+  /** The values of the index `step`. */
+  steps: z.custom<[name: string, sinceMs: number][]>().optional(),
   /** The attempts of its effects that were repeated. */
   retries: z.int().optional(),
   /** The longest of its effects, if that took a second or more. */
   slowest: z.object({ step: z.string(), ms: z.number() }).optional(),
+  /** As `Stored.given`. */
+  view: z.unknown().optional(),
   value: z.unknown().optional(),
   /** The value is in the collection `result` instead. */
   isValueLarge: z.boolean().optional(),
@@ -21,27 +40,67 @@ export const runState = z.object({
   startedBy: z.string().optional(),
   parkedMs: z.number().optional(),
   endedMs: z.number().optional(),
+  /** Of its first input after the schema, and as it was sent if that differs. */
   inputHash: z.string().optional(),
-  /** Changes at each checkpoint, so that a late result cannot end a new step with the same ID. */
-  journal: z.string().default(''),
+  givenHash: z.string().optional(),
   isCancelled: z.boolean().optional(),
   /** The message of a cancellation by force. */
   forced: z.string().optional(),
   /** Of a replay that takes several handlers: its position, and how often it was evicted. */
   replay: z.object({ row: z.int(), losses: z.int() }).optional(),
+  /** The faults from this task on are to be tried again. `isForced`: also those that need other code. */
+  retry: z.object({ from: z.int(), isForced: z.boolean() }).optional(),
   lastSignal: z.int().default(0),
+  /** The number of signals that no step has taken, by name, and their size. */
+  unread: z.record(z.string(), z.int()).optional(),
+  unreadBytes: z.int().optional(),
+  /** When the last one has arrived, if no run has started. */
+  signalledMs: z.number().optional(),
 })
 export type RunState = z.output<typeof runState>
+
+export interface StoredSignal extends Stored {
+  readonly atMs: number
+  /** The waiter for its reply. */
+  readonly waiter?: number
+}
+
+export interface Waiter extends Requester {
+  /** The ID of the run that it waits for. */
+  readonly run?: string
+  readonly isUser?: true
+  /** It waits for the reply to a signal, and not for the result. */
+  readonly isSignal?: true
+}
+
+/** A step that has failed without anyone's decision. */
+export interface Fault {
+  readonly step: string
+  readonly error: ResultError
+  readonly retries: number
+  /** It has begun again, and has no result yet. */
+  readonly isRepeating: boolean
+  /** If only other code can help: the deployment that has failed. */
+  readonly deployment?: number
+}
+
+export type EndedRun = Pick<
+  RunState,
+  'id' | 'status' | 'value' | 'isValueLarge' | 'error' | 'startedMs'
+>
 
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),
   /** Those that no step has taken, by name and number. */
-  signals: collection(z.custom<Stored & { atMs: number }>(), {
-    key: z.tuple([z.string(), z.int()]),
-  }),
-  /** Those that wait for the result, by their numbers. */
-  waiters: collection(z.custom<Requester & { isUser?: true }>(), { key: z.int() }),
+  signals: collection(z.custom<StoredSignal>(), { key: z.tuple([z.string(), z.int()]) }),
+  /** By their numbers. */
+  waiters: collection(z.custom<Waiter>(), { key: z.int() }),
+  /** By the IDs of their tasks. */
+  faults: collection(z.custom<Fault>(), { key: z.int() }),
+  /** By the run's ID. */
   result: collection(z.unknown()),
+  /** Likewise the runs that were replaced before all their waiters had a reply. */
+  earlier: collection(z.custom<EndedRun>()),
 }
 
 export const events = { ended: z.custom<RunEnd>() }
@@ -50,11 +109,23 @@ export const events = { ended: z.custom<RunEnd>() }
 type Timer = 'wake' | 'retry-parked' | 'proceed' | 'answer' | 'expire'
 
 export type RunContext = DurableContext<Timer, typeof collections, typeof events>
+export type RunRows = Pick<QueryContext<typeof collections>, 'collections'>
 
 export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
   status === 'running' || status === 'parked'
 
-/** The names of the result handlers. They are stored with the pending tasks. */
+export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
+
+/** What comes back with the result of a step. Plasma 0.3.0 has left out the last part. */
+export const ticket = z.tuple([z.string(), z.string(), z.enum(['step', 'undo']).optional()])
+export type Ticket = [journal: string, step: string, purpose?: 'step' | 'undo' | undefined]
+
+/** The names of handlers that are stored with pending tasks, or that other actors send to. */
 export const ON_REPLY = 'on-reply'
+export const ON_PLACE = 'on-place'
 export const ON_RUN = 'on-run'
 export const onEffect = ({ name }: { readonly name: string }): string => `ran-${name}`
+export const START_CHILD = 'start-child'
+export const CANCEL_CHILD = 'cancel-child'
+export const LEGACY_CHILD = 'as-child'
+export const HELD_BY = 'held-by'

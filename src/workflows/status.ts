@@ -1,5 +1,7 @@
 /** What clients can read of a run. Times are in Unix milliseconds. */
 
+import type { ActorId, Cause } from 'plasma-cluster/actors'
+
 export interface RunError {
   readonly message: string
   /** Of the `ApplicationError` that has ended the run. */
@@ -10,6 +12,8 @@ export interface RunError {
   readonly isUndetermined?: boolean | undefined
   /** Of the exception that has parked the run. */
   readonly stack?: string | undefined
+  /** What was thrown, and then what has caused that. */
+  readonly causes?: readonly Cause[] | undefined
 }
 
 export type RunOutcome<Value = unknown> =
@@ -19,11 +23,31 @@ export type RunOutcome<Value = unknown> =
 /** The event of a run's end. `large`: it has completed with more than 60 kB, which only `result` and `status` return. */
 export type RunEnd<Value = unknown> = RunOutcome<Value> | { readonly status: 'large' }
 
-export interface RunStatus<Value = unknown> {
+/** A step in progress. */
+export interface RunWait {
+  readonly step: string
+  /** As in `StepStatus`. */
+  readonly type: string
+  readonly target?: string | undefined
+  readonly sinceMs: number
+  readonly dueMs?: number | undefined
+  /** The oldest holders of a limiter that has stopped giving out places. */
+  readonly heldBy?: readonly ActorId[] | undefined
+}
+
+export interface RunStatus<Value = unknown, View = unknown> {
   /** `none`: the key was not started, or its run has expired. */
   readonly status: 'none' | 'running' | 'parked' | RunOutcome['status']
-  /** The IDs of the first ten steps in progress. An end user gets none. */
+  /** It differs for each run of a key. */
+  readonly id: string
+  /** The IDs of the first ten steps in progress, and what each waits for. An end user gets none. */
   readonly waitingFor: readonly string[]
+  readonly waits: readonly RunWait[]
+  /** The run that has started it as a child. An end user does not get it. */
+  readonly parent?: ActorId | undefined
+  readonly view?: View | undefined
+  /** The number of signals that were accepted and that no step has taken, by name. */
+  readonly unread?: Readonly<Record<string, number>> | undefined
   readonly value?: Value | undefined
   readonly error?: RunError | undefined
   readonly startedMs?: number | undefined
@@ -38,7 +62,8 @@ export interface StepStatus {
   /** Its effect, actor or signal, or the winner of a race. */
   readonly target?: string | undefined
   readonly input?: unknown
-  readonly status: 'running' | 'completed' | 'failed' | 'cancelled'
+  /** `refused`: it has not begun, because its branch was cancelled. */
+  readonly status: 'running' | 'completed' | 'failed' | 'cancelled' | 'refused'
   readonly value?: unknown
   readonly error?: RunError | undefined
   readonly startedMs: number
@@ -51,9 +76,9 @@ export interface StepStatus {
 
 export type StepEnd = Pick<StepStatus, 'id' | 'status' | 'value' | 'error' | 'endedMs'>
 
-/** What has happened besides steps: the run got its input, at the start or a checkpoint, or it was parked. */
+/** What has happened besides steps: the run got its input, at the start or a checkpoint, was parked, or has left signals unread. */
 export interface RunNote {
-  readonly type: 'started' | 'continued' | 'parked'
+  readonly type: 'started' | 'continued' | 'parked' | 'unread'
   readonly atMs: number
   readonly input?: unknown
   readonly message?: string

@@ -1,6 +1,6 @@
 /** The errors that a workflow is expected to meet. Any other is a bug. */
 
-import { ApplicationError, type ResultError } from 'plasma-cluster/actors'
+import { ApplicationError, type Cause, type ResultError } from 'plasma-cluster/actors'
 
 /** A step has failed or was cancelled. Its `code` is that of the `ApplicationError` behind it, or else the `reason`. */
 export class StepError extends ApplicationError {
@@ -11,8 +11,15 @@ export class StepError extends ApplicationError {
   /** The work may have been done, or may still be done. */
   readonly isUndetermined: boolean
 
-  constructor(step: string, { reason, code, message, data, isUndetermined }: ResultError) {
-    super(code ?? reason, message, data)
+  /** What the effect or the handler has thrown, with its own `cause`. */
+  declare readonly cause?: Cause & { readonly cause?: StepError['cause'] }
+
+  constructor(step: string, { reason, code, message, data, isUndetermined, causes }: ResultError) {
+    const cause = causes?.reduceRight<object | undefined>(
+      (cause, each) => (cause ? { ...each, cause } : each),
+      undefined,
+    )
+    super(code ?? reason, message, data, cause && { cause })
     this.step = step
     this.reason = reason
     this.isUndetermined = isUndetermined

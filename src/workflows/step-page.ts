@@ -1,9 +1,12 @@
 /** Lists a run's steps from its journal. It runs no code, so it works for any run. */
 
 import { stringifyJson } from 'plasma-cluster/actors'
+import { excerpt, omitMembers } from './inputs.ts'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
+import { isAbbreviated } from './legacy.ts'
 import type { RunNote, StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
-import { byteLength, omitMembers, summarize } from './values.ts'
+import type { Stored } from './values.ts'
+import { byteLength } from './values.ts'
 
 /** With the entries of one more row, a page still fits in a reply. */
 const PAGE_BYTES = 32_000
@@ -38,26 +41,34 @@ export function readSteps(
 }
 
 function changeOf(entry: Entry, startedMs: number, omit: readonly string[]): Change[] {
-  if (entry.entry === 'cancel') return []
+  const shown = ({ given, value = given }: Stored) => excerpt(omitMembers(value, omit))
+  if (entry.entry === 'cancel' || entry.entry === 'withdraw') return []
   if (entry.entry === 'input') {
-    const input = summarize(omitMembers(entry.value, omit))
+    const input = shown(entry)
     return [{ type: entry.atMs ? 'continued' : 'started', atMs: entry.atMs ?? startedMs, input }]
   }
-  if (entry.entry === 'parked') {
-    const { entry: type, ...parked } = entry
-    return [{ type, ...parked }]
+  if (entry.entry === 'parked' || entry.entry === 'unread') {
+    const { entry: type, ...note } = entry
+    return [{ type, ...note }]
   }
   const { id, atMs } = entry
   if (entry.entry === 'start') {
     const { type, target, task, dueMs } = entry
-    const input = omitMembers(entry.input, omit)
+    const input =
+      entry.input === undefined
+        ? omitMembers(entry.given, omit)
+        : omitMembers(entry.input, omit, isAbbreviated)
     return [{ id, type, target, input, status: 'running', startedMs: atMs, task, dueMs }]
   }
-  if (entry.entry === 'stop') return [{ id, status: 'cancelled', endedMs: atMs }]
-  if (entry.error === undefined) {
-    const value = summarize(omitMembers(entry.value, omit))
-    return [{ id, status: 'completed', value, endedMs: atMs }]
+  if (entry.entry === 'refused') {
+    const { type, target } = entry
+    return [{ id, type, target, status: 'refused', startedMs: atMs, endedMs: atMs }]
   }
-  const { reason, code = reason, message, isUndetermined } = entry.error
-  return [{ id, status: 'failed', error: { code, message, isUndetermined }, endedMs: atMs }]
+  if (entry.entry === 'stop') return [{ id, status: 'cancelled', endedMs: atMs }]
+  if (entry.error === undefined)
+    return [{ id, status: 'completed', value: shown(entry), endedMs: atMs }]
+  const { reason, code = reason, message, isUndetermined, causes } = entry.error
+  if (code === 'withdrawn' || code === 'cancelled')
+    return [{ id, status: 'cancelled', endedMs: atMs }]
+  return [{ id, status: 'failed', error: { code, message, isUndetermined, causes }, endedMs: atMs }]
 }

@@ -3,28 +3,17 @@
  * the journal's order, so a replay interleaves the branches as the first execution did.
  */
 
-import type { DurableContext, z } from 'plasma-cluster/actors'
+import type { ResultError } from 'plasma-cluster/actors'
+import type { Command } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
-import { type End, STEP_TYPES, type Start, type StepType } from './journal.ts'
+import { findDifference, omitMembers } from './inputs.ts'
+import { type End, STEP_TYPES, type Start } from './journal.ts'
+import { isAbbreviated, summarizeLike } from './legacy.ts'
+import type { Settings } from './settings.ts'
 import { StepError } from './step-error.ts'
-import type { WorkflowOptions } from './types.ts'
-import { findDifference, load } from './values.ts'
+import { StepNames } from './step-names.ts'
+import { load } from './values.ts'
 import { Waits } from './waits.ts'
-
-/** What a step leaves to wait for, or its value if it has ended at once. */
-export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value: unknown }
-
-/** A step as the code describes it. */
-export interface Command {
-  readonly name: string
-  readonly type: StepType
-  readonly target?: string
-  readonly input?: unknown
-  /** Of its value. */
-  readonly schema?: z.ZodType
-  /** Does the work, which is never repeated. `data` must come back with the result. */
-  begin(context: DurableContext, data: unknown): Begun
-}
 
 /** A step that the code or the journal is not finished with. */
 export interface OpenStep {
@@ -37,6 +26,8 @@ export interface OpenStep {
   start?: Start
   end?: End
   isStopped?: boolean
+  /** Its branch is cancelled, and waits to learn what has become of it. */
+  isCancelled?: boolean
 }
 
 /** A replay gives up after so many steps in a row that the code has not asked for. */
@@ -44,9 +35,10 @@ const MAX_SKIPPED = 10_000
 const ADVICE = 'put a deliberate change behind flow.changed(), and keep the code deterministic'
 
 export class StepTable {
-  /** The steps to begin, and those with a `start` to stop, in order. */
+  /** In order: the steps to begin, and those with a `start` to withdraw, or without a `waiter` to stop. */
   readonly todo = new Set<OpenStep>()
   readonly waits = new Waits()
+  readonly names = new StepNames()
   readonly #scheduler: Scheduler
   readonly #omit: readonly string[]
   readonly #editedSteps: readonly string[]
@@ -62,7 +54,7 @@ export class StepTable {
   /** The `order` at which the code has ended. */
   #endOrder = Infinity
 
-  constructor(scheduler: Scheduler, { editedSteps = [], history }: WorkflowOptions) {
+  constructor(scheduler: Scheduler, { editedSteps = [], history }: Settings) {
     this.#scheduler = scheduler
     this.#editedSteps = editedSteps.map(escapeName)
     this.#omit = history?.omit ?? []
@@ -83,7 +75,10 @@ export class StepTable {
     const step = this.#open.get(id) ?? this.#add(id)
     step.command = command
     step.waiter = fiber
-    if (STEP_TYPES[command.type].waits) fiber.onCancel = () => this.#interrupt(step, fiber)
+    if (STEP_TYPES[command.type].waits) {
+      fiber.onCancel = () => this.#interrupt(step, fiber)
+      this.names.add(step, command.type === 'sleep')
+    }
     if (this.#unclaimed.delete(step)) this.#match(step)
     else this.todo.add(step)
     return step
@@ -91,8 +86,7 @@ export class StepTable {
 
   /** The code has no more use for a step. */
   abandon(step: OpenStep): void {
-    step.waiter = undefined
-    this.waits.delete(step.start)
+    this.#endWait(step)
     if (step.start === undefined || isFinished(step)) this.#remove(step)
     else this.todo.add(step)
   }
@@ -114,6 +108,12 @@ export class StepTable {
     return step?.end === undefined ? step?.start : undefined
   }
 
+  /** A step that has begun, and that the code waits for. */
+  awaited(id: string): Required<OpenStep> | undefined {
+    const step = this.#open.get(id)
+    return step?.start && step.waiter && (step as Required<OpenStep>)
+  }
+
   onStart(start: Start): void {
     const { id } = start
     while (!this.#open.has(id) && this.#passChange(id)) this.#scheduler.run()
@@ -133,6 +133,11 @@ export class StepTable {
     step.end = end
     if (step.waiter !== undefined) this.#deliver(step, end)
     else if (this.todo.has(step)) this.abandon(step)
+  }
+
+  onWithdraw(id: string): void {
+    const step = this.awaited(id)
+    if (step !== undefined) this.todo.delete(step)
   }
 
   onStop(id: string): void {
@@ -186,20 +191,34 @@ export class StepTable {
     if (command.type !== start.type || command.target !== start.target)
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
-    const difference = isExact ? undefined : findDifference(start.input, command.input, this.#omit)
+    const difference = isExact ? undefined : this.#differenceOf(start, command.input)
     if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end !== undefined) this.#deliver(step, step.end)
     else this.waits.add(start)
   }
 
-  #deliver(step: OpenStep, end: End): void {
-    const { id, waiter, command } = step
+  #differenceOf(start: Start, input: unknown): string | undefined {
+    const omit = this.#omit
+    if (start.input === undefined) return findDifference(start, input, omit)
+    const sides = [start.input, summarizeLike(start.input, input)]
+    if (findDifference({ given: sides[0] }, sides[1], omit) === undefined) return undefined
+    const [given, shown] = sides.map((each) => omitMembers(each, omit, isAbbreviated))
+    return findDifference({ given }, shown, omit) ?? 'another input'
+  }
+
+  #endWait(step: OpenStep): void {
     step.waiter = undefined
     this.waits.delete(step.start)
+    this.names.delete(step, step.command?.type === 'sleep')
+  }
+
+  #deliver(step: OpenStep, end: End): void {
+    const { id, waiter, command } = step
+    this.#endWait(step)
     if (!holdsPlace(step)) this.#remove(step)
     if (end.error !== undefined) {
-      waiter?.resume({ ok: false, error: new StepError(id, end.error) })
+      waiter?.resume({ ok: false, error: errorOf(step, waiter, end.error) })
       return
     }
     const { value, problem } = load(command?.schema, end)
@@ -209,11 +228,15 @@ export class StepTable {
 
   #interrupt(step: OpenStep, fiber: Fiber): void {
     const type = step.start?.type
-    // A request cannot be taken back, and the code needs its reply in order to compensate.
-    if (type === 'request' && !fiber.isLoneRacer) return
+    // In order to compensate, the code must know whether the work was done.
+    if (type !== undefined && step.command?.withdraw !== undefined && !fiber.isLoneRacer) {
+      step.isCancelled = true
+      this.todo.add(step)
+      return
+    }
     const isUndetermined = type !== undefined && STEP_TYPES[type].worksElsewhere
     this.abandon(step)
-    fiber.resume({ ok: false, error: fiber.takeCancellation(step.id, isUndetermined) })
+    fiber.resume({ ok: false, error: fiber.interrupt(step.id, isUndetermined) })
   }
 
   /** The journal goes on without a `changed` step, so older code has written it. Returns false if none waits. */
@@ -244,6 +267,11 @@ export class StepTable {
     const option = `editedSteps: ['${decodeURIComponent(names.at(-1) ?? '')}']`
     this.mismatch(problem, `keep the code deterministic, or after a deliberate edit, set ${option}`)
   }
+}
+
+function errorOf({ id, isCancelled }: OpenStep, waiter: Fiber, error: ResultError): StepError {
+  const hasObeyed = isCancelled && (error.reason === 'withdrawn' || error.code === 'cancelled')
+  return hasObeyed ? waiter.interrupt(id, error.isUndetermined) : new StepError(id, error)
 }
 
 /** A limiter's step stays open from its result until it is stopped. */

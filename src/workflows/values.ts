@@ -1,17 +1,18 @@
-/** How the journal stores values, and compares them with what later code has. */
+/** How a run stores values that have a schema, and loads them for later code. */
 
-import { stringifyJson, type z } from 'plasma-cluster/actors'
+import { parseJson, strictJson, stringifyJson, z } from 'plasma-cluster/actors'
 
-type Members = Record<string, unknown>
+export type Members = Record<string, unknown>
 
-const MAX_FIELDS = 32
-const MAX_TEXT_LENGTH = 80
+const MAX_OUTPUT_BYTES = 1_000_000
+/** The only member of an effect's output that is already a `Stored`. */
+const ENVELOPE = '$stored'
 
-const isObject = (value: unknown): value is Members =>
+/** Not an array, and not an instance of a class. */
+export const isObject = (value: unknown): value is Members =>
   typeof value === 'object' &&
   value !== null &&
-  !Array.isArray(value) &&
-  !(value instanceof Uint8Array)
+  Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null
 
 const encoder = new TextEncoder()
 
@@ -23,8 +24,21 @@ export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value
 export const shorten = (text: string, length: number): string =>
   text.length > length ? `${text.slice(0, length).toWellFormed()}…` : text
 
+/** A copy of a JSON value. Throws a `TypeError` about `name` for any other. */
+export const copyJson = (value: unknown, name: string): unknown =>
+  parseJson(strictJson(value, name))
+
+/** Undefined unless it is JSON. */
+export function jsonOf(value: unknown): string | undefined {
+  try {
+    return strictJson(value, 'value')
+  } catch {
+    return undefined
+  }
+}
+
 /** JSON with sorted names. */
-function canonical(value: unknown): string {
+export function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical)}]`
   if (!isObject(value)) return stringifyJson(value)
   const names = Object.keys(value).sort()
@@ -42,94 +56,76 @@ export function hashOf(value: unknown): string {
   return (low >>> 0).toString(36) + (high >>> 0).toString(36)
 }
 
-function abbreviate(value: unknown): unknown {
-  const text = canonical(value)
-  if (text.length <= MAX_TEXT_LENGTH) return value
-  return shorten(typeof value === 'string' ? value : text, MAX_TEXT_LENGTH / 2) + hashOf(value)
-}
-
-/** A small, readable value that changes whenever `value` does. An object keeps its fields. */
-export function summarize(value: unknown): unknown {
-  if (!isObject(value)) return abbreviate(value)
-  const fields = Object.entries(value)
-  const isSmall =
-    fields.length <= MAX_FIELDS && fields.every(([name]) => name.length <= MAX_TEXT_LENGTH)
-  if (!isSmall) return abbreviate(value)
-  return Object.fromEntries(fields.map(([name, each]) => [name, abbreviate(each)]))
-}
-
-const OMITTED = '(omitted)'
-/** What `abbreviate` makes of an object or an array. It may show any of their members. */
-const ABBREVIATED = /^[[{].*…\w+$/s
-
-/** Hides the members with these names, at any depth of a value or a summary. */
-export function omitMembers(value: unknown, names: readonly string[]): unknown {
-  if (names.length === 0) return value
-  if (typeof value === 'string' && ABBREVIATED.test(value)) return OMITTED
-  if (Array.isArray(value)) return value.map((each) => omitMembers(each, names))
-  if (!isObject(value)) return value
-  const shown = (name: string) => (names.includes(name) ? OMITTED : omitMembers(value[name], names))
-  return Object.fromEntries(Object.keys(value).map((name) => [name, shown(name)]))
-}
-
-/** Says how `value` differs from a summary. Further fields do not count. It shows no value of the members `omit`. */
-export function findDifference(
-  summary: unknown,
-  value: unknown,
-  omit: readonly string[] = [],
-): string | undefined {
-  if (!isObject(summary) || !isObject(value)) return compare('input', summary, value, omit)
-  for (const [name, old] of Object.entries(summary)) {
-    const difference = compare(
-      name,
-      old,
-      Object.hasOwn(value, name) ? value[name] : undefined,
-      omit,
-    )
-    if (difference !== undefined) return difference
-  }
-  return undefined
-}
-
-function compare(name: string, old: unknown, value: unknown, omit: readonly string[]) {
-  const [before, after] = [canonical(old), canonical(abbreviate(value))]
-  if (before === after) return undefined
-  const isHidden = omit.some((each) => each === name || `${before}${after}`.includes(each))
-  if (isHidden) return `another ${name}`
-  return `${name} ${shorten(before, 60) || 'absent'}, but now has ${shorten(after, 60) || 'none'}`
-}
-
 export interface Stored {
+  /** An input of its schema. */
+  readonly given?: unknown
+  /** It has no schema, or it is that schema's output. Plasma 0.3.0 stored all values so. */
   readonly value?: unknown
-  /** Its schema has made something of it that the schema does not accept, so it cannot be checked again. */
+  /** The schema does not accept this output, so it cannot be checked again. */
   readonly isTransformed?: true
 }
 
-/** `value` is the schema's output. */
-export function store(schema: z.ZodType, value: unknown): Stored {
-  try {
-    // Unlike `parse`, it stops at the first issue. zod has it from version 4.6.
-    if (schema.validate?.(value) ?? schema.safeParse(value).success) return { value }
-  } catch {
-    // A transform may throw on its own output.
-  }
-  return { value, isTransformed: true }
+/** What was given, or the schema's output if parsing that changes nothing. It lacks what the schema strips. */
+export const store = (schema: z.ZodType, given: unknown, parsed: unknown): Stored => ({
+  given: isFixedPoint(schema, given, parsed) ? parsed : given,
+})
+
+function isFixedPoint(schema: z.ZodType, given: unknown, parsed: unknown): boolean {
+  const text = jsonOf(parsed)
+  if (text === undefined) return false
+  if (given === parsed || text === jsonOf(given)) return true
+  return accepts(schema, parsed) && jsonOf(schema.safeParse(parsed).data) === text
 }
 
-/** Returns the value with the schema's present defaults, or why the schema rejects it. */
-export function load(schema: z.ZodType | undefined, { value, isTransformed }: Stored) {
+export function accepts(schema: z.ZodType, value: unknown): boolean {
+  try {
+    // Unlike `parse`, it stops at the first issue. zod has it from version 4.6.
+    return schema.validate?.(value) ?? schema.safeParse(value).success
+  } catch {
+    // A transform may throw on its own output.
+    return false
+  }
+}
+
+/** Accepts what `schema` does, and returns what the journal needs. It runs with the attempt, which may have older code than the run. */
+export const storingOutput = (schema: z.ZodType): z.ZodType =>
+  z.unknown().transform((given, context) => {
+    const { data, error } = schema.safeParse(given)
+    for (const { path, message } of error?.issues.slice(0, 3) ?? [])
+      context.addIssue({ code: 'custom', path, message })
+    if (error !== undefined || isFixedPoint(schema, given, data)) return data
+    const text = jsonOf(given)
+    const canKeep = text !== undefined && byteLength(text) <= MAX_OUTPUT_BYTES
+    return { [ENVELOPE]: canKeep ? { given } : { value: data, isTransformed: true } }
+  })
+
+/** Undefined unless `storingOutput` has wrapped it. */
+export const unwrapOutput = (output: unknown): Stored | undefined =>
+  isObject(output) && Object.keys(output).join() === ENVELOPE
+    ? (output[ENVELOPE] as Stored)
+    : undefined
+
+/** Returns what the present schema makes of it, or why that rejects it. */
+export function load(schema: z.ZodType | undefined, { given, value, isTransformed }: Stored) {
   if (schema === undefined || isTransformed) return { value }
-  const { data, error } = schema.safeParse(value)
-  return error ? { problem: describeIssue(error) } : { value: withDefaults(value, data) }
+  const { data, error } = schema.safeParse(value === undefined ? given : value)
+  if (error) return { problem: describeIssue(error) }
+  return { value: value === undefined ? unshared(data) : withDefaults(value, data) }
 }
 
 export const describeIssue = ({ issues: [first] }: z.ZodError): string =>
   `${['value', ...(first?.path ?? []).map(String)].join('.')}: ${first?.message}`
 
-/** Takes only what `value` lacks, because a transform must not apply twice. */
+/** Other runs get the same defaults, and the code may change its values. */
+function unshared(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(unshared)
+  if (!isObject(value)) return value
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, unshared(each)]))
+}
+
+/** Takes only what an output lacks, because a transform must not apply twice. */
 function withDefaults(value: unknown, parsed: unknown): unknown {
-  // A copy, because other runs get the same default.
-  if (value === undefined) return structuredClone(parsed)
+  if (value === undefined) return unshared(parsed)
   if (typeof value !== 'object' || value === null || typeof parsed !== 'object') return value
   if (value === parsed || value instanceof Uint8Array) return value
   const members = value as Members

@@ -52,7 +52,7 @@ describe('searches and histories', { timeout: 300_000 }, () => {
     const found = await collect(actors.search(order, 'customer', { equals: 'ada' }))
     assert.equal(keysOf(found), 'a1,a2,b2')
     assert.equal(await actors.count(order, 'customer', { prefix: 'b' }), 1)
-    await assert.rejects(actors.count(order, 'town'), { code: 'not-found' })
+    await assert.rejects(actors.count(order.kind, 'town'), { code: 'not-found' })
     const [entry] = await collect(actors.history(order, 'a1'))
     assert.equal(entry?.heading, "place({ customer: 'ada', card: '(omitted)' }) from user/root")
   })

@@ -5,7 +5,8 @@ import { before, it } from 'node:test'
 import { z } from 'plasma-cluster/actors'
 import type { Flow, RunStatus, StepStatus, WorkflowOptions } from 'plasma-cluster/workflows'
 import { Execution } from '../../src/workflows/execution.ts'
-import { findDifference } from '../../src/workflows/values.ts'
+import { findDifference } from '../../src/workflows/inputs.ts'
+import { settingsOf } from '../../src/workflows/settings.ts'
 import { DurableWorld } from '../support/durable-world.ts'
 import { unused } from '../support/unused.ts'
 import { type Code, DAY, work, workflowOf } from './support.ts'
@@ -168,15 +169,18 @@ it('halts at an entry that a later release has written, and does not take it for
   const journal = { get: unused, count: unused, range: unused }
   const memory = { value: undefined, bytes: 0 }
   const context = { self: { key: 'a' }, memory, collections: { journal } }
-  const workflow = { kind: 'a', input: z.void(), run: unused }
-  const execution = Execution.recall(workflow, { journal: 'j' }, context)
+  const workflow = settingsOf({ kind: 'a', input: z.void(), *run() {} }, unused)
+  const execution = Execution.recall(workflow, { id: 'r', journal: 'j' }, context)
   // @ts-expect-error: unknown entry
   execution.apply({ entry: 'note', message: 'hello' })
   assert.match(`${execution.failure}`, /unknown entry .*"note"/)
 })
 
 it('does not show an omitted value that an edit has changed', () => {
-  assert.equal(findDifference({ card: '1' }, { card: '2' }, ['card']), 'another card')
-  assert.equal(findDifference({ a: { card: '1' } }, { a: {} }, ['card']), 'another a')
-  assert.equal(findDifference({ a: 1 }, { a: 2 }, ['card']), 'a 1, but now has 2')
+  assert.equal(findDifference({ given: { card: '1' } }, { card: '2' }, ['card']), 'another card')
+  assert.equal(
+    findDifference({ given: { a: { card: '1' } } }, { a: {} }, ['card']),
+    'another a.card',
+  )
+  assert.equal(findDifference({ given: { a: 1 } }, { a: 2 }, ['card']), 'a 1, but now has 2')
 })

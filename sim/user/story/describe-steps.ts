@@ -20,7 +20,7 @@ export function describeSteps(run: Run, { record }: Returned) {
   const [before, after] = [journalOf(run.record), journalOf(record)]
   if (before !== undefined && after !== undefined && before.id !== after.id)
     notes.push(
-      `starts again at a checkpoint, with ${show(first?.entry === 'input' && first.value)}`,
+      `starts again at a checkpoint, with ${show(first?.entry === 'input' && (first.given ?? first.value))}`,
     )
   if (status !== JSON.parse(run.record.state || '{}').status) {
     if (status === 'completed') notes.push(`completes with ${show(reviveJson(value))}`)
@@ -35,7 +35,7 @@ export function describeSteps(run: Run, { record }: Returned) {
 const journalOf = ({ collections }: ActorRecord) =>
   collections.find(({ name }) => name === 'journal')
 
-function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
+export function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
   const { from } = collectionRange(actor.row, journalOf(record)?.id ?? 0)
   const texts = [...(actor.usedRows?.changes() ?? [])].map(([row, , value]) =>
     value && row.startsWith(from) ? JSON.parse(rowRecord.decode(value).json) : '',
@@ -45,15 +45,18 @@ function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
 }
 
 function describeEntry(entry: Entry, previous: Entry | undefined): string[] {
+  if (entry.entry === 'unread') return [`leaves unread: ${entry.message}`]
   if (!('id' in entry)) return []
   const step = `step "${entry.id}"`
   if (entry.entry === 'start') return [`${step} ${describeStart(entry)}`]
   if (entry.entry === 'stop') return [`${step} is stopped`]
+  if (entry.entry === 'withdraw') return [`${step} is asked to end`]
+  if (entry.entry === 'refused') return [`${step} is refused, because its branch is cancelled`]
   const isImmediate = previous?.entry === 'start' && previous.id === entry.id
   return isImmediate && entry.value === undefined ? [] : [`${step} ${describeEnd(entry)}`]
 }
 
-function describeStart({ type, target, input, atMs, dueMs = atMs }: Start): string {
+function describeStart({ type, target, given, input = given, atMs, dueMs = atMs }: Start): string {
   const call = `${target}(${input === undefined ? '' : show(input)})`
   switch (type) {
     case 'run':
@@ -62,6 +65,8 @@ function describeStart({ type, target, input, atMs, dueMs = atMs }: Start): stri
       return `${type}s ${call}`
     case 'child':
       return `starts ${call}`
+    case 'reply':
+      return input === undefined ? 'replies' : `replies ${show(input)}`
     case 'sleep':
       return `sleeps for ${showDuration(Math.max(0, dueMs - atMs))}`
     case 'race':
@@ -77,7 +82,7 @@ function describeStart({ type, target, input, atMs, dueMs = atMs }: Start): stri
   }
 }
 
-function describeEnd({ value, error }: End): string {
+function describeEnd({ given, value = given, error }: End): string {
   if (error === undefined) return value === undefined ? 'ends' : `returns ${show(value)}`
   const { code, reason, message, isUndetermined } = error
   return `fails${isUndetermined ? ', undetermined' : ''} (${code ?? reason}): ${message}`

@@ -6,9 +6,14 @@ import type { RowKey } from '../../core/durable/collection-keys.ts'
 /** A value that a query may not change. */
 export type Immutable<T> = T extends Uint8Array
   ? T
-  : T extends object
-    ? { readonly [K in keyof T]: Immutable<T[K]> }
-    : T
+  : // The compiler expands a mapped array at once, which never ends for a recursive type.
+    T extends readonly (infer Item)[]
+    ? Item[] extends T
+      ? readonly Immutable<Item>[]
+      : { readonly [K in keyof T]: Immutable<T[K]> }
+    : T extends object
+      ? { readonly [K in keyof T]: Immutable<T[K]> }
+      : T
 
 /** A key, or the first parts of a tuple. */
 type KeyPrefix<Key> = Key extends readonly unknown[] ? Readonly<Partial<Key>> : Key

@@ -20,6 +20,7 @@ import type {
   RetryOptions,
 } from '../../core/durable/types.ts'
 import type { CollectionDefinitions, Immutable, ReadonlyCollections } from './collection.ts'
+import type { Effect } from './effect.ts'
 import type {
   Arguments,
   DurableContext,
@@ -72,6 +73,11 @@ type ResultsOf<Sources, Data, HandlerName extends string> = [Sources] extends [
       }
     }
 
+/** The type of a `resultHandler` does not tell its effect. */
+type EffectsIn<Sources, Handlers extends AnyHandlers> =
+  | Extract<Sources[keyof Sources], Effect>
+  | ('result' extends Handlers[keyof Handlers]['role'] ? Effect : never)
+
 type EffectNameOf<Source> = Source extends { isEffect: true; name: infer Name } ? Name : null
 
 type OptionsOf<Name, Schema> = Schema extends z.ZodType
@@ -109,6 +115,7 @@ export interface DurableActorOptions<
   Data = None,
   HandlerName extends string = string,
   B extends Schemas = None,
+  Index extends string = string,
   R = ResultsOf<Sources, Data, HandlerName>,
 > {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
@@ -160,7 +167,7 @@ export interface DurableActorOptions<
    */
   readonly indexes?: Readonly<
     Record<
-      string,
+      Index,
       (
         state: Immutable<z.output<Schema>>,
         context: { readonly key: string; readonly collections: ReadonlyCollections<NoInfer<C>> },
@@ -223,8 +230,12 @@ export interface DurableActor<
   Handlers extends AnyHandlers = AnyHandlers,
   E extends Schemas = Schemas,
   B extends Schemas = Schemas,
+  Effects extends Effect = Effect,
+  Index extends string = string,
 > {
   readonly durable: true
+  /** Never set. It tells the compiler which fakes a simulation needs, and what can be searched. */
+  readonly types?: { readonly effect: Effects; readonly index: Index }
   readonly kind: string
   readonly role?: KindRole
   readonly state: z.ZodType<State>
@@ -269,9 +280,17 @@ export function defineDurableActor<
   Data = None,
   HandlerName extends string = string,
   B extends Schemas = None,
+  Index extends string = never,
 >(
-  options: DurableActorOptions<Schema, Timer, Handlers, C, E, Sources, Data, HandlerName, B>,
-): DurableActor<z.output<Schema>, Handlers, NoInfer<E>, NoInfer<B>> {
+  options: DurableActorOptions<Schema, Timer, Handlers, C, E, Sources, Data, HandlerName, B, Index>,
+): DurableActor<
+  z.output<Schema>,
+  Handlers,
+  NoInfer<E>,
+  NoInfer<B>,
+  EffectsIn<Sources, Handlers>,
+  Index
+> {
   const { version = 1, migrations = {}, timers = {}, collections = {}, events = {} } = options
   const retry = { attempts: 5, backoffMs: 1000, maxBackoffMs: 60_000, ...options.retry }
   const { reverseMigrations = {}, results = {}, ...others } = options
@@ -320,6 +339,9 @@ export function declareDurableActor<I extends Schemas>(
 }
 
 export type StateOf<A extends DurableActor> = z.output<A['state']>
+
+export type EffectOf<A extends DurableActor> = NonNullable<A['types']>['effect']
+export type IndexOf<A extends DurableActor> = NonNullable<A['types']>['index']
 
 /** The handlers that clients can call. */
 export type Calls<A extends DurableActor> = {

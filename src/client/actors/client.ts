@@ -7,6 +7,7 @@ import type {
   Calls,
   DurableActor,
   EventOf,
+  IndexOf,
   StateOf,
   Watches,
 } from '../../actors/durable/definition.ts'
@@ -92,6 +93,7 @@ export class ActorClient {
     const kind = typeof of === 'string' ? of : of.kind
     return runOf({
       call: (handler, input, more) => this.call(kind, key, handler, input, { ...options, ...more }),
+      statuses: (signal) => this.watch<Workflow>(kind, key, { signal }).status(),
       sleep: (ms) => sleep(this.#transport.clock, ms),
     })
   }
@@ -155,18 +157,18 @@ export class ActorClient {
    * Yields the entries of an index, in the order of their values and then of their keys. Each page sees the calls that had
    * returned before it was read. Fails with `unavailable` while the index is being built.
    */
-  async *search(
-    of: DurableActor | string,
-    index: string,
+  async *search<A extends DurableActor>(
+    of: A | string,
+    index: IndexOf<A>,
     options: SearchOptions = {},
   ): AsyncGenerator<IndexEntry, void, void> {
     for await (const { entries } of this.#pages(kindOf(of), index, options, false)) yield* entries
   }
 
   /** The number of entries that `search` would yield. */
-  async count(
-    of: DurableActor | string,
-    index: string,
+  async count<A extends DurableActor>(
+    of: A | string,
+    index: IndexOf<A>,
     options: SearchOptions = {},
   ): Promise<number> {
     let total = 0

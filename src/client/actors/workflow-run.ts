@@ -1,21 +1,27 @@
 /** The client of a workflow's run, on top of calls. */
 
+import type { z } from 'zod'
 import type { Calls, StateOf } from '../../actors/durable/definition.ts'
 import { NOT_FINALIZED } from '../../core/durable/limits.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import type {
+  RunError,
   RunNote,
   RunOutcome,
   RunStatus,
   StepPage,
   StepStatus,
 } from '../../workflows/status.ts'
-import type { Workflow } from '../../workflows/types.ts'
+import type { StartOptions, Workflow } from '../../workflows/types.ts'
 import { ActorError } from './error.ts'
 import type { CallOptions } from './types.ts'
 
-/** `start`, `cancel`, `resume`, `status`, a method for each signal, and these. */
+/** `start`, `startWith`, `cancel`, `resume`, `status`, `view`, a method for each signal, and these. */
 export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps' | 'result'> & {
+  /** Without a signal, it returns whether it has started a run. */
+  startWith(
+    options: StartOptions<z.input<W['handlers']['start']['input']>, never>,
+  ): Promise<boolean>
   /**
    * Waits until the run has ended, also while it is parked, and returns its value. It rejects with the code `threw` if
    * the run has failed or was cancelled, with `not-found` if there is none or it is deleted, and with the signal's reason.
@@ -23,16 +29,28 @@ export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps' | 'result'>
   result(options?: {
     readonly signal?: AbortSignal
   }): Promise<StateOf<W> extends RunStatus<infer Value> ? Value : never>
+  /**
+   * Waits until the run's view passes this test, and returns it. Views in between may be skipped, so it must stay true.
+   * It rejects as `result` does, and with `not-found` if the run completes without such a view.
+   */
+  until(
+    test: (view: ViewOf<W>) => unknown,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<ViewOf<W>>
   /** Returns the steps since the last checkpoint, in the order in which they began. */
   steps(): Promise<StepStatus[]>
 }
 
+type ViewOf<W extends Workflow> = Exclude<StateOf<W>['view'], undefined>
+
 interface RunActor {
+  statuses(signal: AbortSignal | undefined): AsyncIterable<RunStatus>
   call(handler: string, input: unknown, options: CallOptions): Promise<unknown>
   sleep(ms: number): Promise<void>
 }
 
 const QUERY = { isQuery: true }
+const NO_RUN = 'the run was not started, or has expired'
 const POLL_MS = 500
 /** The run's library is that of Plasma 0.3.0, or the call cannot be stored, or its reply could not. */
 const CANNOT_WAIT = ['not-found', 'denied', NOT_FINALIZED, 'no-space', 'undetermined']
@@ -42,6 +60,9 @@ export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
     result: (options = {}) => resultOf(actor, options),
     steps: async () => (await journalOf(actor)).steps,
     status: () => statusOf(actor),
+    view: () => actor.call('view', undefined, QUERY),
+    until: (test: (view: unknown) => unknown, { signal }: { signal?: AbortSignal } = {}) =>
+      awaitView(actor, test, signal),
   }
   const get = (_: object, name: string | symbol) => {
     // `await` looks for `then`.
@@ -57,10 +78,31 @@ const statusOf = (actor: RunActor, signal?: AbortSignal) =>
 async function resultOf(actor: RunActor, options: { signal?: AbortSignal }): Promise<unknown> {
   const outcome = await awaitOutcome(actor, options)
   if (outcome.status === 'completed') return outcome.value
-  const { message, code = outcome.status, data } = outcome.error
-  throw new ActorError('threw', message, {
+  throw failureOf(outcome.status, outcome.error)
+}
+
+function failureOf(status: string, { message, code = status, data }: RunError): ActorError {
+  return new ActorError('threw', message, {
     thrown: { name: 'ApplicationError', message, code, data },
   })
+}
+
+async function awaitView(
+  actor: RunActor,
+  test: (view: unknown) => unknown,
+  signal: AbortSignal | undefined,
+): Promise<unknown> {
+  // A watch is not ordered behind this client's start.
+  const { id } = await statusOf(actor, signal)
+  for await (const run of actor.statuses(signal)) {
+    const { status, view, error, endedMs } = run
+    if (status === 'none' || run.id !== id) throw new ActorError('not-found', NO_RUN)
+    if (view !== undefined && test(view)) return view
+    if (endedMs !== undefined && error !== undefined) throw failureOf(status, error)
+    if (endedMs !== undefined)
+      throw new ActorError('not-found', 'the run has completed without such a view')
+  }
+  throw signal?.reason
 }
 
 async function awaitOutcome(
@@ -93,7 +135,7 @@ async function pollOutcome(actor: RunActor, signal: AbortSignal | undefined): Pr
     )
   }
   if (run.status !== 'none') return run as RunOutcome
-  throw new ActorError('not-found', 'the run was not started, or has expired')
+  throw new ActorError('not-found', NO_RUN)
 }
 
 export async function journalOf(actor: Pick<RunActor, 'call'>) {

@@ -13,8 +13,8 @@ export class ApplicationError extends Error {
   /** A JSON value of up to 16 KiB. */
   readonly data: unknown
 
-  constructor(code: string, message = code, data?: unknown) {
-    super(message)
+  constructor(code: string, message = code, data?: unknown, options?: ErrorOptions) {
+    super(message, options)
     this.code = code
     this.data = data
   }

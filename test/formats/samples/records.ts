@@ -44,7 +44,8 @@ import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
 import { idempotencyKeyOf } from '../../../src/node/actors/effects.ts'
-import { summarize } from '../../../src/workflows/values.ts'
+import { recordInput } from '../../../src/workflows/inputs.ts'
+import { summarizeLike } from '../../../src/workflows/legacy.ts'
 import { Section } from '../section.ts'
 import { counting, secret, value } from './values.ts'
 
@@ -216,4 +217,10 @@ records.output('durable actor: entry of an index', () => {
   writeEntries(entryRows, actor, [indexed, undefined], (_, value) => rows.push(`${value}`))
   return { signature, rows }
 })
-records.output('workflow: summary of an input', () => summarize({ a: 1, b: ['é'.repeat(100)] }))
+records.output('workflow: summary of an input', () =>
+  summarizeLike({}, { a: 1, b: ['é'.repeat(100)] }),
+)
+records.output(
+  'workflow: digest of an input',
+  () => recordInput({ a: 1, b: [{ c: 'é'.repeat(1000) }] }).digest,
+)

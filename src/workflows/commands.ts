@@ -1,0 +1,228 @@
+/** What each type of step does when it begins, and when it is withdrawn. */
+
+import {
+  type ActorId,
+  ApplicationError,
+  type Effect,
+  type ResultOptions,
+  type z,
+} from 'plasma-cluster/actors'
+import { replyForUser } from './end-users.ts'
+import type { Outcome } from './fiber.ts'
+import type { Lineage, Start, StepType } from './journal.ts'
+import type { Limiter } from './limiter.ts'
+import {
+  CANCEL_CHILD,
+  HELD_BY,
+  LEGACY_CHILD,
+  nameOf,
+  ON_PLACE,
+  ON_REPLY,
+  ON_RUN,
+  onEffect,
+  type RunContext,
+  START_CHILD,
+  type Ticket,
+} from './state.ts'
+import type { Receiver, Workflow } from './types.ts'
+import { hashOf } from './values.ts'
+
+/** What a step leaves to wait for, or its value if it has ended at once. */
+export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value: unknown }
+
+/** The place of a step in its run. */
+export interface Origin {
+  /** It must come back with the result. */
+  readonly data: Ticket
+  readonly repeats?: ResultOptions['repeats']
+  /** When the step has first begun. */
+  readonly startMs: number
+  /** With this run, and the places of the step's branch. Undefined for a run of Plasma 0.3.0. */
+  readonly lineage: Lineage | undefined
+}
+
+/** A step as the code describes it. */
+export interface Command {
+  readonly name: string
+  readonly type: StepType
+  readonly target?: string
+  readonly input?: unknown
+  /** Of its value. */
+  readonly schema?: z.ZodType
+  readonly timeoutMs?: number | undefined
+  /** Does the work. It is called again only after a fault. */
+  begin(context: RunContext, origin: Origin): Begun
+  /** With this, a cancelled step waits for its result, which this hastens. */
+  readonly withdraw?: ((context: RunContext, task: number) => void) | undefined
+}
+
+export interface Call {
+  readonly actor: Receiver
+  readonly key: string
+  readonly method: string
+  readonly input: unknown
+}
+
+/** A longer chain of children costs each of them more, and is unlikely to return to its start. */
+const MAX_LINEAGE = 64
+/** Leaves space for a suffix in the key of an actor. */
+const MAX_STEM_BYTES = 480
+
+export const hashOfActor = ({ kind, key }: ActorId): string => hashOf([kind, key])
+
+export const extendLineage = (
+  lineage: Lineage | undefined,
+  run: ActorId,
+  places: readonly string[],
+): Lineage => ({
+  ancestors: [...(lineage?.ancestors ?? []), hashOfActor(run)].slice(-MAX_LINEAGE),
+  places: [...(lineage?.places ?? []), ...places].slice(-MAX_LINEAGE),
+})
+
+/** It begins like its parent's, so that it has the same tenant or project. */
+export function childKey(parent: ActorId, journal: string, step: string): string {
+  const stem = parent.key.replace(/~[0-9a-z]+$/, '')
+  const { read } = new TextEncoder().encodeInto(stem, new Uint8Array(MAX_STEM_BYTES))
+  return `${stem.slice(0, read)}~${hashOf([parent.kind, parent.key, journal, step])}`
+}
+
+export const immediate = (
+  name: string,
+  type: StepType,
+  read: (context: RunContext) => unknown,
+): Command => ({ name, type, begin: (context) => ({ value: read(context) }) })
+
+/** `copy` runs in place of `effect`. */
+export const effectCommand = (
+  name: string,
+  effect: Effect,
+  copy: Effect,
+  input: unknown,
+): Command => ({
+  name,
+  type: 'run',
+  target: effect.name,
+  input,
+  schema: effect.output,
+  begin: (context, { data, repeats }) => ({
+    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats }),
+  }),
+})
+
+const describeCall = ({ actor, key, method, input }: Call) => ({
+  target: `${actor.kind}/${key}.${method}`,
+  input,
+})
+
+export const sendCommand = (name: string, call: Call): Command => ({
+  name,
+  type: 'send',
+  ...describeCall(call),
+  begin: (context) => ({ value: invoke(context.send(call.actor, call.key), call) }),
+})
+
+export function requestCommand(
+  name: string,
+  call: Call,
+  { timeoutMs, isLegacy }: { readonly timeoutMs: number | undefined; readonly isLegacy: boolean },
+): Command {
+  const { actor, key, method } = call
+  // It changes nothing, so a cancellation need not wait for it.
+  const isResult = 'role' in actor && actor.role === 'workflow' && method === 'result'
+  const begin: Command['begin'] = (context, { data, repeats, startMs, lineage }) => {
+    if (isResult) refuseCycle(lineage, { kind: actor.kind, key })
+    const timeout = timeoutMs !== undefined && { timeoutMs: startMs + timeoutMs - context.nowMs }
+    const options = { onResult: ON_REPLY, data, repeats, ...timeout }
+    return { task: invoke(context.request(actor, key, options), call) }
+  }
+  const common = { name, ...describeCall(call), timeoutMs, begin }
+  if (isResult) return { ...common, type: 'result' }
+  const withdraw: Command['withdraw'] = (context, task) => isLegacy || context.withdraw(task)
+  return { ...common, type: 'request', withdraw }
+}
+
+export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy: boolean): Command {
+  const { actor, key, input } = call
+  const child = { kind: actor.kind, key }
+  const common = { name, type: 'child', target: nameOf(child), input } as const
+  const request = (
+    context: RunContext,
+    { data, repeats }: Origin,
+    method: string,
+    input: unknown,
+  ) => invoke(context.request(actor, key, { onResult: ON_RUN, data, repeats }), { method, input })
+  if (isLegacy) {
+    const onStop = { ...child, handler: 'cancel' }
+    const begin: Command['begin'] = (context, origin) => ({
+      task: request(context, origin, LEGACY_CHILD, input),
+      onStop,
+    })
+    return { ...common, begin }
+  }
+  return {
+    ...common,
+    begin(context, origin) {
+      const { lineage, data } = origin
+      refuseCycle(lineage, child)
+      return { task: request(context, origin, START_CHILD, { input, journal: data[0], lineage }) }
+    },
+    withdraw: (context, task) =>
+      invoke(context.send(actor, key), { method: CANCEL_CHILD, input: task }),
+  }
+}
+
+export const resultCommand = (name: string, workflow: Workflow, key: string): Command => ({
+  name,
+  type: 'result',
+  target: nameOf({ kind: workflow.kind, key }),
+  begin(context, { data, repeats, lineage }) {
+    refuseCycle(lineage, { kind: workflow.kind, key })
+    return { task: context.request(workflow, key, { onResult: ON_RUN, data, repeats }).result() }
+  },
+})
+
+export function limitCommand(
+  name: string,
+  limiter: Limiter,
+  key: string,
+  priority: number | undefined,
+): Command {
+  const gate = { kind: limiter.kind, key }
+  const begin: Command['begin'] = (context, { data, repeats, lineage }) => {
+    if (limiter.concurrency !== undefined && lineage?.places.includes(hashOfActor(gate)))
+      throw new TypeError(
+        `this run or a parent of it has a place at ${nameOf(gate)} already, so they could wait for each other forever; use another limiter or key`,
+      )
+    const methods = context.request(limiter, key, { onResult: ON_PLACE, data, repeats })
+    const task = methods.acquire({ priority, onStall: HELD_BY })
+    return { task, onStop: { ...gate, handler: 'release', input: task } }
+  }
+  return { name, type: 'limit', target: nameOf(gate), begin }
+}
+
+/** The sender of the signal may have stopped waiting, or may not have asked. */
+export function replyCommand(name: string, number: number | undefined, outcome: Outcome): Command {
+  const reply = (context: RunContext): void => {
+    const { waiters } = context.collections
+    const waiter = number === undefined ? undefined : waiters.get(number)
+    if (waiter === undefined) return
+    waiters.delete(waiter.number)
+    if (outcome.ok) context.reply(waiter, outcome.value)
+    else context.reply(waiter, errorFor(waiter.isUser, outcome.error as ApplicationError))
+  }
+  return { ...immediate(name, 'reply', reply), input: outcome.ok ? outcome.value : undefined }
+}
+
+const errorFor = (isUser: boolean | undefined, error: ApplicationError): ApplicationError =>
+  new ApplicationError(error.code, isUser ? replyForUser(error) : error.message, error.data)
+
+function refuseCycle(lineage: Lineage | undefined, run: ActorId): void {
+  if (lineage?.ancestors.includes(hashOfActor(run)))
+    throw new TypeError(`${nameOf(run)} waits for this run, so neither could end; use another key`)
+}
+
+function invoke(methods: object, { method, input }: Pick<Call, 'method' | 'input'>): number {
+  const run = (methods as Record<string, (input: unknown) => number>)[method]
+  if (run === undefined) throw new TypeError(`${method} cannot be sent in this way`)
+  return run(input)
+}

@@ -1,0 +1,275 @@
+/** The handlers and timers of a run's actor, other than those for the results of its steps. */
+
+import {
+  type ActorId,
+  ApplicationError,
+  handler,
+  internalHandler,
+  type QueryContext,
+  query,
+  type Requester,
+  z,
+} from 'plasma-cluster/actors'
+import { advance, newId } from './driver.ts'
+import { errorForUser } from './end-users.ts'
+import { viewOf } from './indexes.ts'
+import type { Lineage } from './journal.ts'
+import { answerWaiters, outcomeFor, scheduleExpiry, storedValue } from './outcome.ts'
+import { scheduleRetry } from './parking.ts'
+import { resultHandlersOf } from './results.ts'
+import { MIN_KEEP_MS, type Settings } from './settings.ts'
+import { addSignal, addWaiter, reportUnread, type Signal } from './signals.ts'
+import { start, startChild } from './start.ts'
+import {
+  CANCEL_CHILD,
+  type collections,
+  HELD_BY,
+  isLive,
+  LEGACY_CHILD,
+  nameOf,
+  type RunContext,
+  type RunState,
+  START_CHILD,
+} from './state.ts'
+import type { RunOutcome, StepCursor, StepPage } from './status.ts'
+import { readSteps } from './step-page.ts'
+import type { StartOptions } from './types.ts'
+
+type Reader = QueryContext<typeof collections>
+
+/** The client of a run has a method of this name. */
+const CLIENT_METHOD = 'until'
+
+const cancelOptions = z
+  .strictObject({ reason: z.string().max(500).optional(), force: z.boolean().optional() })
+  .optional()
+const stepCursor = z.object({ journal: z.string(), row: z.int().min(0) }).optional()
+const holders = z.array(z.object({ kind: z.string(), key: z.string() }))
+
+/** JSON drops a member that is undefined, so its schema must get that. */
+const withMembers = <Shape extends z.ZodRawShape>(shape: Shape) => {
+  const absent = Object.fromEntries(Object.keys(shape).map((name) => [name, undefined]))
+  const fill = (given: unknown) => (typeof given === 'object' ? { ...absent, ...given } : given)
+  return z.preprocess(fill, z.strictObject(shape))
+}
+
+function startOptions({ input, signals }: Settings): z.ZodType {
+  const each = [...signals].map(([name, signal]) =>
+    withMembers({ name: z.literal(name), value: signal.input }),
+  )
+  const reuse = z.enum(['never', 'unless-completed', 'always']).optional()
+  const names = [...signals.keys()].join(', ') || 'none'
+  const error = `it must be { name, value } with a valid value; the signals are: ${names}`
+  return withMembers({ input, reuse, signal: z.union(each, { error }).optional() })
+}
+
+export function handlersOf(workflow: Settings): Record<string, never> {
+  const { input } = workflow
+  const child = withMembers({ input, journal: z.string(), lineage: z.custom<Lineage>() })
+  const bound = <Input, Context, Reply>(
+    run: (workflow: Settings, state: RunState, input: Input, context: Context) => Reply,
+  ) => run.bind(undefined, workflow) as never
+  const handlers: Record<string, unknown> = {
+    start: handler(input, bound(onStart)),
+    startWith: handler(startOptions(workflow), bound(onStartWith)),
+    cancel: handler(cancelOptions, bound(cancel)),
+    resume: handler(z.void(), bound(resume)),
+    status: query(z.void(), bound(status)),
+    view: query(z.void(), bound(viewOf)),
+    steps: query(stepCursor, bound(steps)),
+    result: handler(z.void(), result),
+    [START_CHILD]: internalHandler(child, bound(onStartChild)),
+    [CANCEL_CHILD]: internalHandler(z.int(), bound(onCancelChild)),
+    [LEGACY_CHILD]: internalHandler(input, bound(onLegacyChild)),
+    [HELD_BY]: internalHandler(holders, noteHolders),
+    ...resultHandlersOf(workflow),
+  }
+  for (const [name, signal] of workflow.signals) {
+    if (Object.hasOwn(handlers, name) || name === CLIENT_METHOD)
+      throw new TypeError(
+        `workflow ${workflow.kind}: a run has a method ${name}; rename the signal`,
+      )
+    handlers[name] = handler(signal.input, (state: RunState, value, context: RunContext) =>
+      onSignal(workflow, state, { name, given: context.rawInput, value }, context),
+    )
+  }
+  return handlers as Record<string, never>
+}
+
+export function timersOf(workflow: Settings) {
+  const proceed = (state: RunState, _: string, context: RunContext) =>
+    advance(workflow, state, context)
+  return {
+    wake: proceed,
+    proceed,
+    'retry-parked'(state: RunState, _: string, context: RunContext): void {
+      if (state.status !== 'parked') return
+      scheduleRetry(state, context)
+      state.retry ??= { from: 0, isForced: false }
+      advance(workflow, state, context)
+    },
+    answer: (state: RunState, _: string, context: RunContext) => answerWaiters(state, context, 1),
+    expire: (state: RunState, _: string, context: RunContext) => expire(workflow, state, context),
+  }
+}
+
+function onStart(workflow: Settings, state: RunState, input: unknown, context: RunContext) {
+  const isNew = start(workflow, state, context, { given: context.rawInput, input })
+  if (isNew) advance(workflow, state, context)
+  return isNew
+}
+
+function onStartWith(
+  workflow: Settings,
+  state: RunState,
+  { input, reuse, signal }: StartOptions,
+  context: RunContext,
+): boolean {
+  const given = context.rawInput as StartOptions
+  const isNew = start(workflow, state, context, { given: given.input, input }, reuse)
+  if (signal !== undefined) {
+    const { name, value } = signal
+    return onSignal(workflow, state, { name, given: given.signal?.value, value }, context)
+  }
+  if (isNew) advance(workflow, state, context)
+  return isNew
+}
+
+function onStartChild(
+  workflow: Settings,
+  state: RunState,
+  { input, journal, lineage }: { input: unknown; journal: string; lineage: Lineage },
+  context: RunContext,
+): void {
+  const requester = context.defer()
+  const request = { given: Object(context.rawInput).input, input, lineage }
+  startChild(workflow, state, context, request, { ...requester, journal })
+  addWaiter(state, context, requester)
+  advance(workflow, state, context)
+}
+
+function onLegacyChild(workflow: Settings, state: RunState, input: unknown, context: RunContext) {
+  onStart(workflow, state, input, context)
+  return result(state, undefined, context)
+}
+
+function onCancelChild(workflow: Settings, state: RunState, id: number, context: RunContext) {
+  cancelIfOwner(workflow, state, { ...(context.sender as ActorId), id }, context)
+}
+
+/** A parent that stops waiting, or is deleted, has no more use for its child. */
+export function onWithdraw(
+  workflow: Settings,
+  state: RunState,
+  requester: Requester,
+  context: RunContext,
+): void {
+  context.collections.waiters.delete(requester.number)
+  cancelIfOwner(workflow, state, requester, context)
+}
+
+function cancelIfOwner(
+  workflow: Settings,
+  state: RunState,
+  request: Omit<Requester, 'number'>,
+  context: RunContext,
+): void {
+  const { owner } = state
+  if (owner?.id === request.id && nameOf(owner) === nameOf(request))
+    cancel(workflow, state, { reason: 'its parent has cancelled the run' }, context)
+}
+
+function onSignal(workflow: Settings, state: RunState, signal: Signal, context: RunContext) {
+  const { early, reply } = workflow.signals.get(signal.name) ?? {}
+  if (state.status === 'none') {
+    // Otherwise one user could leave a signal for the run that another starts.
+    if (!early || context.caller.user) throw notStarted(context)
+    state.id ||= newId(context)
+    state.signalledMs = context.nowMs
+    scheduleExpiry(workflow.keepMs, context)
+  } else if (!isLive(state)) {
+    // An actor may have sent it one way, and would never learn of a refusal.
+    if (context.sender)
+      context.log.warn('a signal has reached a run that has ended', { signal: signal.name })
+    if (reply === undefined) return false
+    throw new ApplicationError('unanswered', `${nameOf(context.self)} has ended`)
+  }
+  addSignal(workflow, state, context, signal)
+  advance(workflow, state, context)
+  return true
+}
+
+function cancel(
+  workflow: Settings,
+  state: RunState,
+  options: z.output<typeof cancelOptions>,
+  context: RunContext,
+): boolean {
+  const { reason, force = false } = options ?? {}
+  const message = reason || 'the run was cancelled'
+  if (!isLive(state) || (state.isCancelled && !force)) return false
+  state.isCancelled = true
+  if (force) state.forced ??= message
+  advance(workflow, state, context, { entry: 'cancel', message })
+  return true
+}
+
+function resume(workflow: Settings, state: RunState, _: unknown, context: RunContext): boolean {
+  if (state.status !== 'parked') return false
+  context.memory.value = undefined
+  state.retry = { from: 0, isForced: true }
+  advance(workflow, state, context)
+  return true
+}
+
+function status(workflow: Settings, state: RunState, _: unknown, context: Reader) {
+  const { lastEvent, caller, self } = context
+  const { status, id, waitingFor, waits, owner, unread, error, startedMs, endedMs } = state
+  const values = { view: viewOf(workflow, state), value: storedValue(state, context), unread }
+  const common = { status, id, ...values, startedMs, endedMs, lastEvent }
+  if (caller.user) return { ...common, waitingFor: [], waits: [], error: errorForUser(state, self) }
+  const parent = owner && { kind: owner.kind, key: owner.key }
+  return { ...common, waitingFor, waits, parent, error }
+}
+
+function steps(
+  { history }: Settings,
+  { journal, startedMs = 0 }: RunState,
+  given: StepCursor | undefined,
+  context: Reader,
+): StepPage {
+  const cursor = given ?? { journal, row: 0 }
+  if (cursor.journal !== journal) return { steps: [], ends: [], notes: [] }
+  return readSteps(context.collections.journal, cursor, startedMs, history?.omit ?? [])
+}
+
+function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {
+  if (state.status === 'none') throw notStarted(context)
+  if (!isLive(state)) return outcomeFor(context.caller.user !== undefined, state, context)
+  addWaiter(state, context, context.defer())
+  return undefined
+}
+
+function noteHolders(state: RunState, heldBy: ActorId[], context: RunContext): void {
+  // A handler that returns would make a new actor of one that was deleted.
+  if (state.status === 'none') throw notStarted(context)
+  const limiter = nameOf(context.sender as ActorId)
+  for (const wait of state.waits) {
+    if (wait.type === 'limit' && wait.target === limiter)
+      Object.assign(wait, { heldBy: heldBy.length > 0 ? heldBy : undefined })
+  }
+}
+
+function expire({ keepMs }: Settings, state: RunState, context: RunContext): void {
+  const leftMs = (state.endedMs ?? state.signalledMs ?? 0) + keepMs - context.nowMs
+  const isOwed = state.status !== 'none' && context.collections.waiters.count() > 0
+  if (leftMs > 0 || isOwed) {
+    scheduleExpiry(Math.max(leftMs, MIN_KEEP_MS), context)
+    return
+  }
+  if (state.status === 'none') reportUnread(state, context)
+  context.deleteSelf()
+}
+
+const notStarted = ({ self }: RunContext): ApplicationError =>
+  new ApplicationError('not-started', `${nameOf(self)} was not started, or has expired`)

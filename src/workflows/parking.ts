@@ -1,0 +1,65 @@
+/** How a run is parked, and goes on again. */
+
+import { type Cause, causesOf } from 'plasma-cluster/actors'
+import { logConcealed } from './end-users.ts'
+import type { Entry } from './journal.ts'
+import type { Settings } from './settings.ts'
+import type { Fault, RunContext, RunState } from './state.ts'
+import type { RunError } from './status.ts'
+import { shorten } from './values.ts'
+
+export const MAX_MESSAGE_LENGTH = 1000
+/** A parked run is tried again after this share of the time that it has waited. */
+export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+/** The name of the error that a run reports for a fault. */
+export const STEP_FAULT = 'StepFault'
+
+export function park(workflow: Settings, state: RunState, context: RunContext, error: RunError) {
+  const { message, stack = '', step } = error
+  const isNew = state.error?.message !== message
+  const wasParked = state.status === 'parked'
+  Object.assign(state, { status: 'parked', error })
+  state.parkedMs ??= context.nowMs
+  if (!wasParked) scheduleRetry(state, context)
+  if (!isNew) return
+  const text = `the run is parked ${step === undefined ? '' : `at step "${step}" `}by ${message}`
+  context.reportError(Object.assign(new Error(text), { stack }, step && { name: STEP_FAULT }))
+  if (workflow.authorize) logConcealed(state, context)
+}
+
+export function scheduleRetry({ parkedMs = 0 }: RunState, context: RunContext): void {
+  const delayMs = RETRY.share * (context.nowMs - parkedMs)
+  context.setTimer('retry-parked', Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs)))
+}
+
+/** Returns the note for the journal. */
+export function unpark(state: RunState, context: RunContext): Entry {
+  const { parkedMs: atMs = 0, error: { message = '' } = {} } = state
+  Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
+  context.cancelTimer('retry-parked')
+  return { entry: 'parked', atMs, endedMs: context.nowMs, message }
+}
+
+export function errorOfBug(error: Error): RunError {
+  const causes = causesInRun(error)
+  const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
+  return { message, stack: causes[0]?.stack ?? '', causes }
+}
+
+export function errorOfFault({ step, error: { message, causes } }: Fault): RunError {
+  const { name, stack } = causes?.[0] ?? {}
+  const hasName = name !== undefined && name !== message
+  return { message: hasName ? `${name}: ${message}` : message, step, stack, causes }
+}
+
+export const causesInRun = (error: unknown): Cause[] => causesOf(error, { stackOf: userFrames })
+
+/** Without those of this library, and of what has called it. */
+function userFrames(error: unknown): string {
+  const frames = `${Object(error).stack ?? ''}`
+    .split('\n')
+    .filter((line) => /^( {4})?at /.test(line))
+  const end = frames.findIndex((line) => /RunFlow\.main|#advance|#proceed/.test(line))
+  const own = frames.slice(0, end < 0 ? undefined : end)
+  return own.filter((line) => /\d\)?$/.test(line)).join('\n')
+}

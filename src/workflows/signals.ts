@@ -1,0 +1,142 @@
+/** A run's signals, from when they are accepted until a step takes them. */
+
+import { ApplicationError, type Requester } from 'plasma-cluster/actors'
+import { viewOf } from './indexes.ts'
+import type { End, Entry } from './journal.ts'
+import type { Settings } from './settings.ts'
+import { nameOf, type RunContext, type RunRows, type RunState, type StoredSignal } from './state.ts'
+import type { SignalOptions } from './types.ts'
+import { load, sizeOf, store } from './values.ts'
+import type { Waits } from './waits.ts'
+
+/** A handler reads one signal of each name. */
+const MAX_SIGNAL_BYTES = 65_536
+const MAX_UNREAD_BYTES = 64 * 1024 * 1024
+const CHECKED_SIGNALS = 16
+
+export interface Signal {
+  readonly name: string
+  /** As it was sent, and what its schema has made of that. */
+  readonly given: unknown
+  readonly value: unknown
+}
+
+/** Stores it, or throws why it is not accepted. A sender that is owed a reply then waits. */
+export function addSignal(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  { name, given, value }: Signal,
+): void {
+  const { input, accept, reply } = workflow.signals.get(name) as SignalOptions
+  const stored = { ...store(input, given, value), atMs: context.nowMs }
+  const isAccepted = accept?.(value, viewOf(workflow, state)) ?? accept === undefined
+  if (isAccepted !== true)
+    throw new ApplicationError(
+      'rejected',
+      `${nameOf(context.self)} does not accept this ${name} now`,
+    )
+  if (sizeOf(stored) > MAX_SIGNAL_BYTES)
+    throw new ApplicationError('too-large', `the signal ${name} exceeds 64 KiB`)
+  const requester = reply && deferIfAsked(context)
+  const signal = { ...stored, ...(requester && { waiter: requester.number }) }
+  countUnread(state, name, 1, signal)
+  if ((state.unreadBytes ?? 0) > MAX_UNREAD_BYTES)
+    throw new ApplicationError(
+      'too-many-signals',
+      `${nameOf(context.self)} has 64 MiB of unread signals`,
+    )
+  context.collections.signals.put([name, ++state.lastSignal], signal)
+  if (requester) addWaiter(state, context, { ...requester, isSignal: true })
+}
+
+export function addWaiter(
+  { id: run }: RunState,
+  context: RunContext,
+  waiter: Requester & { isSignal?: true },
+): void {
+  const isUser = context.caller.user !== undefined
+  context.collections.waiters.put(waiter.number, { ...waiter, run, ...(isUser && { isUser }) })
+}
+
+/** Undefined for a one-way message. */
+function deferIfAsked(context: RunContext): Requester | undefined {
+  try {
+    return context.defer()
+  } catch (error) {
+    if (context.sender === undefined || !(error instanceof TypeError)) throw error
+    return undefined
+  }
+}
+
+function countUnread(state: RunState, name: string, sign: 1 | -1, signal: StoredSignal): void {
+  const { [name]: count = 0, ...others } = state.unread ?? {}
+  const unread = count + sign > 0 ? { ...others, [name]: count + sign } : others
+  const isEmpty = Object.keys(unread).length === 0
+  state.unread = isEmpty ? undefined : unread
+  state.unreadBytes = isEmpty ? undefined : (state.unreadBytes ?? 0) + sign * sizeOf(signal)
+}
+
+/** Logs the signals that no step has taken, and returns the note for the journal. */
+export function reportUnread({ unread }: RunState, { log, nowMs }: RunContext): Entry | undefined {
+  if (unread === undefined) return undefined
+  log.warn('a run has left signals unread', { unread: { ...unread } })
+  const message = Object.entries(unread).map(([name, count]) => `${count} of the signal ${name}`)
+  return { entry: 'unread', atMs: nowMs, message: message.join(', ') }
+}
+
+/** Throws if the code could not take the first of the unread signals. */
+export function checkSignals({ signals }: Settings, { collections }: RunRows): void {
+  for (const { key, value } of collections.signals.range({ limit: CHECKED_SIGNALS })) {
+    const signal = signals.get(key[0])
+    const problem = signal ? load(signal.input, value).problem : 'it is not declared'
+    if (problem) throw new Error(`the run has yet to take the signal ${key[0]}, but ${problem}`)
+  }
+}
+
+interface Row {
+  readonly key: [name: string, number: number]
+  readonly value: StoredSignal
+}
+
+/** What one handler knows of the unread signals. It reads them before the code goes on. */
+export class Inbox {
+  readonly #state: RunState
+  readonly #context: RunContext
+  /** The oldest of each name. Another handler must read the one after a `taken`. */
+  readonly #oldest = new Map<string, Row | 'taken'>()
+
+  constructor({ signals }: Settings, state: RunState, context: RunContext) {
+    this.#state = state
+    this.#context = context
+    const rows = context.collections.signals
+    for (const name of rows.count() > 0 ? signals.keys() : []) {
+      const [oldest] = rows.range({ prefix: [name], limit: 1 })
+      if (oldest === undefined) continue
+      this.#oldest.set(name, oldest)
+      // Plasma 0.3.0 did not count them.
+      if (state.unread?.[name] === undefined) countUnread(state, name, 1, oldest.value)
+    }
+  }
+
+  /** The oldest signal that a step waits for. */
+  next(waits: Waits): (Row & { readonly step: string }) | 'unknown' | undefined {
+    let next: (Row & { step: string }) | undefined
+    for (const [name, row] of this.#oldest) {
+      const step = waits.firstFor(name)?.id
+      if (step === undefined) continue
+      if (row === 'taken') return 'unknown'
+      if (row.key[1] < (next?.key[1] ?? Infinity)) next = { ...row, step }
+    }
+    return next
+  }
+
+  take({ key, value, step }: Row & { readonly step: string }): End {
+    const { collections, nowMs } = this.#context
+    collections.signals.delete(key)
+    countUnread(this.#state, key[0], -1, value)
+    this.#oldest.set(key[0], 'taken')
+    if (collections.signals.count() === 0) this.#oldest.clear()
+    return { entry: 'end', id: step, ...value, atMs: nowMs }
+  }
+}

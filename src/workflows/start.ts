@@ -1,0 +1,83 @@
+/** How a key gets a run: from a client, with a signal, or as a child. */
+
+import { ApplicationError, type Requester } from 'plasma-cluster/actors'
+import { beginJournal, newId } from './driver.ts'
+import type { Lineage } from './journal.ts'
+import { keepForWaiters } from './outcome.ts'
+import type { Settings } from './settings.ts'
+import { isLive, nameOf, type RunContext, type RunState, runState } from './state.ts'
+import type { StartOptions } from './types.ts'
+import { hashOf, jsonOf, store } from './values.ts'
+
+export interface Start {
+  /** The input as it was sent, and what its schema has made of that. */
+  readonly given: unknown
+  readonly input: unknown
+  readonly lineage?: Lineage | undefined
+}
+
+/** Returns false if the key has such a run. The caller must advance a new one. */
+export function start(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  request: Start,
+  reuse: StartOptions['reuse'] = 'never',
+): boolean {
+  const isReplaceable = reuse === 'always' || (reuse !== 'never' && state.status !== 'completed')
+  if (state.status === 'none' || (!isLive(state) && isReplaceable)) {
+    beginRun(workflow, state, context, request)
+    return true
+  }
+  // A deployment may have changed what the schema makes of the same input.
+  const known = [state.inputHash, state.givenHash]
+  if (hashesOf(request).some((hash) => known.includes(hash))) return false
+  const text = `${nameOf(context.self)} was started with another input; use a new key for each run`
+  throw new ApplicationError('already-started', text)
+}
+
+/** The caller must advance it. */
+export function startChild(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  request: Start,
+  owner: Requester & { readonly journal: string },
+): void {
+  const old = state.owner
+  const isOfEarlierRound = old && nameOf(old) === nameOf(owner) && old.journal !== owner.journal
+  if (state.status !== 'none' && (isLive(state) || !isOfEarlierRound)) {
+    const fix = 'leave out the key, or wait for that run with flow.result'
+    throw new ApplicationError(
+      'already-started',
+      `${nameOf(context.self)} has a run already; ${fix}`,
+    )
+  }
+  beginRun(workflow, state, context, request)
+  state.owner = owner
+}
+
+function beginRun(workflow: Settings, state: RunState, context: RunContext, request: Start): void {
+  const { given, input, lineage } = request
+  if (state.status !== 'none') forget(state, context)
+  const [inputHash, givenHash] = hashesOf(request)
+  // Those that sent early signals wait for this run.
+  const id = state.id || newId(context)
+  Object.assign(state, { status: 'running', id, startedMs: context.nowMs, inputHash, givenHash })
+  Object.assign(state, { startedBy: context.caller.user?.id, signalledMs: undefined })
+  context.cancelTimer('expire')
+  beginJournal(state, context, { entry: 'input', ...store(workflow.input, given, input), lineage })
+}
+
+function forget(state: RunState, context: RunContext): void {
+  keepForWaiters(state, context)
+  context.collections.signals.clear()
+  for (const name of Object.keys(state)) Reflect.deleteProperty(state, name)
+  Object.assign(state, runState.parse({}))
+}
+
+function hashesOf({ given, input }: Start): string[] {
+  const text = jsonOf(input)
+  if (text === undefined || text === jsonOf(given)) return [hashOf(given)]
+  return [hashOf(input), hashOf(given)]
+}
