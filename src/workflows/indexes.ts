@@ -37,7 +37,8 @@ export function indexesOf(workflow: Settings): Record<string, Index> {
   for (const [name, attribute] of Object.entries(workflow.indexes ?? {})) {
     const index: Index = (state, context) => {
       // The driver has checked a run that goes on. A bug must not fail the handlers of any other.
-      if (state.status === 'running') return evaluate(workflow, state, context, attribute)
+      if (state.status === 'running' && state.forced === undefined)
+        return evaluate(workflow, state, context, attribute)
       try {
         return valuesOf(workflow, state, context).get(name)
       } catch {

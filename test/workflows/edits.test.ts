@@ -9,7 +9,7 @@ import { findDifference } from '../../src/workflows/inputs.ts'
 import { settingsOf } from '../../src/workflows/settings.ts'
 import { DurableWorld } from '../support/durable-world.ts'
 import { unused } from '../support/unused.ts'
-import { type Code, DAY, work, workflowOf } from './support.ts'
+import { type Code, DAY, diary, work, workflowOf } from './support.ts'
 
 /** Makes a step of each word, and returns their values. `a=1` runs an effect with that value. */
 const script = (text: string): Code =>
@@ -45,6 +45,18 @@ const renamed = { ...work, name: 'toil' }
 const stricter = { ...work, output: z.number(), run: async () => 1 }
 const echo = thenGo((flow, input) => flow.run('a', work, { value: input }))
 
+const withValue = (value: unknown): Code =>
+  thenGo(function* (flow) {
+    yield* flow.run('a', work, { value })
+    return 'done'
+  })
+/** With a list and a table. */
+const long = (more: object) => ({
+  list: Array.from({ length: 200 }, (_, i) => ({ sku: `sku-${i}`, ...more })),
+  table: Object.fromEntries(Array.from({ length: 900 }, (_, i) => [`key-${i}`, { i, ...more }])),
+  last: 0,
+})
+
 /** The old code, the new code, and the result with the effects that have run, or the error. */
 type Edit = [Code | string, Code | string, string | RegExp, Partial<WorkflowOptions>?]
 
@@ -72,7 +84,29 @@ const EDITS: Record<string, Edit> = {
       return JSON.stringify(input)
     },
     '{"n":1,"m":2}; ',
-    { input: z.object({ m: z.int().default(2) }) },
+    { input: z.object({ n: z.int(), m: z.int().default(2) }) },
+  ],
+  'a further field at any depth': [
+    withValue({ items: [{ sku: 'a' }] }),
+    withValue({ items: [{ sku: 'a', isGift: false }], note: '' }),
+    'done; a',
+  ],
+  'a further field in a long input': [withValue(long({})), withValue(long({ n: 1 })), 'done; a'],
+  'a change far into a long input': [
+    withValue(long({ n: 1 })),
+    withValue({ ...long({ n: 1 }), last: 1 }),
+    /"a" had another input/,
+  ],
+  'a lost field in a long input': [
+    withValue(long({ n: 1 })),
+    withValue(long({})),
+    /"a" had value.list/,
+  ],
+  'a further item': [withValue([1]), withValue([1, 2]), /had value \[1\], but now has \[1,2\]/],
+  'an input for none': [
+    thenGo((flow) => flow.request('a', diary, 'a').add()),
+    thenGo((flow) => flow.request('a', diary, 'a').add(1)),
+    /"a" had input absent, but now has 1/,
   ],
   'an inserted step': ['a go', 'b a go', /has step "b" where the run has step "a"/],
   'a renamed step': ['a go', 'b go', /has step "b" where the run has step "a"/],
@@ -132,7 +166,7 @@ const codeOf = (version: 0 | 1) =>
   })
 
 let actors = codeOf(0)
-const world = new DurableWorld({ nodes: 1, actors: () => actors })
+const world = new DurableWorld({ nodes: 1, actors: () => [...actors, diary] })
 const statusOf = (i: number) => world.call(`job${i}/a`, 'status') as Promise<RunStatus>
 
 async function callAll(handler: string, input?: unknown): Promise<void> {

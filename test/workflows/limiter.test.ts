@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
 import { simulate } from 'plasma-cluster/sim'
 import { defineLimiter, type LimiterOptions } from 'plasma-cluster/workflows'
-import { type Code, DAY, MINUTE, note, play, workflowOf } from './support.ts'
+import { type Code, DAY, diary, MINUTE, note, play, workflowOf } from './support.ts'
 
 /** Each run notes its key when it has a place, and holds that until its signal. */
 function withLimiter(options: Omit<LimiterOptions, 'kind'>, steps: Parameters<typeof play>[1]) {
@@ -49,6 +49,61 @@ it('serves each key in order, and frees a place however its holder ends', () =>
     await run('f').go()
     await sleep(MINUTE)
     assert.equal(await cluster.inspect('gate', 'x'), undefined)
+  }))
+
+it('serves a higher priority first, and the same in order', () => {
+  const gate = defineLimiter({ kind: 'gate', concurrency: 1 })
+  const code: Code = (flow, priority) =>
+    flow.limit(
+      'turn',
+      gate,
+      'x',
+      () =>
+        flow.key === 'a' ? flow.signal('go') : flow.request('note', diary, 'a').note(flow.key),
+      {
+        priority: Number(priority),
+      },
+    )
+  return play(
+    code,
+    async ({ cluster, job, run, notes }) => {
+      for (const [key, priority] of Object.entries({
+        a: -5,
+        b: -1000,
+        c: 0,
+        d: 1000,
+        e: 0,
+        f: 1,
+        g: 1000,
+      }))
+        await cluster.workflow(job, key).start(priority).then(notes)
+      await cluster.workflow(job, 'f').cancel().then(notes)
+      await run.go().then(notes)
+      assert.equal(await notes(), 'd g c e b')
+    },
+    { others: [gate] },
+  )
+})
+
+it('names its holders to those that wait, while it gives out no place', () =>
+  withLimiter({ concurrency: 1 }, async ({ cluster, job, run, notes, sleep }) => {
+    const heldBy = async (key: string) =>
+      (await cluster.workflow(job, key).status()).waits[0]?.heldBy?.map(({ key }) => key)
+    await run.start().then(notes)
+    for (let i = 0; i < 40; i++) await cluster.workflow(job, `${i}`).start()
+    assert.equal(await heldBy('0'), undefined)
+    await sleep(10_000)
+    await cluster.workflow(job, 'late').start().then(notes)
+    await cluster.workflow(job, 'late').other()
+    assert.deepEqual(
+      [await heldBy('0'), await heldBy('39'), await heldBy('late')],
+      [['a'], ['a'], ['a']],
+    )
+    await run.go()
+    await sleep(15_000)
+    assert.deepEqual([await heldBy('1'), await heldBy('late')], [undefined, undefined])
+    await sleep(MINUTE)
+    assert.deepEqual(await heldBy('late'), ['0'])
   }))
 
 it('tells an actor from a later one with its key', () =>

@@ -3,21 +3,22 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ApplicationError, defineDurableActor, handler, z } from 'plasma-cluster/actors'
-import { type ActorError, scenario } from 'plasma-cluster/sim'
-import { defineWorkflow, type Step, type StepError } from 'plasma-cluster/workflows'
+import { scenario } from 'plasma-cluster/sim'
+import { defineWorkflow } from 'plasma-cluster/workflows'
 import { checkCallable, handlerOf, STEPS } from '../../src/core/durable/iam.ts'
-import { type Code, DAY, diary, MINUTE, note, play, resultOf, work, workflowOf } from './support.ts'
-
-function* errorOf(step: Step<unknown>) {
-  try {
-    return yield* step
-  } catch (error) {
-    const { step, code, isUndetermined } = error as StepError
-    return `${step} ${code}${isUndetermined ? ' undetermined' : ''}`
-  }
-}
-
-const threw = (code: string) => (error: ActorError) => error.thrown?.code === code
+import {
+  type Code,
+  DAY,
+  diary,
+  errorOf,
+  MINUTE,
+  note,
+  play,
+  resultOf,
+  threw,
+  work,
+  workflowOf,
+} from './support.ts'
 
 describe('a run', () => {
   const echo: Code = function* (flow, input) {
@@ -25,17 +26,21 @@ describe('a run', () => {
   }
 
   it('starts once, keeps early signals in order, and expires', () =>
-    play(echo, async ({ run, sleep }) => {
-      await assert.rejects(run.result(), { code: 'not-found' })
-      for (const value of [1, 2, 3]) await run.go(value)
-      assert.deepEqual([await run.start('x'), await run.start('x')], [true, false])
-      await assert.rejects(run.start('y'), threw('already-started'))
-      assert.deepEqual(await run.result(), ['x', 1, 2])
-      assert.deepEqual([await run.go(), await run.cancel()], [false, false])
-      await sleep(8 * DAY)
-      await run.start('y')
-      assert.deepEqual((await run.status()).waitingFor, ['go'])
-    }))
+    play(
+      echo,
+      async ({ run, sleep }) => {
+        await assert.rejects(run.result(), { code: 'not-found' })
+        for (const value of [1, 2, 3]) await run.go(value)
+        assert.deepEqual([await run.start('x'), await run.start('x')], [true, false])
+        await assert.rejects(run.start('y'), threw('already-started'))
+        assert.deepEqual(await run.result(), ['x', 1, 2])
+        assert.deepEqual([await run.go(), await run.cancel()], [false, false])
+        await sleep(8 * DAY)
+        await run.start('y')
+        assert.deepEqual((await run.status()).waitingFor, ['go'])
+      },
+      { allow: ['unread-signals'] },
+    ))
 
   it('does not expire while it runs, after an early signal', () =>
     play(echo, async ({ run, sleep }) => {
@@ -118,7 +123,7 @@ describe('a run', () => {
     const card = { card: '4242' }
     const job = workflowOf(
       function* (flow) {
-        yield* flow.run('long', work, { value: { ...card, text: 'x'.repeat(100) } })
+        yield* flow.run('long', work, { value: { ...card, text: 'x'.repeat(2000) } })
         return yield* flow.run('short', work, { value: [card] })
       },
       { history: { omit: ['card'] } },
@@ -130,7 +135,7 @@ describe('a run', () => {
       assert.deepEqual(await run.result(), [card])
       const [long, short] = await run.steps()
       const shown = [{ card: '(omitted)' }]
-      assert.deepEqual(long?.input, { value: '(omitted)' })
+      assert.deepEqual(long?.input, { value: { card: '(omitted)', text: `${'x'.repeat(200)}…` } })
       assert.deepEqual([short?.input, short?.value], [{ value: shown }, shown])
     })
   })
@@ -199,8 +204,8 @@ describe('branches', () => {
       function* (flow) {
         function* slow() {
           const error = yield* errorOf(flow.run('slow', work, { ms: DAY / 2 }))
-          yield* flow.sleep(1000)
-          yield* note(flow, `${error}`)
+          yield* flow.uninterruptible(flow.sleep(1000))
+          yield* flow.uninterruptible(note(flow, `${error}`))
         }
         const branches = [slow, flow.run('bad', work, { fail: 'no' }), note(flow, 'never')]
         yield* note(flow, `${yield* errorOf(flow.all('g', branches, { concurrency: 2 }))}`)
@@ -234,55 +239,6 @@ describe('branches', () => {
           { winner: 'late' },
         ])
       },
-    ))
-})
-
-describe('cancellation', () => {
-  const cancelled = (code: Code, expected: string, status = 'cancelled') =>
-    play(code, async ({ run, notes, sleep }) => {
-      await run.start()
-      await sleep(1000)
-      assert.deepEqual([await run.cancel(), await run.cancel()], [true, false])
-      await sleep(DAY)
-      assert.deepEqual([await notes(), (await run.status()).status], [expected, status])
-    })
-
-  it('is thrown once', () =>
-    cancelled(function* (flow) {
-      flow.onFailure(note(flow, 'first'))
-      flow.onFailure(note(flow, 'second'))
-      try {
-        yield* flow.signal('go')
-      } finally {
-        yield* flow.sleep(MINUTE)
-        yield* note(flow, 'finally')
-      }
-    }, 'finally second first'))
-
-  it('is not lost in a branch that catches it', () =>
-    cancelled(function* (flow) {
-      yield* flow.allSettled('g', [() => errorOf(flow.sleep(MINUTE))])
-      yield* note(flow, 'after')
-    }, ''))
-
-  it('waits for an uninterruptible branch, and survives a checkpoint', () =>
-    cancelled(function* (flow) {
-      yield* flow.uninterruptible(flow.all('g', [flow.sleep(MINUTE)]))
-      yield* note(flow, 'done')
-      yield* flow.checkpoint(1)
-    }, 'done'))
-
-  it('does not interrupt a compensation', () =>
-    cancelled(
-      function* (flow) {
-        flow.onFailure(function* () {
-          yield* flow.sleep(MINUTE)
-          yield* note(flow, 'undone')
-        })
-        yield* flow.run('a', work, { fail: 'no' })
-      },
-      'undone',
-      'failed',
     ))
 })
 
@@ -354,7 +310,11 @@ describe('other runs', () => {
       (flow) =>
         flow.allSettled(
           'g',
-          Array.from({ length: 300 }, () => () => errorOf(flow.child('a', slow, 'a', 0))),
+          Array.from(
+            { length: 300 },
+            (_, i) => () =>
+              errorOf(i ? flow.result('a', slow, 'a') : flow.child('a', slow, 'a', 0)),
+          ),
         ),
       async ({ run, sleep, cluster }) => {
         await run.start()
@@ -464,7 +424,7 @@ describe('a bug', () => {
         assert.equal(await run.resume(), true)
         assert.deepEqual(await run.result(), [1, { winner: 'late' }, 2])
       },
-      { mayPark: true },
+      { mayPark: true, allow: ['unread-signals'] },
     )
   })
 
@@ -528,32 +488,5 @@ describe('a bug', () => {
       () => defineWorkflow({ kind: 'a', input: z.void(), run: async () => {} }),
       /must be a generator/,
     )
-  })
-})
-
-it('types its steps', () => {
-  defineWorkflow({
-    kind: 'typed',
-    input: z.int(),
-    signals: { approve: z.boolean() },
-    *run(_, flow) {
-      const pair: [number, boolean] = yield* flow.all('g', [
-        flow.request('a', diary, 'a').note(''),
-        () => flow.signal('approve'),
-      ])
-      const first = yield* flow.race('r', { time: flow.now(), answer: flow.signal('approve') })
-      if (first.winner === 'time') first.time satisfies number
-      // @ts-expect-error the other branch may have won
-      first.time satisfies number
-      // @ts-expect-error no such signal
-      yield* flow.signal('aprove')
-      // @ts-expect-error a wrong input
-      yield* flow.run('a', work, { ms: '1' })
-      // @ts-expect-error a wrong input
-      yield* flow.send('a', diary, 'a').note(1)
-      // @ts-expect-error a wrong input
-      yield* flow.checkpoint('1')
-      return pair
-    },
   })
 })

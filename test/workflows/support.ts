@@ -7,11 +7,18 @@ import {
   handler,
   z,
 } from 'plasma-cluster/actors'
-import { type FakeContext, type ScenarioContext, scenario } from 'plasma-cluster/sim'
+import {
+  type ActorError,
+  type FakeContext,
+  type ScenarioContext,
+  type ScenarioOptions,
+  scenario,
+} from 'plasma-cluster/sim'
 import {
   defineWorkflow,
   type Flow,
   type Step,
+  type StepError,
   type WorkflowOptions,
 } from 'plasma-cluster/workflows'
 import type { DurableActor } from '../../src/actors/index.ts'
@@ -23,6 +30,7 @@ export const diary = defineDurableActor({
   state: z.object({ notes: z.array(z.string()).default([]) }),
   handlers: {
     note: handler(z.string(), (state, text) => state.notes.push(text)),
+    add: handler(z.int().optional(), () => {}),
     measure: handler(z.string(), (_, text) => text.length),
     refuse: handler(z.void(), () => {
       throw new ApplicationError('refused', 'no', { why: 1 })
@@ -51,7 +59,10 @@ async function fakeWork(
   return value
 }
 
-const signals = { go: z.unknown(), other: z.unknown() }
+const signals = {
+  go: { input: z.unknown(), early: true },
+  other: { input: z.unknown(), early: true },
+}
 export type Code = (flow: Flow<typeof signals, unknown>, input: unknown) => Step<unknown>
 
 export const workflowOf = (code: Code, options: Partial<WorkflowOptions> = {}) =>
@@ -76,17 +87,38 @@ function toolsOf(context: ScenarioContext, job: ReturnType<typeof workflowOf>) {
   return { ...context, job, notes, run: context.cluster.workflow(job, 'a') }
 }
 
+interface PlayOptions {
+  readonly others?: readonly DurableActor[]
+  readonly mayPark?: boolean
+  readonly allow?: ScenarioOptions['allow']
+  readonly effects?: ScenarioOptions['effects']
+  readonly workflow?: Partial<WorkflowOptions>
+}
+
+/** Returns the step's value, or its ID, its code and whether it is undetermined. */
+export function* errorOf(step: Step<unknown>) {
+  try {
+    return yield* step
+  } catch (error) {
+    const { step, code, isUndetermined } = error as StepError
+    return `${step} ${code}${isUndetermined ? ' undetermined' : ''}`
+  }
+}
+
+export const threw = (code: string) => (error: ActorError) => error.thrown?.code === code
+
 export function play(
   code: Code,
   steps: (tools: ReturnType<typeof toolsOf>) => Promise<unknown>,
-  { others = [] as DurableActor[], mayPark = false } = {},
+  { others = [], mayPark = false, allow = [], effects, workflow }: PlayOptions = {},
 ): Promise<void> {
-  const job = workflowOf(code)
+  const job = workflowOf(code, workflow)
+  const actors: DurableActor[] = [job, diary, ...others]
   return scenario(
     {
-      actors: [job, diary, ...others],
-      effects: { work: fakeWork },
-      allow: mayPark ? ['exceptions'] : [],
+      actors,
+      effects: { work: fakeWork, ...effects },
+      allow: mayPark ? ['exceptions', ...allow] : allow,
     },
     (context) => steps(toolsOf(context, job)),
   )

@@ -17,7 +17,7 @@ import { ActorError } from './error.ts'
 import type { CallOptions } from './types.ts'
 
 /** `start`, `startWith`, `cancel`, `resume`, `status`, `view`, a method for each signal, and these. */
-export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps' | 'result'> & {
+export type WorkflowRun<W extends Workflow> = {
   /** Without a signal, it returns whether it has started a run. */
   startWith(
     options: StartOptions<z.input<W['handlers']['start']['input']>, never>,
@@ -39,7 +39,7 @@ export type WorkflowRun<W extends Workflow> = Omit<Calls<W>, 'steps' | 'result'>
   ): Promise<ViewOf<W>>
   /** Returns the steps since the last checkpoint, in the order in which they began. */
   steps(): Promise<StepStatus[]>
-}
+} & Omit<Calls<W>, 'steps' | 'result'>
 
 type ViewOf<W extends Workflow> = Exclude<StateOf<W>['view'], undefined>
 

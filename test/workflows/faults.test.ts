@@ -1,0 +1,332 @@
+/** Only a decision fails a step. Anything else parks the run, and the step is tried again. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  ApplicationError,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  z,
+} from 'plasma-cluster/actors'
+import type { FakeContext } from 'plasma-cluster/sim'
+import { defineLimiter, type RunStatus, type StepError } from 'plasma-cluster/workflows'
+import { DurableWorld } from '../support/durable-world.ts'
+import { type Code, DAY, errorOf, MINUTE, note, play, work, workflowOf } from './support.ts'
+
+const api = defineEffect({ name: 'api', input: z.void(), output: z.string(), run: async () => '' })
+const workflow = { effects: [work, api] }
+
+/** An API and an actor that fail until they are repaired. */
+function outage() {
+  const seen = { isDown: true, keys: new Set<string>(), attempts: [] as number[], calls: 0 }
+  const fake = (_: unknown, { idempotencyKey, attempt }: FakeContext<undefined>) => {
+    seen.keys.add(idempotencyKey)
+    seen.attempts.push(attempt)
+    if (seen.isDown) throw new Error('down', { cause: { code: 'ECONNRESET' } })
+    return 'up'
+  }
+  const tax = defineDurableActor({
+    kind: 'tax',
+    state: z.object({}),
+    handlers: {
+      rate: handler(z.void(), function brokenRate() {
+        if (seen.isDown) throw new TypeError('no rates')
+        return ++seen.calls
+      }),
+    },
+  })
+  return { seen, tax, options: { workflow, effects: { api: fake }, others: [tax], mayPark: true } }
+}
+
+describe('an effect with default retries', () => {
+  it('outlasts an outage with one key, and adds nothing to the journal meanwhile', () => {
+    const { seen, options } = outage()
+    const code: Code = (flow) => {
+      flow.onFailure(note(flow, 'undone'))
+      return flow.all('g', [
+        flow.run('call', api),
+        flow.run('other', work, { ms: 5 * MINUTE, value: 1 }),
+      ])
+    }
+    return play(
+      code,
+      async ({ run, sleep, notes, rows, job, cluster }) => {
+        await run.start()
+        await sleep(10 * MINUTE)
+        const { length } = rows(job, 'a', 'journal')
+        await sleep(DAY)
+        const { status, error, waitingFor } = await run.status()
+        assert.deepEqual([status, error?.step, waitingFor], ['parked', 'g/0/call', ['g/0/call']])
+        assert.deepEqual(
+          error?.causes?.map(({ name, code }) => code ?? name),
+          ['Error', 'ECONNRESET'],
+        )
+        assert.match(`${error?.stack}`, /faults\.test\.ts/)
+        assert.equal(rows(job, 'a', 'journal').length, length)
+        assert.equal(await cluster.count(job, 'step', { equals: 'call' }), 1)
+        seen.isDown = false
+        await sleep(5 * MINUTE + 1000)
+        assert.deepEqual([(await run.status()).value, await notes()], [['up', 1], ''])
+        assert.deepEqual(
+          seen.attempts,
+          seen.attempts.map((_, i) => i + 1),
+        )
+        assert.deepEqual([seen.keys.size, rows(job, 'a', 'faults')], [1, []])
+        assert.equal(await cluster.count(job, 'retries', { equals: seen.attempts.length - 1 }), 1)
+      },
+      { ...options, mayPark: false },
+    )
+  })
+
+  it('is tried at once by resume, in each of many branches', () => {
+    const { seen, options } = outage()
+    const code: Code = (flow) =>
+      flow.all(
+        'g',
+        Array.from({ length: 100 }, () => flow.run('call', api)),
+      )
+    return play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(20 * MINUTE)
+        seen.isDown = false
+        await run.resume()
+        await sleep(2000)
+        assert.deepEqual([(await run.status()).status, seen.keys.size], ['completed', 100])
+      },
+      options,
+    )
+  })
+
+  it('is tried again although signals keep arriving', () => {
+    const { seen, options } = outage()
+    return play(
+      (flow) => flow.run('call', api),
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(2 * MINUTE)
+        seen.isDown = false
+        for (let i = 0; i < 30; i++) await sleep(1000).then(() => run.go())
+        assert.equal((await run.status()).status, 'completed')
+      },
+      { ...options, allow: ['unread-signals'] },
+    )
+  })
+
+  it('still loses a race, and the run is no longer parked', () => {
+    const code: Code = function* (flow) {
+      yield* flow.race('r', { call: flow.run('call', api), late: flow.sleep(10 * MINUTE) })
+      yield* flow.signal('go')
+    }
+    return play(
+      code,
+      async ({ run, sleep, rows, job }) => {
+        await run.start()
+        await sleep(10 * MINUTE + 1000)
+        assert.deepEqual([(await run.status()).status, rows(job, 'a', 'faults')], ['running', []])
+      },
+      outage().options,
+    )
+  })
+})
+
+it('the attempts of a compensation do not end', () => {
+  let attempts = 0
+  const flaky = ({ fail }: { fail?: string }) => {
+    if (fail) throw new ApplicationError(fail)
+    if (++attempts < 3) throw new Error('down')
+  }
+  const code: Code = (flow) => {
+    flow.onFailure(note(flow, 'undone'))
+    flow.onFailure(flow.run('refund', work, {}))
+    return flow.run('charge', work, { fail: 'declined' })
+  }
+  return play(
+    code,
+    async ({ run, sleep, notes }) => {
+      await run.start()
+      await sleep(1000)
+      assert.deepEqual([(await run.status()).status, await notes()], ['parked', ''])
+      await sleep(MINUTE)
+      assert.deepEqual([(await run.status()).error?.code, await notes()], ['declined', 'undone'])
+    },
+    { effects: { work: flaky } },
+  )
+})
+
+it('a compensation that is refused parks the run after the others', () =>
+  play(
+    (flow) => {
+      flow.onFailure(note(flow, 'undone'))
+      flow.onFailure(flow.run('refund', work, { fail: 'too-late' }))
+      return flow.run('charge', work, { fail: 'declined' })
+    },
+    async ({ run, notes }) => {
+      await run.start()
+      assert.equal(await notes(), 'undone')
+      assert.match(
+        `${(await run.status()).error?.message}`,
+        /"refund" of onFailure has failed: too-late/,
+      )
+    },
+    { mayPark: true },
+  ))
+
+describe('a requested handler with a bug', () => {
+  it('parks the run, and is applied once after the fix', () => {
+    const { seen, tax, options } = outage()
+    return play(
+      (flow) => flow.request('tax', tax, 'a').rate(),
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(DAY)
+        const { error } = await run.status()
+        assert.equal(error?.message, 'TypeError: no rates')
+        assert.match(`${error?.stack}`, /brokenRate/)
+        seen.isDown = false
+        assert.deepEqual([await run.result(), seen.calls], [1, 1])
+      },
+      options,
+    )
+  })
+
+  it('lets the run be cancelled, and lets a timeout pass', () => {
+    const { tax, options } = outage()
+    const code: Code = function* (flow) {
+      const limited = flow.request('first', tax, 'a', { timeoutMs: MINUTE }).rate()
+      const first = yield* errorOf(limited)
+      const many = Array.from({ length: 70 }, () => flow.request('tax', tax, 'a').rate())
+      return [first, yield* errorOf(flow.all('g', many))]
+    }
+    return play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(30 * MINUTE)
+        await run.cancel()
+        await sleep(1000)
+        assert.deepEqual((await run.status()).value, ['first timeout', 'g cancelled'])
+      },
+      options,
+    )
+  })
+})
+
+it('a run asks again for its place when the limiter is deleted', () => {
+  const gate = defineLimiter({ kind: 'gate', concurrency: 1 })
+  return play(
+    (flow) => flow.limit('turn', gate, 'x', flow.signal('go')),
+    async ({ run, cluster, job, sleep }) => {
+      await cluster.workflow(job, 'holder').start()
+      await sleep(1000)
+      await run.start()
+      await sleep(1000)
+      await cluster.delete(gate, 'x')
+      await run.go('admitted')
+      assert.equal(await run.result(), 'admitted')
+    },
+    { others: [gate] },
+  )
+})
+
+describe('an error', () => {
+  const causesAfter = (thrown: unknown) =>
+    new Promise<RunStatus['error']>((resolve, reject) =>
+      play(
+        (flow) => flow.run('a', work, {}),
+        async ({ run }) => {
+          await run.start()
+          await run.result().catch(() => {})
+          resolve((await run.status()).error)
+        },
+        { effects: { work: () => Promise.reject(thrown) } },
+      ).catch(reject),
+    )
+  const brief = async (thrown: unknown) => {
+    const { message, causes = [] } = (await causesAfter(thrown)) ?? {}
+    return [message, ...causes.map(({ name, code = '', message }) => `${name}|${code}|${message}`)]
+  }
+
+  it('keeps what an object, a text or an empty error says', async () => {
+    assert.deepEqual(await brief({ code: 23505, message: 'taken' }), ['taken', 'Error|23505|taken'])
+    assert.deepEqual(await brief({ status: 503 }), ['{"status":503}', 'Error||{"status":503}'])
+    assert.deepEqual(await brief('no'), ['no', 'Error||no'])
+    assert.deepEqual(await brief(new EvalError()), ['EvalError', 'EvalError||'])
+  })
+
+  it('keeps a bounded number of causes', async () => {
+    const errors = Array.from({ length: 100 }, (_, i) => new Error(`${i}`))
+    const all = Object.assign(new AggregateError(errors), { code: 'ECONNREFUSED' })
+    assert.deepEqual(await brief(new Error('fetch failed', { cause: all })), [
+      'fetch failed: ECONNREFUSED',
+      'Error||fetch failed',
+      'AggregateError|ECONNREFUSED|',
+      ...['Error||0', 'Error||1', 'Error||2'],
+    ])
+    const circular = new Error('x'.repeat(1e6))
+    circular.cause = circular
+    assert.ok(JSON.stringify(await causesAfter(circular)).length < 4000)
+  })
+
+  it('passes through the code and a child to the parent', () => {
+    const child = workflowOf(
+      function* (flow) {
+        try {
+          yield* flow.run('a', work, { fail: 'crash' })
+        } catch (cause) {
+          throw new ApplicationError('wrapped', `${(cause as StepError).cause?.name}`, 1, { cause })
+        }
+      },
+      { kind: 'child' },
+    )
+    return play(
+      (flow) => flow.child('c', child),
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(MINUTE)
+        const { code, message, data, causes = [] } = (await run.status()).error ?? {}
+        assert.deepEqual([code, message, data], ['wrapped', 'Error', 1])
+        assert.deepEqual(
+          causes.map(({ name }) => name),
+          ['ApplicationError', 'StepError', 'Error'],
+        )
+        assert.match(`${causes[2]?.stack}`, /fakeWork/)
+      },
+      { others: [child] },
+    )
+  })
+})
+
+describe('on nodes', () => {
+  let [runs, isFixed] = [0, false]
+  const odd = defineEffect({
+    ...{ name: 'odd', input: z.void(), output: z.int(), retry: { attempts: 1 } },
+    run: async () => (++runs && isFixed ? 1 : 0.5),
+  })
+  const child = workflowOf((flow) => flow.run('a', work, { value: 'child' }), { kind: 'child' })
+  const parent = workflowOf((flow) => flow.child('c', child), { kind: 'parent' })
+  const job = workflowOf((flow) => flow.run('a', odd), { effects: [odd] })
+  const world = new DurableWorld({
+    nodes: 1,
+    actors: () => [parent, job, ...(isFixed ? [child] : [])],
+  })
+  const statusOf = (kind: string) => world.call(`${kind}/a`, 'status') as Promise<RunStatus>
+
+  it('a missing child and an invalid output park their runs, and only resume repeats that effect', async () => {
+    for (const kind of ['parent', 'job']) await world.call(`${kind}/a`, 'start')
+    await world.cluster.world.advance(60_000)
+    assert.match(`${(await statusOf('parent')).error?.message}`, /no actor kind child/)
+    assert.match(`${(await statusOf('job')).error?.message}`, /output cannot be stored/)
+    assert.equal(runs, 1)
+    isFixed = true
+    await world.restartAll()
+    await world.call('job/a', 'resume')
+    await world.cluster.world.advance(40_000)
+    assert.deepEqual(
+      [(await statusOf('parent')).value, (await statusOf('job')).value],
+      ['child', 1],
+    )
+  })
+})
