@@ -1,5 +1,6 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
+import { preferSources } from '../src/node/config/own-files.ts'
 import { CallsSuite, generateCallsSchedule } from './calls/suite.ts'
 import { generateChainfireSchedule, generateMaintenanceSchedule } from './chainfire/generate.ts'
 import { ChainfireSuite } from './chainfire/run.ts'
@@ -18,7 +19,11 @@ import { withLeaseAttacks } from './flaredb/generate-leases.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
-import { createRealtimeSuite, generateRealtimeSchedule } from './realtime/suite.ts'
+import {
+  createRealtimeSuite,
+  generateMixedSchedule,
+  generateRealtimeSchedule,
+} from './realtime/suite.ts'
 import { withActors } from './user/generate.ts'
 
 export const SUITES = [
@@ -34,6 +39,7 @@ export const SUITES = [
   'actors',
   'realtime',
   'calls',
+  'workflows',
   'expiry',
   'maintenance',
 ] as const
@@ -52,6 +58,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   actors: generateDurableSchedule,
   realtime: generateRealtimeSchedule,
   calls: generateCallsSchedule,
+  workflows: (seed, operations = 40) => generateMixedSchedule('workflows', seed, operations),
   expiry: generateExpirySchedule,
   maintenance: generateMaintenanceSchedule,
 }
@@ -65,6 +72,7 @@ export const scheduleForSeed = (
 export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.realtime)
     return runSuite(createRealtimeSuite, withActors(schedule), options)
+  if (schedule.workload.workflows) return runWorkflows(schedule, options)
   if (schedule.workload.calls)
     return runSuite((sim) => new CallsSuite(sim), withActors(schedule), options)
   if (schedule.workload.expiry)
@@ -74,4 +82,11 @@ export const runSchedule: RunSchedule = (schedule, options) => {
   }
   const Service = schedule.cluster.flare === undefined ? ChainfireSuite : FlareSuite
   return runSuite((sim) => new Service(sim), schedule, options)
+}
+
+/** The library imports this package by its name, which must not lead to a stale build. */
+const runWorkflows: RunSchedule = async (schedule, options) => {
+  preferSources()
+  const { WorkflowsSuite } = await import('./workflows/suite.ts')
+  return runSuite((sim) => new WorkflowsSuite(sim), withActors(schedule), options)
 }

@@ -4,7 +4,7 @@
  */
 
 import type { MarkTrigger } from './faults/schedule.ts'
-import { EXPIRY_MARKS } from './marks.ts'
+import { EXPIRY_MARKS, WORKFLOWS_MARKS } from './marks.ts'
 
 const MEMBERSHIP_MARKS = [
   'roster.active.voter',
@@ -142,6 +142,7 @@ const CALLS_MARKS = [
 export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'actors') return ACTOR_MARKS
   if (suite === 'realtime') return REALTIME_MARKS
+  if (suite === 'workflows') return WORKFLOWS_MARKS
   if (suite === 'calls') return CALLS_MARKS
   if (suite === 'expiry')
     return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']

@@ -25,12 +25,28 @@ export const EXPIRY_MARKS = (
   ['session', 'deleted', 'reply', 'key', 'event', 'history'] as const
 ).flatMap((subject) => EXPIRY_STAGES.map((stage) => `expiry.${subject}.${stage}` as const))
 
+/** What a run of the `workflows` suite has met. */
+export const WORKFLOWS_MARKS = (
+  [
+    'refused',
+    'withdrawn',
+    'parked',
+    'checkpoint',
+    'compensated',
+    'unread',
+    'reused',
+    'expired',
+    'forced',
+  ] as const
+).map((name) => `workflows.${name}` as const)
+
 export const ALL_MARKS = [
   ...MARKS,
   ...ROSTER_STEPS.map((step) => `roster.${step}` as const),
   ...TEMPORARY_REFUSALS.map((code) => `member.refused.${code}` as const),
   ...MISTAKES.map((mistake) => `identity.exit.${mistake}` as const),
   ...EXPIRY_MARKS,
+  ...WORKFLOWS_MARKS,
   'backup.finished',
   'disk.alteration-detected',
   'disk.damage-detected',

@@ -12,7 +12,7 @@ import { realtime } from './simulation.ts'
 
 /** Of four seeds, one runs on the model, and one has only splits, merges and new leaders. */
 export function generateMixedSchedule(
-  name: 'realtime' | 'calls',
+  name: 'realtime' | 'calls' | 'workflows',
   seed: number,
   operations: number,
 ): Schedule {
@@ -29,7 +29,7 @@ export function generateMixedSchedule(
     .filter(({ fault }) => !isCalm || fault.kind === 'region')
     .sort((a, b) => a.atUs - b.atUs)
   const schedule = { ...base, timeline, workload: { ...base.workload, [name]: true } }
-  return asCustom(withActorFaults(schedule, isCalm ? [] : ACTOR_FAULTS, false))
+  return asCustom(withActorFaults(schedule, isCalm ? [] : ACTOR_FAULTS, name === 'workflows'))
 }
 
 export const generateRealtimeSchedule = (seed: number, operations = 40): Schedule =>

@@ -23,7 +23,7 @@ import {
   type MessageOf,
   ScopedContext,
 } from '../../src/runtime/index.ts'
-import { STEP_FAULT } from '../../src/workflows/parking.ts'
+import { STEP_FAULT } from '../../src/workflows/status.ts'
 import type { World } from '../engine/world/world.ts'
 import { sessionOf } from './endpoint.ts'
 import type { ExportedActor } from './exported.ts'

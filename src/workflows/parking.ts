@@ -5,14 +5,12 @@ import { logConcealed } from './end-users.ts'
 import type { Entry } from './journal.ts'
 import type { Settings } from './settings.ts'
 import type { Fault, RunContext, RunState } from './state.ts'
-import type { RunError } from './status.ts'
+import { type RunError, STEP_FAULT } from './status.ts'
 import { shorten } from './values.ts'
 
 export const MAX_MESSAGE_LENGTH = 1000
 /** A parked run is tried again after this share of the time that it has waited. */
 export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
-/** The name of the error that a run reports for a fault. */
-export const STEP_FAULT = 'StepFault'
 
 export function park(workflow: Settings, state: RunState, context: RunContext, error: RunError) {
   const { message, stack = '', step } = error

@@ -2,6 +2,9 @@
 
 import type { ActorId, Cause } from 'plasma-cluster/actors'
 
+/** The name of the error that a run reports when a step has parked it. */
+export const STEP_FAULT = 'StepFault'
+
 export interface RunError {
   readonly message: string
   /** Of the `ApplicationError` that has ended the run. */

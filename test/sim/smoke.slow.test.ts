@@ -6,8 +6,8 @@ import { formatFailure } from '../../sim/engine/report.ts'
 import { runSchedule, SUITES, scheduleForSeed } from '../../sim/suites.ts'
 
 const OPERATIONS = 200
-/** These have several seeds in `calls.slow.test.ts`, `durable.slow.test.ts` and `realtime.slow.test.ts`. */
-const ELSEWHERE = ['actors', 'calls', 'expiry', 'realtime']
+/** These have several seeds in the slow tests with their names, or in `durable.slow.test.ts`. */
+const ELSEWHERE = ['actors', 'calls', 'expiry', 'realtime', 'workflows']
 
 for (const suite of SUITES.filter((each) => !ELSEWHERE.includes(each))) {
   it(`a short run of the ${suite} suite passes`, async () => {

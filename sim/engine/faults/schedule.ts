@@ -141,6 +141,8 @@ export interface WorkloadSpec {
   readonly realtime?: boolean
   /** Likewise, of the `calls` suite. */
   readonly calls?: boolean
+  /** Likewise, of the `workflows` suite. */
+  readonly workflows?: boolean
   /** Likewise, of the `expiry` suite. */
   readonly expiry?: boolean
   /** The call of `simulate` that saved the schedule. */

@@ -187,6 +187,7 @@ const workload = mapping<WorkloadSpec>({
   custom: optional('custom', flag, "Only a user's simulation may run the schedule"),
   realtime: optional('realtime', flag, 'With custom: the simulation is the realtime suite'),
   calls: optional('calls', flag, 'With custom: the simulation is the calls suite'),
+  workflows: optional('workflows', flag, 'With custom: the simulation is the workflows suite'),
   expiry: optional('expiry', flag, 'With custom: the simulation is the expiry suite'),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
   faults: optional(

@@ -1,0 +1,188 @@
+/** Follows every committed handler of the suite's actors, and checks what a key does with starts, signals and cancellations. */
+
+import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
+import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
+import type { Entry } from '../../src/workflows/journal.ts'
+import type { WatchRun } from '../user/runs.ts'
+import { newEntries } from '../user/story/describe-steps.ts'
+import { KEEP_MS, LIMITS } from './actors.ts'
+import { GateChecker } from './gate-checker.ts'
+import type { Program } from './program.ts'
+import { RunChecker, type Signal, type Surroundings, type Work } from './run-checker.ts'
+
+export type Mark = Parameters<Surroundings['mark']>[0] | 'reused' | 'expired' | 'forced'
+
+interface Commit {
+  readonly invocation: Invocation
+  readonly result: InvocationResult
+  readonly nowMs: number
+  readonly entries: readonly Entry[]
+  readonly state: string
+}
+
+/** What a call returns, or the code that it throws. Undefined if its reply is deferred. */
+type Answer = boolean | string | undefined
+
+export class Observer implements Surroundings {
+  readonly works = new Map<string, Work>()
+  readonly runs = new Map<string, RunChecker>()
+  /** All that there have been, with their keys. */
+  readonly history: [string, RunChecker][] = []
+  readonly mark: (name: Mark) => void
+  readonly #report: (actor: string, error: Error) => void
+  readonly #early = new Map<string, Signal[]>()
+  readonly #gates = LIMITS.map(
+    (limits) => new GateChecker('rate' in limits ? limits.rate : undefined),
+  )
+
+  constructor(mark: (name: Mark) => void, report: (actor: string, error: Error) => void) {
+    this.mark = mark
+    this.#report = report
+  }
+
+  readonly watch: WatchRun = (run, result) => {
+    const { invocation, nowMs } = run
+    const hasReturned = invocation.kind === 'job' && result.type === 'returned'
+    const entries = hasReturned ? newEntries(run, result.record) : []
+    const state = (hasReturned && run.actor.state?.text) || '{}'
+    return () => {
+      try {
+        this.#follow({ invocation, result, nowMs, entries, state })
+      } catch (error) {
+        this.#report(`${invocation.kind}/${invocation.key}`, error as Error)
+      }
+    }
+  }
+
+  #follow(commit: Commit): void {
+    const { invocation, result, nowMs } = commit
+    const { kind, handler, input } = invocation
+    if (result.type === 'answered') return
+    if (kind === 'job') return this.#followKey(commit)
+    if (kind !== 'ledger') {
+      assert.ok(result.type === 'returned', `${handler} has failed`)
+      this.#gates[Number(kind.at(-1))]?.follow(invocation, result.sends, nowMs)
+    } else if (handler === 'apply' && result.type === 'returned') {
+      const work = this.works.get(JSON.parse(input).label)
+      assert.ok(work && ++work.applied === 1, `${input} is applied twice, or has not begun`)
+    }
+  }
+
+  #followKey(commit: Commit): void {
+    const { invocation, result, nowMs, entries } = commit
+    const { key, handler } = invocation
+    const state = JSON.parse(commit.state)
+    assert.ok(
+      result.type === 'returned' || (result.type === 'threw' && result.code),
+      `${handler} has failed: ${Object(result).message}`,
+    )
+    const expected = this.#answerTo(commit, state.id)
+    const answer = result.type === 'threw' ? result.code : result.reply === 'true'
+    if (expected !== undefined) assert.equal(answer, expected, `${handler} has answered ${answer}`)
+    if (result.type === 'threw') return
+    if (result.record.stateVersion === 0) return this.#onExpiry(key, nowMs)
+    const run = this.runs.get(key)
+    for (const entry of entries) run?.follow(entry)
+    const isIdle = !result.record.timers.some(({ name }) => name === 'proceed')
+    // The other handlers leave the code alone.
+    const hasAdvanced = entries.length > 0 || ['wake', 'proceed'].includes(handler)
+    run?.compare(state, isIdle && hasAdvanced, nowMs)
+    const gates = [...this.runs.values()].flatMap((each) => each.gates)
+    for (const [gate, { concurrency }] of LIMITS.entries())
+      assert.ok(
+        gates.filter((each) => each === gate).length <= concurrency,
+        `gate${gate} has too many holders`,
+      )
+  }
+
+  #answerTo({ invocation, nowMs }: Commit, id: string): Answer {
+    const { key, handler, source, caller } = invocation
+    const input =
+      source === 'timer' || invocation.input === '' ? undefined : JSON.parse(invocation.input)
+    const run = this.runs.get(key)
+    switch (handler) {
+      case 'start':
+        return this.#start(key, id, input, 'never')
+      case 'startWith': {
+        const started = this.#start(key, id, input.input, input.reuse)
+        if (typeof started === 'string' || input.signal === undefined) return started
+        return this.#signal(key, { ...input.signal, atMs: nowMs })
+      }
+      case 'red':
+      case 'blue':
+      case 'ask':
+        return this.#signal(key, { name: handler, value: input, atMs: nowMs })
+      case 'cancel':
+        return this.#cancel(run, input?.force === true)
+      case 'start-child': {
+        const parent = this.history.find(([, each]) => each.stepOfChild(key))
+        assert.ok(
+          parent && parent[0] === caller.actor?.key && run === undefined,
+          'a child starts twice, or without a step',
+        )
+        this.#begin(key, id, input.input).parent = {
+          run: parent[1],
+          step: parent[1].stepOfChild(key),
+        }
+        return undefined
+      }
+      case 'cancel-child':
+      case '$withdrawn':
+        if (run?.parent && (handler === 'cancel-child' || input.kind === 'job')) {
+          assert.ok(run.parent.run.hasGivenUp(run.parent.step), 'its parent still wants its result')
+          this.#cancel(run, false)
+        }
+        return undefined
+      default:
+        return undefined
+    }
+  }
+
+  #start(key: string, id: string, program: Program, reuse = 'never'): Answer {
+    const old = this.runs.get(key)
+    const isReplaced =
+      old?.end && (reuse === 'always' || (reuse !== 'never' && old.end.status !== 'completed'))
+    if (old && !isReplaced)
+      return isDeepStrictEqual(old.program, program) ? false : 'already-started'
+    if (old) this.mark('reused')
+    this.#begin(key, id, program)
+    return true
+  }
+
+  #begin(key: string, id: string, program: Program): RunChecker {
+    assert.ok(!this.history.some(([, each]) => each.id === id), 'two runs have one ID')
+    const run = new RunChecker(id, program, this.#early.get(key) ?? [], this)
+    this.#early.delete(key)
+    this.runs.set(key, run)
+    this.history.push([key, run])
+    return run
+  }
+
+  #signal(key: string, signal: Signal): Answer {
+    const run = this.runs.get(key)
+    if (run === undefined && signal.name !== 'blue') return 'not-started'
+    if (run?.end) return signal.name === 'ask' ? 'unanswered' : false
+    if (run === undefined) this.#early.set(key, [...(this.#early.get(key) ?? []), signal])
+    run?.signals.push(signal)
+    // A reply that is deferred reads as false.
+    return signal.name !== 'ask'
+  }
+
+  #cancel(run: RunChecker | undefined, force: boolean): boolean {
+    if (run === undefined || run.end || (run.isCancelled && !force)) return false
+    run.isCancelled = true
+    run.isForced ||= force
+    if (force) this.mark('forced')
+    return true
+  }
+
+  #onExpiry(key: string, nowMs: number): void {
+    const run = this.runs.get(key)
+    const sinceMs = run ? run.end?.atMs : this.#early.get(key)?.at(-1)?.atMs
+    assert.ok(nowMs >= (sinceMs ?? Infinity) + KEEP_MS, 'it is deleted too early')
+    this.runs.delete(key)
+    this.#early.delete(key)
+    this.mark('expired')
+  }
+}
