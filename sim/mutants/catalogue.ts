@@ -11,6 +11,7 @@ import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
 import { REALTIME } from './realtime.ts'
+import { WORKFLOWS } from './workflows.ts'
 
 export interface ListedMutant extends Mutant {
   /** The suite whose generated seeds run the mutated code. */
@@ -32,5 +33,6 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('actors', DURABLE),
   ...inSuite('realtime', REALTIME),
   ...inSuite('calls', CALLS),
+  ...inSuite('workflows', WORKFLOWS),
   ...inSuite('expiry', EXPIRY),
 ]

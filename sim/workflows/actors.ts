@@ -21,7 +21,7 @@ export const KEEP_MS = 4000
 export const PLANTED = 'a planted bug'
 /** By limiter, in the new code. The old code has half the rate of the first. */
 export const LIMITS = [
-  { concurrency: 2, rate: { count: 2, perMs: 300 } },
+  { concurrency: 2, rate: { count: 2, perMs: 2000 } },
   { concurrency: 1 },
 ] as const
 const LATER_MS = 100

@@ -67,6 +67,7 @@ const LEAVES = [
   'send',
   'sleep',
   'signal',
+  'signal',
   'random',
   'publish',
   'fail',
@@ -122,11 +123,20 @@ class Generator {
     if (type === 'run') return { type, plan: random.pick(PLANS), isLimited: random() < 0.3 }
     if (type === 'sleep' || (type === 'signal' && isProtected))
       return { type: 'sleep', ms: random.pick(DELAYS_MS) }
-    if (type === 'signal') return { type, signal: random.pick(SIGNALS) }
+    if (type === 'signal') return this.#wait()
     if (type !== 'request') return { type }
     const plan = random.pick([...PLANS, 'later', 'later', 'never'] as const)
     const hasTimeout = random() < 0.2 || (plan === 'never' && isProtected)
     return { type, plan, ...(hasTimeout && { timeoutMs: 1 + random.pick(DELAYS_MS) }) }
+  }
+
+  /** For a signal, and often with a deadline. */
+  #wait(): Shape {
+    const random = this.#random
+    const wait = { type: 'signal', signal: random.pick(SIGNALS) } as const
+    if (random() < 0.4) return wait
+    const deadline = this.#named({ type: 'sleep', ms: random.pick(DELAYS_MS) })
+    return { type: 'race', parts: [deadline, this.#named(wait)] }
   }
 
   #parent(type: (typeof PARENTS)[number], depth: number, scope: Scope): Shape {

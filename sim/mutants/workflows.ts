@@ -1,0 +1,141 @@
+/** Mutants of workflows and limiters. */
+
+import { edit, mutant } from './mutant.ts'
+
+export const WORKFLOWS = [
+  mutant(
+    'workflows-bug-fails-request',
+    "a handler's bug parks the run",
+    edit(
+      'workflows/results.ts',
+      "error.reason === 'threw' && error.code === undefined ? { fault: error } : { error }",
+      '{ error }',
+    ),
+  ),
+  mutant(
+    'workflows-default-attempts-end',
+    'only attempts that the author has set can end',
+    edit('workflows/results.ts', 'effect.limitsAttempts && ', ''),
+  ),
+  mutant(
+    'workflows-compensation-gives-up',
+    "a compensation's attempts do not end",
+    edit('workflows/results.ts', " && purpose !== 'undo'", ''),
+  ),
+  mutant(
+    'workflows-repeat-has-new-key',
+    'a step that is tried again keeps its idempotency key',
+    edit(
+      'workflows/commands.ts',
+      '{ onResult: onEffect(effect), data, repeats }',
+      '{ onResult: onEffect(effect), data }',
+    ),
+  ),
+  mutant(
+    'workflows-repeat-overlaps',
+    'a step is repeated only after its result',
+    edit(
+      'workflows/faults.ts',
+      'retry !== undefined && !fault.isRepeating && mayHelp',
+      'retry !== undefined && mayHelp',
+    ),
+  ),
+  mutant(
+    'workflows-cancelled-once',
+    'a cancellation stays in force',
+    edit(
+      'workflows/fiber.ts',
+      'this.#scheduler.isLegacy && this.interruptions > 0',
+      'this.interruptions > 0',
+    ),
+  ),
+  mutant(
+    'workflows-refusal-repeated',
+    'a refused step is recorded once',
+    edit(
+      'workflows/execution.ts',
+      "const isNew = entries[0]?.entry === 'input' && reader.row === journal.count()\n      for (const entry of entries) this.apply(",
+      "const isNew = entries[0]?.entry === 'input' && reader.row === journal.count()\n      for (const entry of entries.filter((each) => each.entry !== 'refused')) this.apply(",
+    ),
+  ),
+  mutant(
+    'workflows-request-dropped',
+    'a cancelled request that was applied returns its reply',
+    edit(
+      'workflows/commands.ts',
+      "return { ...common, type: 'request', withdraw }",
+      "return { ...common, type: 'request' }",
+    ),
+  ),
+  mutant(
+    'workflows-request-not-withdrawn',
+    'every wait can end',
+    edit('workflows/commands.ts', 'isLegacy || context.withdraw(task)', 'isLegacy'),
+  ),
+  mutant(
+    'workflows-orphan-lives',
+    'a child ends when its parent no longer waits',
+    edit('workflows/handlers.ts', '  cancelIfOwner(workflow, state, requester, context)\n', ''),
+  ),
+  mutant(
+    'workflows-signals-outlive-run',
+    'a signal belongs to one run',
+    edit('workflows/start.ts', '  context.collections.signals.clear()\n', ''),
+  ),
+  mutant(
+    'workflows-signal-before-start',
+    'only an early signal is kept before the start',
+    edit('workflows/handlers.ts', '!early || context.caller.user', 'context.caller.user'),
+  ),
+  mutant(
+    'workflows-signal-beats-deadline',
+    'a signal that arrives after a deadline loses the race',
+    edit(
+      'workflows/driver.ts',
+      'dueMs <= atMs && dueMs < (signal?.value.atMs ?? Infinity)',
+      'dueMs <= atMs && signal === undefined',
+    ),
+  ),
+  mutant(
+    'workflows-completed-key-reused',
+    'a start says which runs it may replace',
+    edit(
+      'workflows/start.ts',
+      "reuse !== 'never' && state.status !== 'completed'",
+      "reuse !== 'never'",
+    ),
+  ),
+  mutant(
+    'workflows-compensations-in-order',
+    'compensations run last first',
+    edit('workflows/flow.ts', 'this.#compensations.push(', 'this.#compensations.unshift('),
+  ),
+  mutant(
+    'workflows-place-kept',
+    'a run gives back its place',
+    edit('workflows/flow.ts', '      this.#table.abandon(step)\n', ''),
+  ),
+  mutant(
+    'workflows-priority-ignored',
+    'a limiter serves a higher priority first',
+    edit(
+      'workflows/limiter.ts',
+      '++state.lastTicket - priority * PRIORITY_STEP',
+      '++state.lastTicket',
+    ),
+  ),
+  mutant(
+    'workflows-rate-exceeded',
+    'a limiter keeps to its rate',
+    edit(
+      'workflows/limiter.ts',
+      'grants.count() < rate.count ? 0',
+      'grants.count() <= rate.count ? 0',
+    ),
+  ),
+  mutant(
+    'workflows-reused-run-expires',
+    'only a run that has ended expires',
+    edit('workflows/start.ts', "  context.cancelTimer('expire')\n", ''),
+  ),
+]
