@@ -102,7 +102,9 @@ const LAYERS = {
     'src/node/os/directories.ts',
     'src/client/actors',
     'src/client/browser',
+    'src/workflows/index.ts',
     'src/workflows/journal.ts',
+    'src/workflows/status.ts',
     'src/workflows/types.ts',
   ],
   bench: [
@@ -182,7 +184,7 @@ const PACKAGES = {
   'udx-native': ['src/net/swarm'],
   msgpackr: ['src/base/msgpack.ts'],
   piscina: ['src/runtime/threads', 'sim/commands/pool.ts', 'bench/rows/actors.ts'],
-  croner: ['src/actors/durable/code/repeat.ts'],
+  croner: ['src/actors/durable/code/repeat.ts', 'sim/user/guards.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/formats/iam', 'src/api/iam'],
   ws: ['src/api/durable/socket/server.ts', 'src/api/durable/socket/client-socket.ts'],

@@ -31,7 +31,7 @@ export const refund = defineEffect({
   input: z.object({ order: z.string() }),
   output: z.void(),
   timeoutMs: 5000,
-  retry: { attempts: Number.POSITIVE_INFINITY, backoffMs: 200, maxBackoffMs: 2000 },
+  retry: { backoffMs: 200, maxBackoffMs: 2000 },
   secrets: ['PAYMENTS_KEY'],
   run: (input, context) => post('/refunds', input, context),
 })

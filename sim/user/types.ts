@@ -1,8 +1,8 @@
 /** The types of a user's simulation. All durations are milliseconds of virtual time. */
 
-import type { z } from 'zod'
 import type { DurableActor, EffectOf, StateOf } from '../../src/actors/durable/definition.ts'
 import type { Effect, EffectContext } from '../../src/actors/durable/effect.ts'
+import type { z } from '../../src/actors/index.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
 import type { BrowserClient } from '../../src/client/browser/index.ts'
 import type { RowKey } from '../../src/core/durable/collection-keys.ts'

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/correctness/noVoidTypeReturn: a continuation is a tail call
 /**
  * A naive interpreter of the rules of a run, which shares no code with the library. It is told when a step begins or
  * ends, and when the run is cancelled, and knows from that what the program must do. It has no journal, and no bug.

@@ -59,7 +59,10 @@ export class Observer implements Surroundings {
     const { invocation, result, nowMs } = commit
     const { kind, handler, input } = invocation
     if (result.type === 'answered') return
-    if (kind === 'job') return this.#followKey(commit)
+    if (kind === 'job') {
+      this.#followKey(commit)
+      return
+    }
     if (kind !== 'ledger') {
       assert.ok(result.type === 'returned', `${handler} has failed`)
       this.#gates[Number(kind.at(-1))]?.follow(invocation, result.sends, nowMs)
@@ -81,7 +84,10 @@ export class Observer implements Surroundings {
     const answer = result.type === 'threw' ? result.code : result.reply === 'true'
     if (expected !== undefined) assert.equal(answer, expected, `${handler} has answered ${answer}`)
     if (result.type === 'threw') return
-    if (result.record.stateVersion === 0) return this.#onExpiry(key, nowMs)
+    if (result.record.stateVersion === 0) {
+      this.#onExpiry(key, nowMs)
+      return
+    }
     const run = this.runs.get(key)
     for (const entry of entries) run?.follow(entry)
     const isIdle = !result.record.timers.some(({ name }) => name === 'proceed')

@@ -49,7 +49,7 @@ export interface Program {
   readonly carried?: unknown
 }
 
-export const GATES = 2
+const GATES = 2
 
 interface Scope {
   /** No cancellation reaches it, so each wait must end by itself. */

@@ -101,7 +101,10 @@ export class RunChecker {
       Object.fromEntries(counts.map(([name, all]) => [name, all?.length])),
       'its unread signals differ',
     )
-    if (state.endedMs !== undefined) return this.#compareEnd(state)
+    if (state.endedMs !== undefined) {
+      this.#compareEnd(state)
+      return
+    }
     if (!this.isForced)
       assert.equal(round.root.isCancelled, this.isCancelled, 'its cancellation is lost')
     if (status === 'parked') {
@@ -166,8 +169,10 @@ export class RunChecker {
   #onEnd(end: End): void {
     const step = [...this.#round.pending].find(({ begun }) => begun?.id === end.id)
     // It may have been given up before its result arrived.
-    if (step === undefined)
-      return assert.ok(!/^(red|blue|ask)$/.test(nameOf(end.id)), `${end.id} has lost a signal`)
+    if (step === undefined) {
+      assert.ok(!/^(red|blue|ask)$/.test(nameOf(end.id)), `${end.id} has lost a signal`)
+      return
+    }
     this.#round.end(step, this.#outcomeOf(step, end))
   }
 

@@ -25,9 +25,10 @@ import {
 import { finish, outcomeToKeep } from './outcome.ts'
 import { errorOfBug, errorOfFault, park, RETRY, unpark } from './parking.ts'
 import type { Settings } from './settings.ts'
+import { hideWaits, storeWaits } from './shown-waits.ts'
 import { Inbox, reportUnread } from './signals.ts'
 import { isLive, type RunContext, type RunState } from './state.ts'
-import type { RunOutcome, RunWait } from './status.ts'
+import type { RunOutcome } from './status.ts'
 import type { OpenStep } from './step-table.ts'
 import { type Stored, sizeOf } from './values.ts'
 
@@ -38,7 +39,6 @@ const MAX_CANCELS = 32
 const MAX_INPUT_LINE_BYTES = 2_100_000
 /** A handler reads the tasks that it cancels, so only one of those may be larger. */
 const SMALL_BYTES = 65_536
-const SHOWN_STEPS = 10
 const SLOW_STEP_MS = 1000
 const REPLAY_BACKOFF_MS = 500
 const STALL = { firstMs: 10, maxMs: 10_000 }
@@ -189,7 +189,7 @@ class Driver {
       this.#proceed()
     } catch (error) {
       park(this.#workflow, this.#state, this.#context, errorOfBug(error as Error))
-      Object.assign(this.#state, { waitingFor: [], waits: [] })
+      hideWaits(this.#state)
     }
   }
 
@@ -213,7 +213,7 @@ class Driver {
       const note = unpark(state, context)
       if (!isCheckpoint) this.#record(note)
     }
-    this.#storeWaits()
+    storeWaits(state, execution.steps, context.nowMs)
     this.#scheduleNext(outcome === 'stalled' ? outcome : progress)
     if (typeof outcome === 'object') this.#finish(outcome)
   }
@@ -310,21 +310,6 @@ class Driver {
     const { view } = this.#execution
     if (view !== undefined && view !== stringifyJson(this.#state.view))
       this.#state.view = parseJson(view)
-  }
-
-  #storeWaits(): void {
-    const state = this.#state
-    const { steps } = this.#execution
-    const { nowMs } = this.#context
-    const waits = steps.waitingFor(SHOWN_STEPS).map(({ id: step, command, start }): RunWait => {
-      const { type = '', target } = command ?? {}
-      const old = type === 'limit' ? state.waits.find((each) => each.step === step) : undefined
-      const heldBy = old?.heldBy?.map((holder) => ({ ...holder }))
-      return { step, type, target, sinceMs: start?.atMs ?? nowMs, dueMs: start?.dueMs, heldBy }
-    })
-    state.waitingFor = waits.map(({ step }) => step)
-    state.waits = waits
-    state.steps = waits.length > 0 ? steps.names.list(nowMs) : undefined
   }
 
   #scheduleNext(progress: Progress): void {

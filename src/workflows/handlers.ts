@@ -18,6 +18,7 @@ import { answerWaiters, outcomeFor, scheduleExpiry, storedValue } from './outcom
 import { scheduleRetry } from './parking.ts'
 import { resultHandlersOf } from './results.ts'
 import { MIN_KEEP_MS, type Settings } from './settings.ts'
+import { waitsOf } from './shown-waits.ts'
 import { addSignal, addWaiter, reportUnread, type Signal } from './signals.ts'
 import { start, startChild } from './start.ts'
 import {
@@ -224,12 +225,12 @@ function resume(workflow: Settings, state: RunState, _: unknown, context: RunCon
 
 function status(workflow: Settings, state: RunState, _: unknown, context: Reader) {
   const { lastEvent, caller, self } = context
-  const { status, id, waitingFor, waits, owner, unread, error, startedMs, endedMs } = state
+  const { status, id, waitingFor, owner, unread, error, startedMs, endedMs } = state
   const values = { view: viewOf(workflow, state), value: storedValue(state, context), unread }
   const common = { status, id, ...values, startedMs, endedMs, lastEvent }
   if (caller.user) return { ...common, waitingFor: [], waits: [], error: errorForUser(state, self) }
   const parent = owner && { kind: owner.kind, key: owner.key }
-  return { ...common, waitingFor, waits, parent, error }
+  return { ...common, waitingFor, waits: waitsOf(state), parent, error }
 }
 
 function steps(
@@ -254,10 +255,9 @@ function noteHolders(state: RunState, heldBy: ActorId[], context: RunContext): v
   // A handler that returns would make a new actor of one that was deleted.
   if (state.status === 'none') throw notStarted(context)
   const limiter = nameOf(context.sender as ActorId)
-  for (const wait of state.waits) {
-    if (wait.type === 'limit' && wait.target === limiter)
-      Object.assign(wait, { heldBy: heldBy.length > 0 ? heldBy : undefined })
-  }
+  if (heldBy.length === 0) delete state.heldBy?.[limiter]
+  else if (state.awaited?.some(([, target]) => target === limiter))
+    state.heldBy = { ...state.heldBy, [limiter]: heldBy }
 }
 
 function expire({ keepMs }: Settings, state: RunState, context: RunContext): void {

@@ -3,25 +3,13 @@
  * request is not withdrawn, a child has no owner, and cycles are not looked for. `isLegacy` marks those places.
  */
 
-import { stepNamesOf } from './step-names.ts'
 import { canonical, hashOf, isObject, shorten } from './values.ts'
 
 const MAX_TEXT_LENGTH = 80
 
-interface OldState {
-  readonly status: string
-  readonly waitingFor: readonly string[]
-  readonly sinceMs?: readonly number[]
-}
-
 /** From version 1 to 2. There is no way back, because that code would misread the journal. */
-export function migrateState({ sinceMs = [], ...state }: OldState): object {
-  if (state.status === 'none') return state
-  const steps = state.waitingFor.flatMap((id, i) =>
-    stepNamesOf(id).map((name) => [name, sinceMs[i] ?? 0]),
-  )
-  return { ...state, steps, isLegacy: true }
-}
+export const migrateState = (state: { readonly status: string }): object =>
+  state.status === 'none' ? state : { ...state, isLegacy: true }
 
 /** It summarized a step's input in this way, or each member of that. */
 function abbreviate(value: unknown): unknown {

@@ -111,34 +111,37 @@ export function keepForWaiters(state: RunState, { collections }: RunContext): vo
 /** Replies to as many waiters as fit, and leaves the others to the timer. That waits itself while the outbox is full. */
 export function answerWaiters(state: RunState, context: RunContext, atLeast = 0): void {
   const { waiters, earlier } = context.collections
-  const page = waiters.count() > 0 ? waiters.range({ limit: WAITERS_PER_HANDLER }) : []
-  const outcomeOf = outcomesOf(state, context)
-  for (const [index, { key, value: waiter }] of page.entries()) {
-    const ended = outcomeOf(waiter.run ?? '')
-    if (ended === undefined) break
-    const { write, messageBytes } = context.budget
-    if (index >= atLeast && (messageBytes === 0 || write.bytes < 2 * ended.bytes))
-      return context.setTimer('answer', 0)
-    const outcome = waiter.isUser ? ended.forUser : ended.outcome
-    context.reply(waiter, waiter.isSignal ? unanswered() : outcome)
-    waiters.delete(key)
-    if (index === WAITERS_PER_HANDLER - 1) return context.setTimer('answer', 0)
-  }
-  if (earlier.count() > 0) earlier.clear()
+  if (waiters.count() > 0 && answerPage(state, context, atLeast) === 'more')
+    context.setTimer('answer', 0)
+  else if (earlier.count() > 0) earlier.clear()
 }
 
-/** Returns a function that reads the outcome of the run with an ID once. A run that goes on has none. */
-function outcomesOf(state: RunState, context: RunContext) {
-  const read = (id: string) => {
-    const { earlier } = context.collections
-    const run = (earlier.count() > 0 ? earlier.get(id) : undefined) ?? state
-    if (isLive(run)) return undefined
-    const outcome = outcomeFor(false, run, context)
-    const forUser = run.error ? outcomeFor(true, run, context) : outcome
-    return { id, outcome, forUser, bytes: REPLY_BYTES + sizeOf(outcome) }
+function answerPage(state: RunState, context: RunContext, atLeast: number): 'more' | 'done' {
+  const { waiters } = context.collections
+  let answers: ReturnType<typeof answersOf>
+  for (const [index, { key, value: waiter }] of waiters
+    .range({ limit: WAITERS_PER_HANDLER })
+    .entries()) {
+    const { run = '' } = waiter
+    if (answers?.id !== run) answers = answersOf(run, state, context)
+    if (answers === undefined) return 'done'
+    const { write, messageBytes } = context.budget
+    if (index >= atLeast && (messageBytes === 0 || write.bytes < 2 * answers.bytes)) return 'more'
+    const outcome = waiter.isUser ? answers.forUser : answers.outcome
+    context.reply(waiter, waiter.isSignal ? unanswered() : outcome)
+    waiters.delete(key)
   }
-  let last: ReturnType<typeof read>
-  return (id: string) => (last?.id === id ? last : (last = read(id)))
+  return waiters.count() > 0 ? 'more' : 'done'
+}
+
+/** Undefined while the run with this ID goes on. */
+function answersOf(id: string, state: RunState, context: RunContext) {
+  const { earlier } = context.collections
+  const run = (earlier.count() > 0 ? earlier.get(id) : undefined) ?? state
+  if (isLive(run)) return undefined
+  const outcome = outcomeFor(false, run, context)
+  const forUser = run.error ? outcomeFor(true, run, context) : outcome
+  return { id, outcome, forUser, bytes: REPLY_BYTES + sizeOf(outcome) }
 }
 
 const unanswered = () =>

@@ -9,7 +9,7 @@ import {
   type ResultError,
   z,
 } from 'plasma-cluster/actors'
-import type { RunEnd, RunError, RunWait } from './status.ts'
+import type { RunEnd, RunError } from './status.ts'
 import type { Stored } from './values.ts'
 
 export const runState = z.object({
@@ -23,8 +23,12 @@ export const runState = z.object({
   /** Of a child: its parent's round, and the request by which that waits. */
   owner: z.custom<Requester & { journal: string }>().optional(),
   waitingFor: z.array(z.string()).default([]),
-  waits: z.custom<RunWait[]>().default([]),
-  /** The values of the index `step`. */
+  /** For each of those: when it has begun, and its type with its target or its due time. */
+  sinceMs: z.array(z.number()).optional(),
+  awaited: z.custom<[type: string, detail?: string | number][]>().optional(),
+  /** By the names of the limiters that have stopped giving out places. */
+  heldBy: z.custom<Record<string, ActorId[]>>().optional(),
+  /** The values of the index `step`, if those are not all the steps in progress. */
   steps: z.custom<[name: string, sinceMs: number][]>().optional(),
   /** The attempts of its effects that were repeated. */
   retries: z.int().optional(),

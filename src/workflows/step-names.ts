@@ -4,7 +4,7 @@ import { shorten } from './values.ts'
 
 /** In any script, it fits in the value of an index. */
 const MAX_NAME_LENGTH = 100
-const MAX_NAMES = 25
+export const MAX_NAMES = 25
 /** Stands for the names beyond those. */
 const OTHERS = '*'
 
@@ -24,6 +24,11 @@ export class StepNames {
   /** Oldest first. Sleeps are apart, because they are the first to be left out. */
   readonly #working = new Map<string, Set<Named>>()
   readonly #sleeping = new Map<string, Set<Named>>()
+
+  /** At least the number of names. */
+  get size(): number {
+    return this.#working.size + this.#sleeping.size
+  }
 
   add(step: Named, isSleep: boolean): void {
     const byName = isSleep ? this.#sleeping : this.#working

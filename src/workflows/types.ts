@@ -279,7 +279,7 @@ export type Workflow<
   Listed extends Effect = Effect,
   Index extends string = string,
 > = DurableActor<
-  RunStatus<Value, View>,
+  Omit<RunStatus<Value, View>, 'waits' | 'parent'>,
   {
     start: Method<Input, boolean>
     startWith: [keyof S] extends [never]

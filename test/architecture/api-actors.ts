@@ -2,7 +2,7 @@
 
 export const OUTLINE = {
   Actors: ['defineDurableActor', 'DurableActorOptions', 'declareDurableActor', 'ActorIam', 'z'],
-  Handlers: ['handler', 'internalHandler', 'query', 'ApplicationError'],
+  Handlers: ['handler', 'internalHandler', 'query', 'ApplicationError', 'Cause'],
   Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat', 'Logger'],
   'End users and connections': [
     'AuthorizeRequest',
@@ -31,7 +31,7 @@ export const OUTLINE = {
   ],
   'History and indexes': ['HistoryOptions', 'Indexed', 'IndexValue'],
   Values: ['bytes', 'parseJson', 'stringifyJson'],
-  'For libraries': ['ActorMemory', 'HandlerBudget', 'strictJson'],
+  'For libraries': ['ActorMemory', 'HandlerBudget', 'strictJson', 'causesOf', 'checkIndexValue'],
   'Types of an actor': ['StateOf', 'EventOf', 'BroadcastOf'],
 }
 

@@ -23,7 +23,10 @@ export async function simulateReadme(project: string): Promise<void> {
   await shell(project, 'npm run check -- --skipLibCheck false')
   assert.match(await shell(project, 'npm test'), /pass 2/)
 
-  writeFileSync(join(project, 'order.ts'), WORKFLOW.replace('Infinity', '2'))
+  writeFileSync(
+    join(project, 'order.ts'),
+    WORKFLOW.replace('output:', 'retry: { attempts: 2 }, output:'),
+  )
   const report = await shell(project, "npx -c 'node --test order.test.ts'", { code: 1 })
   assert.match(report, /attempt 2 of charge for order\/ada loses its result.*"charge" fails/s)
   remove(project, 'order.ts', 'order.test.ts', '.plasma')

@@ -65,6 +65,12 @@ async function shell(commands: string, expected = 0): Promise<string> {
   return code === 0 ? stdout.trim() : stderr
 }
 
+/** The guide's definitions of workflows. */
+const guideCode = (): string =>
+  codeBlocks('workflows.md', 'ts')
+    .filter((block) => block.includes('defineWorkflow({'))
+    .join('\n')
+
 const workflow = async (args: string) => JSON.parse(await shell(`plasma workflow ${args}`))
 const inProject = (file: string): string => join(cluster.directory, 'project', file)
 const deploy = (check = 'quick', code = 0) =>
@@ -75,7 +81,7 @@ function createProject(): void {
   cpSync(SHOP, inProject(''), { recursive: true })
   mkdirSync(inProject('node_modules'))
   symlinkSync(ROOT, inProject('node_modules/plasma-cluster'))
-  writeFileSync(inProject('checkout.ts'), codeBlocks('workflows.md', 'ts')[0] ?? '')
+  writeFileSync(inProject('checkout.ts'), guideCode())
   writeFileSync(inProject('download.ts'), DOWNLOAD)
   const lines = ['shop', 'checkout', 'download'].map((name) => `export * from './${name}.ts'`)
   writeFileSync(inProject('all.ts'), lines.join('\n'))
@@ -202,6 +208,19 @@ describe('workflows on three nodes', () => {
     assert.match(await shell('plasma workflow result order absent', 2), /was not started/)
     assert.match(await shell('plasma workflow signal order a cancel', 1), /it has: approve$/m)
     assert.match(await shell('plasma workflow list stock', 1), /stock is an actor, not a workflow/)
+  })
+
+  it('starts a run with a signal, and shows its reply, its view and its unread signals', async () => {
+    const { reply } = await workflow(
+      `start parcel p '"Old Street"' --signal amend --value '"Mill Lane"'`,
+    )
+    assert.deepEqual([reply, (await workflow('status parcel p')).view], ['now Mill Lane', 'open'])
+    await workflow('cancel parcel p')
+    assert.equal((await workflow(`start parcel p '"Elm Row"' --reuse always`)).status, 'running')
+    await workflow(`start order spare '{"items": [], "cents": 500}' --signal approve --value true`)
+    await endOf('spare')
+    const table = await shell(`script -qec 'plasma workflow status order spare' /dev/null`)
+    assert.match(table, /unread: 1 of the signal approve/)
   })
 
   it('serves plain HTTP, with the event `ended`', async () => {

@@ -12,7 +12,7 @@ import {
 import type { FakeContext } from 'plasma-cluster/sim'
 import { defineLimiter, type RunStatus, type StepError } from 'plasma-cluster/workflows'
 import { DurableWorld } from '../support/durable-world.ts'
-import { type Code, DAY, errorOf, MINUTE, note, play, work, workflowOf } from './support.ts'
+import { type Code, errorOf, MINUTE, note, play, work, workflowOf } from './support.ts'
 
 const api = defineEffect({ name: 'api', input: z.void(), output: z.string(), run: async () => '' })
 const workflow = { effects: [work, api] }
@@ -55,7 +55,7 @@ describe('an effect with default retries', () => {
         await run.start()
         await sleep(10 * MINUTE)
         const { length } = rows(job, 'a', 'journal')
-        await sleep(DAY)
+        await sleep(120 * MINUTE)
         const { status, error, waitingFor } = await run.status()
         assert.deepEqual([status, error?.step, waitingFor], ['parked', 'g/0/call', ['g/0/call']])
         assert.deepEqual(
@@ -84,17 +84,17 @@ describe('an effect with default retries', () => {
     const code: Code = (flow) =>
       flow.all(
         'g',
-        Array.from({ length: 100 }, () => flow.run('call', api)),
+        Array.from({ length: 70 }, () => flow.run('call', api)),
       )
     return play(
       code,
       async ({ run, sleep }) => {
         await run.start()
-        await sleep(20 * MINUTE)
+        await sleep(2 * MINUTE)
         seen.isDown = false
         await run.resume()
         await sleep(2000)
-        assert.deepEqual([(await run.status()).status, seen.keys.size], ['completed', 100])
+        assert.deepEqual([(await run.status()).status, seen.keys.size], ['completed', 70])
       },
       options,
     )
@@ -181,7 +181,7 @@ describe('a requested handler with a bug', () => {
       (flow) => flow.request('tax', tax, 'a').rate(),
       async ({ run, sleep }) => {
         await run.start()
-        await sleep(DAY)
+        await sleep(120 * MINUTE)
         const { error } = await run.status()
         assert.equal(error?.message, 'TypeError: no rates')
         assert.match(`${error?.stack}`, /brokenRate/)
@@ -204,7 +204,7 @@ describe('a requested handler with a bug', () => {
       code,
       async ({ run, sleep }) => {
         await run.start()
-        await sleep(30 * MINUTE)
+        await sleep(3 * MINUTE)
         await run.cancel()
         await sleep(1000)
         assert.deepEqual((await run.status()).value, ['first timeout', 'g cancelled'])
@@ -257,7 +257,7 @@ describe('an error', () => {
   })
 
   it('keeps a bounded number of causes', async () => {
-    const errors = Array.from({ length: 100 }, (_, i) => new Error(`${i}`))
+    const errors = Array.from({ length: 70 }, (_, i) => new Error(`${i}`))
     const all = Object.assign(new AggregateError(errors), { code: 'ECONNREFUSED' })
     assert.deepEqual(await brief(new Error('fetch failed', { cause: all })), [
       'fetch failed: ECONNREFUSED',

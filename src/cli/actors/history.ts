@@ -17,7 +17,7 @@ import {
   timeOf,
   withActors,
 } from './session.ts'
-import { describeNote } from './workflow.ts'
+import { describeCauses, describeNote } from './workflow.ts'
 
 const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
 const ISO_DATE = /^\d{4}-\d\d-\d\d/
@@ -118,7 +118,7 @@ async function history(session: Session, kind: string, key: string) {
     const { steps, notes } = await journalOf({ call })
     for (const step of steps) all.push(describeStep(step))
     if (actor?.state) all.push(...describeError(actor.state as RunState))
-    for (const note of notes) all[note.type === 'parked' ? 'push' : 'unshift'](describeNote(note))
+    for (const note of notes) all[note.message ? 'push' : 'unshift'](describeNote(note))
     all.sort((a, b) => a.atMs - b.atMs)
   }
   for (const entry of all) {
@@ -149,7 +149,7 @@ function describeStep(step: StepStatus) {
 
 function describeError({ status, error, parkedMs = 0, endedMs = parkedMs }: RunState) {
   if (error === undefined) return []
-  const notes = [error.message, ...(error.stack?.split('\n') ?? [])]
+  const notes = [error.message, ...describeCauses(error)]
   return [
     { type: 'status', atMs: endedMs, status, heading: `the run's status is ${status}`, notes },
   ]

@@ -31,6 +31,9 @@ interface Options extends ClusterFlags {
   readonly status?: string
   readonly reason?: string
   readonly force?: boolean
+  readonly reuse?: string
+  readonly signal?: string
+  readonly value?: string
   readonly from?: string
   readonly to?: string
   readonly reverse?: boolean

@@ -5,9 +5,10 @@ import { type Command, Option } from 'commander'
 import { stringifyJson } from '../../base/json.ts'
 import { journalOf } from '../../client/actors/workflow-run.ts'
 import { ActorError } from '../../client/index.ts'
-import { show, showDuration } from '../../formats/history.ts'
+import type { ActorId } from '../../core/durable/types.ts'
+import { show, showCauses, showDuration } from '../../formats/history.ts'
 import { NodeError } from '../../node/error.ts'
-import type { RunNote, RunStatus, StepStatus } from '../../workflows/status.ts'
+import type { RunError, RunNote, RunStatus, RunWait, StepStatus } from '../../workflows/status.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
 import {
@@ -22,8 +23,11 @@ import {
 } from './session.ts'
 
 /** A workflow's other handlers are its signals. */
-const HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps', 'result']
+const HANDLERS = ['start', 'startWith', 'cancel', 'resume', 'status', 'view', 'steps', 'result']
 const STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled']
+const REUSE = ['never', 'unless-completed', 'always']
+/** The types of steps that wait for one. */
+const OTHER_ACTORS = ['request', 'child', 'result', 'limit']
 const PROGRESS_MS = 1000
 
 export function defineCommand(workflow: Command): void {
@@ -40,6 +44,9 @@ export function defineCommand(workflow: Command): void {
     return workflow.command(usage).description(description).action(withActors(checked))
   }
   add('start <kind> <key> [input]', 'Start a run with a JSON input, once per key', start)
+    .addOption(new Option('--reuse <when>', 'replace a run that has ended').choices(REUSE))
+    .option('--signal <name>', 'send this signal in the same commit')
+    .option('--value <json>', 'the value of that signal')
   add('signal <kind> <key> <name> [value]', 'Send a signal with a JSON value', signal)
   add('result <kind> <key>', 'Wait until a run has ended, and print its result', result)
   add('status <kind> <key>', "Show a run's status and steps", status)
@@ -77,20 +84,31 @@ async function change(
 ) {
   const { actors, out, options } = session
   const callId = options.all ? undefined : options.callId
-  const applied = await actors.call(kind, key, handler, input, { callId })
+  const reply = await actors.call(kind, key, handler, input, { callId })
+  // A signal may have a reply of its own.
+  const applied = reply !== false
+  const answer = typeof reply === 'boolean' ? undefined : reply
   // The call has taken place, even if the caller may not read the status.
   const run = await actors
     .workflow(kind, key)
     .status()
     .catch(() => undefined)
   const text = `${applied ? 'ok' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
-  out.result({ kind, key, applied, status: run?.status }, text)
+  out.result({ kind, key, applied, reply: answer, status: run?.status }, text)
+  if (answer !== undefined) out.print(escapeText(`reply: ${stringifyJson(answer)}`))
   return applied
 }
 
 async function start(session: Session, kind: string, key: string, text?: string) {
-  await change(session, kind, key, 'start', await readInput(text))
-  return EXIT.ok
+  const { reuse, signal: name, value } = session.options
+  if (value !== undefined && name === undefined) throw new NodeError('--value needs --signal')
+  const input = await readInput(text)
+  const signal = name && { name, value: await readInput(value, 'value') }
+  const isApplied =
+    reuse || signal
+      ? await change(session, kind, key, 'startWith', { input, reuse, signal })
+      : await change(session, kind, key, 'start', input)
+  return isApplied || !signal ? EXIT.ok : EXIT.mismatch
 }
 
 async function signal(session: Session, kind: string, key: string, name: string, text?: string) {
@@ -156,7 +174,7 @@ async function status(session: Session, kind: string, key: string) {
   const { steps, notes } = await journalOf({ call: (name, at) => actors.call(kind, key, name, at) })
   const failing = await failingOf(session, kind, key, steps)
   out.result({ kind, key, ...run, steps, notes, failing }, describe(kind, key, run))
-  if (run.error?.stack) out.print(run.error.stack.split('\n').map(escapeText).join('\n'))
+  for (const line of factsOf(run)) out.print(escapeText(line))
   for (const { step, attempts, error } of failing.slice(0, TERMINAL_LIMIT))
     out.print(escapeText(`step "${step}": attempts: ${attempts}, last error: ${error}`))
   for (const note of notes.map(describeNote))
@@ -164,6 +182,23 @@ async function status(session: Session, kind: string, key: string) {
   if (!out.json) printSteps(out, steps)
   return EXIT.ok
 }
+
+/** A run of Plasma 0.3.0 has no waits. */
+function factsOf({ error, view, parent, unread = {}, waits = [] }: RunStatus): string[] {
+  const nameOf = ({ kind, key }: ActorId) => `${kind}/${key}`
+  const describeWait = ({ step, type, target, heldBy }: RunWait) =>
+    `step "${step}" waits for the ${type} ${target}${heldBy ? `, which is held by ${heldBy.map(nameOf).join(', ')}` : ''}`
+  return [
+    ...describeCauses(error),
+    ...(parent ? [`child of ${nameOf(parent)}`] : []),
+    ...(view === undefined ? [] : [`view: ${show(view)}`]),
+    ...waits.filter(({ type }) => OTHER_ACTORS.includes(type)).map(describeWait),
+    ...Object.entries(unread).map(([name, count]) => `unread: ${count} of the signal ${name}`),
+  ]
+}
+
+export const describeCauses = (error: RunError | undefined): string[] =>
+  error?.causes ? showCauses(error.causes) : (error?.stack?.split('\n') ?? [])
 
 /** The steps in progress that have a failed attempt. Empty if the caller may not inspect the run. */
 async function failingOf({ actors }: Session, kind: string, key: string, steps: StepStatus[]) {
@@ -237,7 +272,7 @@ function describe(kind: string, key: string, run: RunStatus): string {
 }
 
 function detailOf({ error, value, waitingFor }: RunStatus): string {
-  if (waitingFor.length > 0) return `waiting for ${waitingFor.join(', ')}`
+  if (error === undefined && waitingFor.length > 0) return `waiting for ${waitingFor.join(', ')}`
   if (error === undefined) return stringifyJson(value)
   const parts = new Set([error.step && `step "${error.step}"`, error.code, error.message])
   return [...parts].filter(Boolean).join(': ')

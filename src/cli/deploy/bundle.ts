@@ -11,6 +11,7 @@ import { CommandError } from '../error.ts'
 import { formatSize } from '../output.ts'
 import { Imports, packageNameOf } from './imports.ts'
 import { SHARED_ZOD, sharedZod } from './shared-zod.ts'
+import { unexportedKinds } from './unexported.ts'
 import {
   type BundleWarning,
   describeWarning,
@@ -63,7 +64,11 @@ export async function bundleActors(path: string): Promise<Bundle> {
   const inputs = Object.keys(metafile.inputs)
     .filter((input) => !input.startsWith(`${SHARED_ZOD}:`))
     .map((input) => join(root, input.replace(/ with \{.*/, '')))
-  const warnings = [...leftOut, ...warningsOf(text, new Imports(metafile), messages)]
+  const warnings = [
+    ...leftOut,
+    ...warningsOf(text, new Imports(metafile), messages),
+    ...unexportedKinds(text),
+  ]
   return { file: relative(root, entry), bytes, inputs, warnings }
 }
 

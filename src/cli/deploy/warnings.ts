@@ -121,7 +121,7 @@ function patternsFor(
 }
 
 /** Returns a function that finds `file:line` in the source map at the end of the code. */
-function locator(code: string): (use: Use) => string {
+export function locator(code: string): (use: Omit<Use, 'what'>) => string {
   const encoded = code.slice(code.lastIndexOf(',') + 1)
   const map = new SourceMap(JSON.parse(Buffer.from(encoded, 'base64').toString()))
   return ({ file, line, column }) => {

@@ -1,6 +1,5 @@
 /** The client of a workflow's run, on top of calls. */
 
-import type { z } from 'zod'
 import type { Calls, StateOf } from '../../actors/durable/definition.ts'
 import { NOT_FINALIZED } from '../../core/durable/limits.ts'
 import { isTransient } from '../../core/durable/operations.ts'
@@ -19,16 +18,12 @@ import type { CallOptions } from './types.ts'
 /** `start`, `startWith`, `cancel`, `resume`, `status`, `view`, a method for each signal, and these. */
 export type WorkflowRun<W extends Workflow> = {
   /** Without a signal, it returns whether it has started a run. */
-  startWith(
-    options: StartOptions<z.input<W['handlers']['start']['input']>, never>,
-  ): Promise<boolean>
+  startWith(options: StartOptions<InputOf<W>, never>): Promise<boolean>
   /**
    * Waits until the run has ended, also while it is parked, and returns its value. It rejects with the code `threw` if
    * the run has failed or was cancelled, with `not-found` if there is none or it is deleted, and with the signal's reason.
    */
-  result(options?: {
-    readonly signal?: AbortSignal
-  }): Promise<StateOf<W> extends RunStatus<infer Value> ? Value : never>
+  result(options?: { readonly signal?: AbortSignal }): Promise<ValueOf<W>>
   /**
    * Waits until the run's view passes this test, and returns it. Views in between may be skipped, so it must stay true.
    * It rejects as `result` does, and with `not-found` if the run completes without such a view.
@@ -41,6 +36,8 @@ export type WorkflowRun<W extends Workflow> = {
   steps(): Promise<StepStatus[]>
 } & Omit<Calls<W>, 'steps' | 'result'>
 
+type ValueOf<W> = W extends Workflow<unknown, infer Value> ? Value : never
+type InputOf<W> = W extends Workflow<infer Input> ? Input : never
 type ViewOf<W extends Workflow> = Exclude<StateOf<W>['view'], undefined>
 
 interface RunActor {

@@ -108,7 +108,7 @@ test('an error tells whether the effect may have taken place', async () => {
   attempts[1]?.reject(new Error('reset'))
   await advance(500)
   attempts[2]?.resolve('too late')
-  const errors = (await results()).map(({ error: { message: _, ...error } }) => error)
+  const errors = (await results()).map(({ error: { message: _, causes: __, ...error } }) => error)
   assert.deepEqual(errors, [
     { reason: 'threw', code: 'declined', data: { left: 3 }, isUndetermined: false },
     { reason: 'threw', isUndetermined: true },
@@ -264,7 +264,7 @@ test('a secret is also kept out of names, JSON text and a thrown string', async 
   attempts[1]?.reject(new Error(`cannot send ${JSON.stringify({ key: PEM })}`))
   attempts[2]?.reject(`${'.'.repeat(494)}${PEM}`)
   const stored = JSON.stringify(await results())
-  assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [2, false])
+  assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [4, false])
 })
 
 test('an exception that is invalid or cannot be read ends its attempt, and says why', async () => {
@@ -347,7 +347,8 @@ test('a request gets its reply, its exception or its timeout', async () => {
   await world.call('buyer/b', 'buy')
   await world.cluster.world.advance(2000)
   const { results } = (await world.state('buyer/b')) as z.output<typeof state>
-  const short = { message: 'too few', code: 'short', data: { short: 4 } }
+  const thrown = { message: 'too few', code: 'short' }
+  const short = { ...thrown, data: { short: 4 }, causes: [{ name: 'ApplicationError', ...thrown }] }
   assert.deepEqual(results.slice(0, 3), [
     ['stock', { left: 1, for: 'b' }],
     ['stock', { reason: 'threw', ...short, isUndetermined: false }],

@@ -228,7 +228,7 @@ test('each attempt has one entry with its duration and its error, even if it is 
     (await lines()).map((line) => line.replace(/after [\d.]+s/, 'after T')),
     [
       'act() from a client; runs the effect charge(12)',
-      'attempt 1 of the effect charge fails after T; 503',
+      'attempt 1 of the effect charge fails after T; Error: 503',
       'attempt 2 of the effect charge succeeds after T',
       "charged(retries: 1, ok: true, value: 'ch_1') from effect charge",
     ],

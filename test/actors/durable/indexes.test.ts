@@ -351,7 +351,7 @@ const defineCheckout = (indexes = {}) =>
   defineWorkflow({
     kind: 'checkout',
     input: z.object({ customer: z.string(), failures: z.int(), padding: z.string() }),
-    signals: { approve: z.void() },
+    signals: { approve: { input: z.void(), early: true } },
     effects: [pay],
     indexes,
     *run({ failures }, flow) {

@@ -120,7 +120,7 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
     [(_, { setTimer }) => times(257, (i) => setTimer('ring', 1, `${i}`)), /256 pending timers/],
     [
       () => {
-        throw Object.create(null)
+        throw { message: Object.create(null) }
       },
       /thrown value is invalid/,
     ],

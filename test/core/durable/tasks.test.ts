@@ -98,9 +98,9 @@ test('only an effect that fails unexpectedly is undetermined', () => {
   ]
   for (const [given, expected] of cases) {
     assert.deepEqual(JSON.parse(outcomeOf(...given)), { ok: false, error: expected })
-    assert.equal(errorOf(outcomeOf(...given)), 'failed')
+    assert.equal(errorOf(outcomeOf(...given))?.message, 'failed')
   }
-  assert.equal(errorOf(outcomeOf({ type: 'returned', reply: '' }, 'effect')), undefined)
+  assert.equal(errorOf(outcomeOf({ type: 'returned', reply: '' }, 'effect'))?.message, undefined)
 })
 
 test('a result has the ID, the data and the retries of its task, and starts without attempts', () => {

@@ -556,5 +556,6 @@ roster:
       removed: { (list 256): { id: text 16, name: text 256, key: text 64 } }
       secretAdmits: bool
       clusterVersion: count
+"workflow: digest of an input": { (sample): { (hash): 94j0wf79qv8, (shape): { (a): {}, (b): { (c): {} } } } }
 "workflow: summary of an input":
   (sample): { (a): "1", (b): '["éééééééééééééééééééééééééééééééééééééé…1svcp6lmvefjn' }

@@ -219,6 +219,7 @@
           isDone: bool
       durationMs: { (added): count }
       endedMs: { (added): count }
+      causes: { (added): text 65536 }
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
@@ -232,6 +233,7 @@
           message: text 500
           code: { (optional): text 63 }
           data: { (optional): text 16384 }
+          causes: { (added): text 65536 }
         invalid-output: { (tag): 2, message: text 500 }
   (message attempt-published): { token: count }
   (request await-events):
@@ -568,6 +570,7 @@
               isDone: bool
           durationMs: { (added): count }
           endedMs: { (added): count }
+          causes: { (added): text 65536 }
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"
@@ -5190,6 +5193,7 @@
               isDone: bool
           durationMs: { (added): count }
           endedMs: { (added): count }
+          causes: { (added): text 65536 }
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"

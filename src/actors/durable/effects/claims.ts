@@ -1,7 +1,6 @@
 /** The attempts of effects that one host's batch has claimed. They start only if it commits. */
 
 import type { Task } from '../../../core/durable/record.ts'
-import { failedAttempts } from '../../../core/durable/tasks.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
 import type { Claim } from './attempt.ts'
 import type { EffectRunner } from './effect-runner.ts'
@@ -34,7 +33,7 @@ export class Claims {
     const { effect, actor, task } = claim
     // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
     if (this.#runner.has(actor, task.id)) return 'running'
-    const allowed = Math.max(effect.retry.attempts, failedAttempts(task) + 1)
+    const allowed = Math.max(effect.retry.attempts, task.failed?.count ?? 0)
     if (task.attempts > allowed + MAX_LOST_ATTEMPTS) return 'exhausted'
     if (this.#runner.acquire(effect, this.#resumed.has(queueId(actor, task)))) {
       this.#claims.push(claim)

@@ -308,7 +308,7 @@ export class EffectRunner {
     const failures = failedAttempts(task) + 1
     const afterMs = error === undefined ? error : retryDelayMs(effect.retry, failures, random)
     if (error === undefined || afterMs === undefined) this.#report(attempt, undefined, outcome)
-    else this.#report(attempt, afterMs, error.message, error.causes)
+    else this.#report(attempt, afterMs, error.message || 'it threw', error.causes)
   }
 
   #report(of: Attempt, afterMs: number | undefined, text: string, causes?: string): void {

@@ -95,7 +95,8 @@ function stepRow(step, hasAttempts, nowMs) {
   const { id, type, target = '', status, error, startedMs, dueMs } = step
   const { endedMs = Math.max(startedMs, nowMs) } = step
   const isWork = type === 'run' && !hasAttempts
-  const style = status === 'completed' ? (isWork ? 'work' : 'wait') : status
+  const ended = status === 'refused' ? 'cancelled' : status
+  const style = ended === 'completed' ? (isWork ? 'work' : 'wait') : ended
   const notes = [
     status,
     dueMs !== undefined && `due ${formatDate(dueMs)}`,

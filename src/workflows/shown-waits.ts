@@ -1,0 +1,49 @@
+/** What the state says of the steps in progress, for the status and the index `step`. Every step writes it, so it is terse. */
+
+import type { RunState } from './state.ts'
+import type { RunWait } from './status.ts'
+import { MAX_NAMES, stepNamesOf } from './step-names.ts'
+import type { StepTable } from './step-table.ts'
+
+const SHOWN_STEPS = 10
+
+export function storeWaits(state: RunState, steps: StepTable, nowMs: number): void {
+  const all = steps.waitingFor(SHOWN_STEPS + 1)
+  const shown = all.slice(0, SHOWN_STEPS)
+  state.waitingFor = shown.map(({ id }) => id)
+  state.sinceMs = shown.map(({ start }) => start?.atMs ?? nowMs)
+  state.awaited = shown.map(({ command, start }) => {
+    const { type = '', target = start?.dueMs } = command ?? {}
+    return target === undefined ? [type] : [type, target]
+  })
+  const isDerived = all.length <= SHOWN_STEPS && steps.names.size <= MAX_NAMES
+  state.steps = isDerived ? undefined : steps.names.list(nowMs)
+  for (const limiter of Object.keys(state.heldBy ?? {}))
+    if (!shown.some(({ command }) => command?.target === limiter)) delete state.heldBy?.[limiter]
+}
+
+/** For a run whose code cannot go on. A search still finds it in its steps. */
+export function hideWaits(state: RunState): void {
+  state.steps = stepsOf(state)
+  Object.assign(state, { waitingFor: [], sinceMs: undefined, awaited: undefined })
+}
+
+export function waitsOf({ waitingFor, sinceMs, awaited, heldBy }: RunState): RunWait[] {
+  return waitingFor.map((step, i) => {
+    const [type = '', detail] = awaited?.[i] ?? []
+    const common = { step, type, sinceMs: sinceMs?.[i] ?? 0 }
+    if (typeof detail !== 'string') return { ...common, dueMs: detail }
+    return { ...common, target: detail, heldBy: type === 'limit' ? heldBy?.[detail] : undefined }
+  })
+}
+
+/** Each name once, with its earliest time. */
+export function stepsOf({ steps, waitingFor, sinceMs }: RunState): [string, number][] {
+  if (steps !== undefined) return steps.map(([name, ms]) => [name, ms])
+  const names = new Map<string, number>()
+  for (const [i, id] of waitingFor.entries()) {
+    for (const name of stepNamesOf(id))
+      names.set(name, Math.min(sinceMs?.[i] ?? 0, names.get(name) ?? Infinity))
+  }
+  return [...names].slice(0, MAX_NAMES)
+}
