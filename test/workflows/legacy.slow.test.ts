@@ -10,12 +10,15 @@ import { must } from '../../src/base/assert.ts'
 import { buildRelease, unlessInHistory } from '../releases/build.ts'
 import { RELEASES } from '../releases/releases.ts'
 import { DurableWorld } from '../support/durable-world.ts'
-import { type Code, DAY, diary, errorOf } from './support.ts'
+import { DAY, diary, errorOf } from './support.ts'
 
 const RELEASE = must(
   RELEASES.find(({ release }) => release === '0.3.0'),
   'it is recorded',
 )
+
+const signals = { go: z.unknown(), other: z.unknown() }
+type Code = (flow: current.Flow<typeof signals>) => current.Step<unknown>
 
 const keys: string[] = []
 const held = Promise.withResolvers<void>()
@@ -67,10 +70,10 @@ function codeOf({ defineWorkflow, defineLimiter }: typeof current): DurableActor
   const job: current.Workflow = defineWorkflow({
     kind: 'job',
     input: z.string(),
-    signals: { go: z.unknown(), other: z.unknown() },
+    signals,
     effects: [cents],
     *run(name, flow) {
-      return yield* (programs[name] as Code)(flow, name)
+      return yield* (programs[name] as Code)(flow)
     },
   })
   return [job, gate, diary]
@@ -87,6 +90,7 @@ describe('a run of Plasma 0.3.0', { skip: unlessInHistory(RELEASE) }, () => {
   before(async () => {
     const { program } = await buildRelease(RELEASE)
     actors = codeOf(await import(join(dirname(program), '../src/workflows/index.ts')))
+    await world.restartAll()
     await call('values', 'other', 'early')
     for (const name of ['catching', 'cancelled', 'values', 'inFlight', 'nested'])
       await call(name, 'start', name)

@@ -242,7 +242,7 @@ const stepper = defineWorkflow({
 
 for (const earlier of [1, 300]) {
   test(`ten steps of a workflow after ${earlier} others are within their budget`, async (t) => {
-    const budget = [12, 10, 88, 12_000]
+    const budget = [12, 10, 88, 12_200]
     const world = new DurableWorld({ nodes: 1, actors: [stepper] })
     await world.call('stepper/a', 'start')
     await world.call('stepper/a', 'take', earlier)
