@@ -6,11 +6,7 @@ export const WORKFLOWS = [
   mutant(
     'workflows-bug-fails-request',
     "a handler's bug parks the run",
-    edit(
-      'workflows/results.ts',
-      "error.reason === 'threw' && error.code === undefined ? { fault: error } : { error }",
-      '{ error }',
-    ),
+    edit('workflows/results.ts', 'isBug ? { fault: error } : { error }', '{ error }'),
   ),
   mutant(
     'workflows-default-attempts-end',

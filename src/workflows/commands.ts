@@ -162,9 +162,12 @@ export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy:
   return {
     ...common,
     begin(context, origin) {
-      const { lineage, data } = origin
+      const {
+        lineage,
+        data: [journal, step],
+      } = origin
       refuseCycle(lineage, child)
-      return { task: request(context, origin, START_CHILD, { input, journal: data[0], lineage }) }
+      return { task: request(context, origin, START_CHILD, { input, journal, step, lineage }) }
     },
     withdraw: (context, task) =>
       invoke(context.send(actor, key), { method: CANCEL_CHILD, input: task }),

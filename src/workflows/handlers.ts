@@ -66,7 +66,12 @@ function startOptions({ input, signals }: Settings): z.ZodType {
 
 export function handlersOf(workflow: Settings): Record<string, never> {
   const { input } = workflow
-  const child = withMembers({ input, journal: z.string(), lineage: z.custom<Lineage>() })
+  const child = withMembers({
+    input,
+    journal: z.string(),
+    step: z.string(),
+    lineage: z.custom<Lineage>(),
+  })
   const bound = <Input, Context, Reply>(
     run: (workflow: Settings, state: RunState, input: Input, context: Context) => Reply,
   ) => run.bind(undefined, workflow) as never
@@ -139,14 +144,15 @@ function onStartWith(
 function onStartChild(
   workflow: Settings,
   state: RunState,
-  { input, journal, lineage }: { input: unknown; journal: string; lineage: Lineage },
+  { input, lineage, ...place }: { input: unknown; journal: string; step: string; lineage: Lineage },
   context: RunContext,
 ): void {
   const requester = context.defer()
   const request = { given: Object(context.rawInput).input, input, lineage }
-  startChild(workflow, state, context, request, { ...requester, journal })
+  startChild(workflow, state, context, request, { ...requester, ...place })
   addWaiter(state, context, requester)
-  advance(workflow, state, context)
+  if (isLive(state)) advance(workflow, state, context)
+  else answerWaiters(state, context)
 }
 
 function onLegacyChild(workflow: Settings, state: RunState, input: unknown, context: RunContext) {

@@ -188,7 +188,11 @@ const isFull = ({ concurrency = Infinity }: LimiterOptions, { collections }: Con
 
 function lastGrantMs({ collections: { holders, grants }, nowMs }: Context): number {
   const newest = { limit: 1, reverse: true }
-  return grants.range(newest)[0]?.value ?? holders.range(newest)[0]?.value.sinceMs ?? nowMs
+  const times = [
+    ...grants.range(newest).map(({ value }) => value),
+    ...holders.range(newest).map(({ value }) => value.sinceMs),
+  ]
+  return times.length > 0 ? Math.max(...times) : nowMs
 }
 
 /** Gives out the free places, and sets the timers for those that still wait. */

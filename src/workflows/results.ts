@@ -89,7 +89,9 @@ function outputOf({ output }: Effect, value: unknown, purpose: Ticket[2]): Verdi
 function judgeReply(result: StepResult): Verdict {
   if (result.ok) return { value: result.value }
   const { error } = result
-  return error.reason === 'threw' && error.code === undefined ? { fault: error } : { error }
+  // An error that the receiver has chosen to reply with is undetermined, and another request would be applied again.
+  const isBug = error.reason === 'threw' && error.code === undefined && !error.isUndetermined
+  return isBug ? { fault: error } : { error }
 }
 
 function judgeRun(result: StepResult): Verdict {

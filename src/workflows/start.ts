@@ -1,10 +1,11 @@
 /** How a key gets a run: from a client, with a signal, or as a child. */
 
-import { ApplicationError, type Requester } from 'plasma-cluster/actors'
+import { ApplicationError } from 'plasma-cluster/actors'
 import { beginJournal, newId } from './driver.ts'
 import type { Lineage } from './journal.ts'
 import { keepForWaiters } from './outcome.ts'
 import type { Settings } from './settings.ts'
+import type { Owner } from './state.ts'
 import { isLive, nameOf, type RunContext, type RunState, runState } from './state.ts'
 import type { StartOptions } from './types.ts'
 import { hashOf, jsonOf, store } from './values.ts'
@@ -42,18 +43,21 @@ export function startChild(
   state: RunState,
   context: RunContext,
   request: Start,
-  owner: Requester & { readonly journal: string },
+  owner: Owner,
 ): void {
-  const old = state.owner
-  const isOfEarlierRound = old && nameOf(old) === nameOf(owner) && old.journal !== owner.journal
-  if (state.status !== 'none' && (isLive(state) || !isOfEarlierRound)) {
+  const old = state.owner && nameOf(state.owner) === nameOf(owner) ? state.owner : undefined
+  const isOfEarlierRound = old !== undefined && old.journal !== owner.journal
+  // A forced recovery can make the parent begin its step again.
+  const isOfSameStep = !isOfEarlierRound && old?.step === owner.step
+  if (state.status === 'none' || (isOfEarlierRound && !isLive(state)))
+    beginRun(workflow, state, context, request)
+  else if (!isOfSameStep) {
     const fix = 'leave out the key, or wait for that run with flow.result'
     throw new ApplicationError(
       'already-started',
       `${nameOf(context.self)} has a run already; ${fix}`,
     )
   }
-  beginRun(workflow, state, context, request)
   state.owner = owner
 }
 

@@ -12,6 +12,12 @@ import {
 import type { RunEnd, RunError } from './status.ts'
 import type { Stored } from './values.ts'
 
+/** The request by which a parent waits, with its round and its step. */
+export interface Owner extends Requester {
+  readonly journal: string
+  readonly step: string
+}
+
 export const runState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   /** Empty for a run of Plasma 0.3.0. */
@@ -20,8 +26,8 @@ export const runState = z.object({
   journal: z.string().default(''),
   /** See `legacy.ts`. */
   isLegacy: z.boolean().optional(),
-  /** Of a child: its parent's round, and the request by which that waits. */
-  owner: z.custom<Requester & { journal: string }>().optional(),
+  /** Of a child: the step that has started it. */
+  owner: z.custom<Owner>().optional(),
   waitingFor: z.array(z.string()).default([]),
   /** For each of those: when it has begun, and its type with its target or its due time. */
   sinceMs: z.array(z.number()).optional(),

@@ -13,7 +13,8 @@ export const stepNamesOf = (id: string): string[] =>
   id
     .split('/')
     .filter((_, depth) => depth % 2 === 0)
-    .map((part) => shorten(decodeURIComponent(part.replace(/#\d+$/, '')), MAX_NAME_LENGTH))
+    .map((part) => decodeURIComponent(part.replace(/#\d+$/, '')))
+    .map((name) => shorten(name.toWellFormed(), MAX_NAME_LENGTH))
 
 interface Named {
   readonly id: string

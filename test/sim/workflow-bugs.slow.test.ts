@@ -28,7 +28,10 @@ testBug('late-compensation', /online: true.*step "publish" (fails|is stopped)/s,
 })
 testBug('reused-child-key', /could not start a child.*step "sizes#2\/\d\/encode" fails/s)
 testBug('forgetful-checkpoint', /was not announced.*starts again at a checkpoint/s)
-testBug('nested-limit', /has not ended.*step "turn" waits for the limit/s)
+testBug(
+  'nested-limit',
+  /is parked by .* has a place at encoders\/main already.*hd start\('[\w.-]+'\) from video/s,
+)
 testBug('interruptible-cleanup', /folders are left.*step "sleep" is stopped/s)
 testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s, {
   faults: ['delay-messages'],
@@ -38,7 +41,7 @@ test('a simulation finds the bug swallowed-cancellation', async () => {
   // A cancellation rarely meets this step. This is the first seed of the default search that fails.
   await assert.rejects(
     simulate({ ...studio('swallowed-cancellation'), directory, shrinkMs: 0, seed: 43 }),
-    /ignored its cancellation/,
+    /has caught a cancellation, so its step "premiere" was refused/,
   )
 })
 

@@ -32,6 +32,9 @@ const clerk = defineDurableActor({
   onWithdraw: (state) => void state.withdrawn++,
   handlers: {
     ask: handler(z.void(), (state, _, context) => void state.waiting.push(context.defer())),
+    fail: handler(z.void(), (state, _, context) => {
+      for (const requester of state.waiting.splice(0)) context.reply(requester, new Error('no'))
+    }),
     answer: handler(z.void(), (state, _, context) => {
       for (const requester of state.waiting.splice(0)) context.reply(requester, 'yes')
     }),
@@ -182,6 +185,17 @@ describe('a request', () => {
         await sleep(DAY)
         await cluster.actor(clerk, 'a').answer()
         assert.equal(await run.result(), 'yes')
+      },
+      { others },
+    ))
+
+  it('that was deferred is not made again after an error', () =>
+    play(
+      (flow) => errorOf(flow.request('ask', clerk, 'a').ask()),
+      async ({ run, cluster, notes }) => {
+        await run.start().then(notes)
+        await cluster.actor(clerk, 'a').fail()
+        assert.equal(await run.result(), 'ask threw undetermined')
       },
       { others },
     ))

@@ -2,7 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ApplicationError, defineDurableActor, handler, z } from 'plasma-cluster/actors'
+import {
+  ApplicationError,
+  declareDurableActor,
+  defineDurableActor,
+  handler,
+  z,
+} from 'plasma-cluster/actors'
 import { defineLimiter, type Workflow } from 'plasma-cluster/workflows'
 import { type Code, DAY, errorOf, MINUTE, note, play, threw, workflowOf } from './support.ts'
 
@@ -162,6 +168,34 @@ describe('a child', () => {
       },
       { others },
     ))
+
+  it('is found again by a step that begins a second time', () => {
+    const parent = defineDurableActor({
+      kind: 'parent',
+      state: z.object({ got: z.array(z.string()).default([]) }),
+      handlers: {
+        begin: handler(z.void(), (_, _input, context) => {
+          const receiver = declareDurableActor('child', { 'start-child': z.unknown() })
+          const lineage = { ancestors: [], places: [] }
+          const input = { input: 'wait', journal: 'j', step: 's', lineage }
+          context.request(receiver, 'x', { onResult: 'ended' })['start-child'](input)
+        }),
+      },
+      results: {
+        ended: { of: z.unknown(), run: ({ got }, result) => got.push(Object(result).value?.value) },
+      },
+    })
+    return play(
+      (flow) => flow.now(),
+      async ({ cluster, notes, states }) => {
+        const begin = () => cluster.actor(parent, 'a').begin().then(notes)
+        await begin().then(begin)
+        await cluster.workflow(child, 'x').go()
+        assert.deepEqual([await begin(), states(parent).get('a')?.got], ['ran', ['x', 'x', 'x']])
+      },
+      { others: [child, parent] },
+    )
+  })
 
   it('is cancelled when its parent is deleted', () =>
     play(

@@ -173,6 +173,7 @@ it('a search by a name finds a run in that step or group, among any number of ot
       return flow.all('both', {
         same: flow.all('parcels', same),
         naps: flow.all('naps', naps),
+        odd: flow.sleep('🚀'.slice(0, 1), DAY),
         pay: flow.run('a/b#1', work, { ms: MINUTE }),
       })
     },
@@ -182,11 +183,11 @@ it('a search by a name finds a run in that step or group, among any number of ot
           .map(({ key }) => key)
           .sort()
           .join()
-      await cluster.workflow(job, 'few').start(20)
+      await cluster.workflow(job, 'few').start(19)
       await cluster.workflow(job, 'many').start(100)
       await sleep(1000)
       for (const name of ['a/b#1', 'both', 'transit']) assert.equal(await found(name), 'few,many')
-      assert.deepEqual([await found('nap-19'), await found('*')], ['few,many', 'many'])
+      assert.deepEqual([await found('nap-18'), await found('*')], ['few,many', 'many'])
       await sleep(MINUTE)
       assert.equal(await found('a/b#1'), '')
     },

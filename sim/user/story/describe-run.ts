@@ -23,7 +23,8 @@ export function describeRun(
   client = 'a watch',
 ): Omit<Entry, 'atUs' | 'isSetup' | 'cause'> {
   const { invocation, actor } = run
-  const entry = runEntry({ ...run, durationMs: 0, definition, omitsState: true }, result, [])
+  const whole = runEntry({ ...run, durationMs: 0, definition, omitsState: true }, result, [])
+  const entry = definition?.role ? asUserWrote(whole) : whole
   const steps =
     isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
   const isLimiter = definition?.role === 'limiter'
@@ -49,6 +50,13 @@ export function describeRun(
     ...((steps || isLimiter) && { state: undefined }),
     isRun: true,
   }
+}
+
+/** Without what the library adds to an input. */
+function asUserWrote(entry: RunEntry): RunEntry {
+  const { input, priority } = Object(entry.input)
+  if (entry.handler === 'start-child') return { ...entry, handler: 'start', input }
+  return entry.handler === 'acquire' ? { ...entry, input: priority && { priority } } : entry
 }
 
 const onlySends = (entry: RunEntry): RunEntry => ({

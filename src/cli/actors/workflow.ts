@@ -85,14 +85,15 @@ async function change(
   const { actors, out, options } = session
   const callId = options.all ? undefined : options.callId
   const reply = await actors.call(kind, key, handler, input, { callId })
-  // A signal may have a reply of its own.
-  const applied = reply !== false
-  const answer = typeof reply === 'boolean' ? undefined : reply
   // The call has taken place, even if the caller may not read the status.
   const run = await actors
     .workflow(kind, key)
     .status()
     .catch(() => undefined)
+  // A signal may have a reply of its own. Without one, it returns false only after the end.
+  const isSignal = !HANDLERS.includes(handler) || session.options.signal !== undefined
+  const applied = reply !== false || (isSignal && run?.status === 'running')
+  const answer = applied && reply !== true ? reply : undefined
   const text = `${applied ? 'ok' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
   out.result({ kind, key, applied, reply: answer, status: run?.status }, text)
   if (answer !== undefined) out.print(escapeText(`reply: ${stringifyJson(answer)}`))

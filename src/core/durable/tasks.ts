@@ -127,13 +127,13 @@ export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok
 export const errorOf = (outcome: string): ResultError | undefined =>
   outcome.startsWith('{"ok":true') ? undefined : JSON.parse(outcome).error
 
-/** An effect that threw unexpectedly may have done part of its work. A handler has done none. */
-export function outcomeOf(result: AttemptResult, of: 'effect' | 'request'): string {
+/** After an unexpected exception, an effect may have done part of its work, and so has a handler that deferred. Any other has done none. */
+export function outcomeOf(result: AttemptResult, of: 'effect' | 'request' | 'deferred'): string {
   if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
   if (result.type === 'invalid-output')
     return failedOutcome({ reason: result.type, message: result.message, isUndetermined: true })
   const { message, code, data = '', causes = '' } = result
-  const isUndetermined = of === 'effect' && code === undefined
+  const isUndetermined = of !== 'request' && code === undefined
   const error = JSON.stringify({ reason: 'threw', message, code, isUndetermined })
   return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data)}${member('causes', causes)}}}`
 }

@@ -364,6 +364,33 @@ test('a request gets its reply, its exception or its timeout', async () => {
   )
 })
 
+test('a request can be repeated only under the ID of one that has ended', async () => {
+  const repeater = defineDurableActor({
+    kind: 'repeater',
+    state,
+    handlers: {
+      ask: handler(z.int().optional(), (_, id, { request }) =>
+        request(stock, 's', { onResult: 'done', repeats: id ? { id } : undefined }).take(0),
+      ),
+      twice: handler(z.int(), (_, id, { request }) => {
+        for (const _ of [1, 2]) request(stock, 's', { onResult: 'done', repeats: { id } }).take(0)
+      }),
+    },
+    results: { done: { of: z.unknown(), run: ({ results }, { id }) => results.push(id) } },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [stock, repeater] })
+  const call = async (handler: string, id?: number) => {
+    const outcome = await world.send(await world.newCall('repeater/r', handler, id))
+    await world.cluster.world.advance(100)
+    return Object(outcome).value
+  }
+  const id = Number((await call('ask')).reply)
+  assert.equal((await call('ask', id)).reply, `${id}`)
+  assert.match((await call('ask', 2 * id)).message, /repeats must be a result/)
+  assert.match((await call('twice', id)).message, /has not repeated since/)
+  assert.deepEqual(await world.state('repeater/r'), { results: [id, id] })
+})
+
 test('tasks that a getter starts have their own IDs', async () => {
   const echo = defineEffect({ name: 'echo', input: z.any(), output: z.void(), async run() {} })
   const nested = defineDurableActor({

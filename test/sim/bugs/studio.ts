@@ -189,6 +189,8 @@ export function studio(bug?: Bug, edit?: Edit) {
   const { video, encode, premiere, digest } = defineWorkflows(bug, edit)
   return defineSimulation({
     actors: [video, encode, premiere, digest, channel, encoders],
+    // A review may come too late.
+    allow: ['unread-signals'],
     async setup({ cluster }) {
       await cluster.workflow(digest, 'main').start([])
       const keys = () => new Set<string>()

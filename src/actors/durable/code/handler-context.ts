@@ -292,7 +292,7 @@ export class HandlerContext
     if (result.type === 'returned') this.#outgoing.checkUpgraded('the reply', result.reply)
     const { kind, key, id } = requester
     // Also without a row, which another actor may have. The requester ignores a second reply.
-    this.#add(newSend({ kind, key }, '', outcomeOf(result, 'request'), id))
+    this.#add(newSend({ kind, key }, '', outcomeOf(result, 'deferred'), id))
     const keys = [deferredKey(requester), oldDeferredKey(requester)]
     return keys.some((each) => this.#rows.takeOwn(deferredRows, each) !== undefined)
   }
