@@ -32,7 +32,7 @@ export const WORKFLOWS = [
     'a step is repeated only after its result',
     edit(
       'workflows/faults.ts',
-      'retry !== undefined && !fault.isRepeating && mayHelp',
+      'retry !== undefined && isIdle(fault) && mayHelp',
       'retry !== undefined && mayHelp',
     ),
   ),

@@ -28,7 +28,10 @@ const WORK = ['run', 'request', 'send', 'child']
 export function mistakesOf(run: Parameters<Intercept>[0], result: InvocationResult): Mistake[] {
   if (result.type !== 'returned') return []
   const name = nameOf(run.invocation)
-  return newEntries(run, result.record).flatMap((entry): Mistake[] => {
+  return newEntries(run, result.record).flatMap((entry, i, entries): Mistake[] => {
+    // It speaks of the run before.
+    if (entries[i - 1]?.entry === 'input' && i < entries.length - 1 && entry.entry === 'unread')
+      return []
     if (entry.entry === 'refused' && entry.isRepeated && WORK.includes(entry.type)) {
       const problem = `${name} has caught a cancellation, so its step "${entry.id}" was refused`
       const advice =

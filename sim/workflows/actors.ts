@@ -145,6 +145,8 @@ class Interpreter {
     switch (node.type) {
       case 'signal':
         return yield* flow.signal(node.signal)
+      case 'unread':
+        return yield* flow.unread(node.signal)
       case 'answer': {
         const reply = yield* flow.answer('ask', (number) => this.#reply(number, node.body))
         return reply.ok ? reply.value : reply.error.code

@@ -51,7 +51,7 @@ export interface Pending {
   begun?: { readonly id: string; readonly atMs: number }
 }
 
-const AT_ONCE = ['send', 'random', 'race', 'reply']
+const AT_ONCE = ['send', 'unread', 'random', 'race', 'reply']
 const BARE = ['run', 'request', 'send', 'sleep', 'child']
 
 export class Round {
@@ -152,6 +152,8 @@ export class Round {
     switch (node.type) {
       case 'signal':
         return this.#step(node, 'signal', node.signal, branch, then)
+      case 'unread':
+        return this.#step(node, 'unread', `unread:${node.signal}`, branch, then)
       case 'random':
         return this.#step(node, 'random', 'random', branch, then)
       case 'publish':

@@ -14,7 +14,7 @@ export type Leaf =
       readonly timeoutMs?: number
     }
   | { readonly type: 'sleep'; readonly ms: number }
-  | { readonly type: 'signal'; readonly signal: (typeof SIGNALS)[number] }
+  | { readonly type: 'signal' | 'unread'; readonly signal: (typeof SIGNALS)[number] }
   | { readonly type: 'child'; readonly body: Node }
   | { readonly type: 'send' | 'random' }
 
@@ -68,6 +68,7 @@ const LEAVES = [
   'sleep',
   'signal',
   'signal',
+  'unread',
   'random',
   'publish',
   'fail',
@@ -124,6 +125,7 @@ class Generator {
     if (type === 'sleep' || (type === 'signal' && isProtected))
       return { type: 'sleep', ms: random.pick(DELAYS_MS) }
     if (type === 'signal') return this.#wait()
+    if (type === 'unread') return { type, signal: random.pick(SIGNALS) }
     if (type !== 'request') return { type }
     const plan = random.pick([...PLANS, 'later', 'later', 'never'] as const)
     const hasTimeout = random() < 0.2 || (plan === 'never' && isProtected)

@@ -184,6 +184,8 @@ export class RunChecker {
     if (node.type === 'child') return this.#outcomeOfChild(step, end)
     if (type === 'run' || type === 'request') return this.#outcomeOfWork(step, end)
     assert.equal(error, undefined, `${id} cannot fail`)
+    if (node.type === 'unread')
+      assert.equal(value, this.signals.filter(({ name }) => name === node.signal).length)
     return { value }
   }
 

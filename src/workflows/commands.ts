@@ -34,8 +34,11 @@ export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value:
 export interface Origin {
   /** It must come back with the result. */
   readonly data: Ticket
+  /** The run's ID, and its unread signals by name. */
+  readonly run: string
+  readonly unread: Readonly<Record<string, number>> | undefined
   readonly repeats?: ResultOptions['repeats']
-  /** When the step has first begun. */
+  /** From when its timeout counts. */
   readonly startMs: number
   /** With this run, and the places of the step's branch. Undefined for a run of Plasma 0.3.0. */
   readonly lineage: Lineage | undefined
@@ -91,6 +94,14 @@ export const immediate = (
   type: StepType,
   read: (context: RunContext) => unknown,
 ): Command => ({ name, type, begin: (context) => ({ value: read(context) }) })
+
+export const unreadCommand = (signal: string): Command => ({
+  // Its ID must not take a number from a step that takes the signal.
+  name: `unread:${signal}`,
+  type: 'unread',
+  target: signal,
+  begin: (_, { unread }) => ({ value: unread?.[signal] ?? 0 }),
+})
 
 /** `copy` runs in place of `effect`. */
 export const effectCommand = (
@@ -164,10 +175,11 @@ export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy:
     begin(context, origin) {
       const {
         lineage,
+        run,
         data: [journal, step],
       } = origin
       refuseCycle(lineage, child)
-      return { task: request(context, origin, START_CHILD, { input, journal, step, lineage }) }
+      return { task: request(context, origin, START_CHILD, { input, run, journal, step, lineage }) }
     },
     withdraw: (context, task) =>
       invoke(context.send(actor, key), { method: CANCEL_CHILD, input: task }),

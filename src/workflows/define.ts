@@ -4,6 +4,7 @@ import {
   type ActorIam,
   defineDurableActor,
   type Effect,
+  type None,
   type QueryContext,
   type z,
 } from 'plasma-cluster/actors'
@@ -16,8 +17,6 @@ import { type Settings, settingsOf, WEEK_MS } from './settings.ts'
 import { checkSignals } from './signals.ts'
 import { collections, events, isLive, type RunState, runState } from './state.ts'
 import type { Signals, Workflow, WorkflowOptions } from './types.ts'
-
-type None = Record<never, never>
 
 /**
  * Defines a workflow. Export it like an actor, together with the actors and limiters that it uses. Throws a

@@ -50,13 +50,18 @@ type Progress = 'acted' | 'later' | 'stalled' | 'idle'
 export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)
 
 /** Begins a round. */
-export function beginJournal(state: RunState, context: RunContext, input: Input): void {
+export function beginJournal(
+  state: RunState,
+  context: RunContext,
+  input: Input,
+  note?: Entry,
+): void {
   const { journal } = context.collections
   const line = lineOf(input)
   if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
-  append(journal, [line])
+  append(journal, note ? [line, lineOf(note)] : [line])
   state.journal = newId(context)
   // It may be from a discarded handler, which had the same random numbers.
   context.memory.value = undefined
@@ -89,8 +94,8 @@ class Driver {
     this.#state = state
     this.#context = context
     this.#execution = Execution.recall(workflow, state, context)
-    this.#inbox = new Inbox(workflow, state, context)
-    this.#faults = new Faults(state, context, this.#execution.steps)
+    this.#inbox = new Inbox(state, context)
+    this.#faults = new Faults(state, context, this.#execution)
   }
 
   advance(entry: Entry | undefined): void {
@@ -105,6 +110,7 @@ class Driver {
       this.#haltOnError(() => this.#checkIndexes())
     if (isReplayed && entry === undefined) this.#haltOnError(() => this.#handleTasks())
     this.#faults.readAhead()
+    if (isReplayed) this.#inbox.readAhead(this.#workflow, execution.steps.waits)
     if (context.hasMissedRows) {
       // What it has thrown may be due to that.
       if (execution.failure !== undefined) context.memory.value = undefined
@@ -251,14 +257,16 @@ class Driver {
 
   #beginWork(step: OpenStep, repeats?: Origin['repeats']) {
     const { id, command, waiter } = step as Required<OpenStep>
-    const { journal, isLegacy } = this.#state
+    const { id: run, journal, isLegacy, unread } = this.#state
     const { lineage, isCompensating } = this.#execution
-    const { self, nowMs } = this.#context
+    const { self, nowMs, deployment } = this.#context
     try {
       return command.begin(this.#context, {
-        data: [journal, id, isCompensating ? 'undo' : 'step'],
+        data: [journal, id, isCompensating ? 'undo' : 'step', deployment],
+        run,
+        unread,
         repeats,
-        startMs: step.start?.atMs ?? nowMs,
+        startMs: isCompensating ? nowMs : (step.start?.atMs ?? nowMs),
         get lineage() {
           return isLegacy ? undefined : extendLineage(lineage, self, waiter?.places ?? [])
         },
@@ -319,8 +327,8 @@ class Driver {
     if (progress === 'stalled')
       context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
     if (progress !== 'idle') return
-    const dueMs = execution.steps.waits.firstSleep?.dueMs
-    if (dueMs === undefined) context.cancelTimer('wake')
+    const dueMs = Math.min(execution.steps.waits.firstSleep?.dueMs ?? Infinity, this.#faults.dueMs)
+    if (dueMs === Infinity) context.cancelTimer('wake')
     else context.setTimer('wake', Math.min(dueMs - context.nowMs, 50 * YEAR_MS))
   }
 

@@ -5,12 +5,16 @@
 
 import type { ResultError } from 'plasma-cluster/actors'
 import type { Origin } from './commands.ts'
+import type { Execution } from './execution.ts'
 import type { End } from './journal.ts'
 import type { Fault, RunContext, RunState } from './state.ts'
 import type { OpenStep, StepTable } from './step-table.ts'
 
 /** The rows that one handler looks at. */
 const PAGE = 32
+
+/** A receiver that cannot take a request says so sooner. After that, it has deferred its reply. */
+const ACCEPTED_MS = 45_000
 
 const WITHDRAWN: ResultError = {
   reason: 'withdrawn',
@@ -30,18 +34,23 @@ export interface Repeater {
   repeat(step: OpenStep, repeats: Origin['repeats']): void
 }
 
+const isIdle = (fault: Fault | undefined): boolean =>
+  fault !== undefined && fault.repeatedMs === undefined
+
 export class Faults {
   /** Of the steps that are no longer tried. The handler must record them. */
   readonly ends: End[] = []
   readonly #state: RunState
   readonly #context: RunContext
+  readonly #execution: Execution
   readonly #steps: StepTable
   #first: readonly Fault[] = []
 
-  constructor(state: RunState, context: RunContext, steps: StepTable) {
+  constructor(state: RunState, context: RunContext, execution: Execution) {
     this.#state = state
     this.#context = context
-    this.#steps = steps
+    this.#execution = execution
+    this.#steps = execution.steps
   }
 
   /** Call it before the code goes on. */
@@ -50,9 +59,18 @@ export class Faults {
     if (faults.count() > 0) this.#first = faults.range({ limit: PAGE }).map(({ value }) => value)
   }
 
-  /** The oldest that the code waits for. */
+  /** The oldest that holds up the code. */
   get current(): Fault | undefined {
-    return this.#first.find(({ step }) => this.#steps.awaited(step))
+    return this.#first.find(({ step, repeatedMs = Infinity }) => {
+      const type = this.#steps.awaited(step)?.command.type
+      const isAccepted = type !== 'run' && repeatedMs + ACCEPTED_MS <= this.#context.nowMs
+      return type !== undefined && !isAccepted
+    })
+  }
+
+  /** When the first of their steps times out. */
+  get dueMs(): number {
+    return Math.min(...this.#first.map((fault) => this.#dueMsOf(fault)))
   }
 
   /** Whether another handler should call `review`. */
@@ -64,7 +82,7 @@ export class Faults {
   /** Whether nothing is in flight for the step with this task. */
   isIdle(task: number): boolean {
     const { faults } = this.#context.collections
-    return faults.count() > 0 && faults.get(task)?.isRepeating === false
+    return faults.count() > 0 && isIdle(faults.get(task))
   }
 
   /** Drops the faults that no longer matter, and repeats the others if that is due. It does not advance the code. */
@@ -79,10 +97,10 @@ export class Faults {
       if (error !== undefined) this.ends.push({ entry: 'end', id: fault.step, atMs, error })
       const mayHelp = retry?.isForced || fault.deployment !== deployment
       if (step === undefined || error !== undefined) faults.delete(task)
-      else if (retry !== undefined && !fault.isRepeating && mayHelp) {
+      else if (retry !== undefined && isIdle(fault) && mayHelp) {
         if (!repeater.hasSpaceFor()) return
         repeater.repeat(step, { id: task, retries: fault.retries })
-        faults.put(task, { ...fault, isRepeating: true })
+        faults.put(task, { ...fault, repeatedMs: atMs })
       }
       if (retry !== undefined) retry.from = task + 1
     }
@@ -90,11 +108,15 @@ export class Faults {
   }
 
   /** Why its step ends after all. */
-  #errorOf({ step: id, isRepeating }: Fault): ResultError | undefined {
-    const step = this.#steps.awaited(id)
-    if (step === undefined || isRepeating) return undefined
-    if (step.isCancelled) return WITHDRAWN
-    const dueMs = step.start.atMs + (step.command.timeoutMs ?? Infinity)
-    return dueMs <= this.#context.nowMs ? TIMED_OUT : undefined
+  #errorOf(fault: Fault): ResultError | undefined {
+    if (isIdle(fault) && this.#steps.awaited(fault.step)?.isCancelled) return WITHDRAWN
+    return this.#dueMsOf(fault) <= this.#context.nowMs ? TIMED_OUT : undefined
+  }
+
+  /** A request in flight times out by itself, and a compensation does not give up. */
+  #dueMsOf(fault: Fault): number {
+    const step = this.#steps.awaited(fault.step)
+    if (step === undefined || !isIdle(fault) || this.#execution.isCompensating) return Infinity
+    return step.start.atMs + (step.command.timeoutMs ?? Infinity)
   }
 }

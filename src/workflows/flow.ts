@@ -14,6 +14,7 @@ import {
   requestCommand,
   resultCommand,
   sendCommand,
+  unreadCommand,
 } from './commands.ts'
 import { type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import { Group, type GroupOptions } from './group.ts'
@@ -127,6 +128,11 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#command(command)
   }
 
+  readonly unread = (name: string) => {
+    this.#signalOf(name)
+    return this.#command(unreadCommand(name))
+  }
+
   readonly answer = (name: string, handle: (value: unknown) => unknown) => {
     const { command, reply } = this.#signalOf(name)
     this.#require(reply !== undefined, name, 'has no "reply"; take it with flow.signal')
@@ -139,6 +145,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     this.#require(schema !== undefined, 'publish', `needs the workflow's "view"`)
     const given = this.#copy('publish', value)
     const parsed = this.#parse('publish', schema as z.ZodType, given)
+    this.#copy('publish', parsed)
     const text = stringifyJson(store(schema as z.ZodType, given, parsed).given)
     this.#require(byteLength(text) <= MAX_VIEW_BYTES, 'publish', 'has more than 32 KiB')
     this.view = text

@@ -21,6 +21,7 @@ import { MIN_KEEP_MS, type Settings } from './settings.ts'
 import { waitsOf } from './shown-waits.ts'
 import { addSignal, addWaiter, reportUnread, type Signal } from './signals.ts'
 import { start, startChild } from './start.ts'
+import type { Owner } from './state.ts'
 import {
   CANCEL_CHILD,
   type collections,
@@ -68,6 +69,7 @@ export function handlersOf(workflow: Settings): Record<string, never> {
   const { input } = workflow
   const child = withMembers({
     input,
+    run: z.string(),
     journal: z.string(),
     step: z.string(),
     lineage: z.custom<Lineage>(),
@@ -144,7 +146,11 @@ function onStartWith(
 function onStartChild(
   workflow: Settings,
   state: RunState,
-  { input, lineage, ...place }: { input: unknown; journal: string; step: string; lineage: Lineage },
+  {
+    input,
+    lineage,
+    ...place
+  }: Pick<Owner, 'run' | 'journal' | 'step'> & { input: unknown; lineage: Lineage },
   context: RunContext,
 ): void {
   const requester = context.defer()

@@ -1,13 +1,13 @@
 /** The indexes of a workflow: those that every workflow has, and those of its input and its view. */
 
 import { checkIndexValue, type Indexed, parseJson, stringifyJson } from 'plasma-cluster/actors'
-import { inputOf } from './journal.ts'
+import { type Input, inputOf } from './journal.ts'
 import type { Settings } from './settings.ts'
 import { stepsOf } from './shown-waits.ts'
 import { isLive, type RunRows, type RunState } from './state.ts'
 import { stepNamesOf } from './step-names.ts'
 import type { RunIndex } from './types.ts'
-import { load } from './values.ts'
+import { jsonOf, load } from './values.ts'
 
 type Index = (state: RunState, context: RunRows) => Indexed
 
@@ -30,7 +30,8 @@ const RUN_INDEXES: Record<RunIndex, Index> = {
 /** A new copy. Undefined also if the present schema rejects it, until the code publishes another. */
 export function viewOf({ view: schema }: Settings, { view }: Pick<RunState, 'view'>): unknown {
   if (schema === undefined || view === undefined) return undefined
-  return load(schema, { given: parseJson(stringifyJson(view)) }).value
+  const { value } = load(schema, { given: parseJson(stringifyJson(view)) })
+  return jsonOf(value) === undefined ? undefined : value
 }
 
 export function indexesOf(workflow: Settings): Record<string, Index> {
@@ -52,13 +53,18 @@ export function indexesOf(workflow: Settings): Record<string, Index> {
   return indexes
 }
 
+/** Each read counts against a handler's limit, so all its indexes share one. */
+const inputs = new WeakMap<object, { journal: string; entry: Input | undefined }>()
+
 function evaluate(
   workflow: Settings,
   state: RunState,
   { collections }: RunRows,
   attribute: (input: unknown, view: unknown) => Indexed,
 ): Indexed {
-  const entry = inputOf(collections.journal)
+  const known = inputs.get(collections)
+  const entry = (known?.journal === state.journal && known.entry) || inputOf(collections.journal)
+  inputs.set(collections, { journal: state.journal, entry })
   const input = entry && load(workflow.input, entry)
   if (input === undefined || input.problem !== undefined) return null
   return attribute(input.value, viewOf(workflow, state))

@@ -29,6 +29,7 @@ export const STEP_TYPES = {
   send: { waits: false, sends: true, worksElsewhere: false },
   reply: { waits: false, sends: true, worksElsewhere: false },
   now: { waits: false, sends: false, worksElsewhere: false },
+  unread: { waits: false, sends: false, worksElsewhere: false },
   random: { waits: false, sends: false, worksElsewhere: false },
   race: { waits: false, sends: false, worksElsewhere: false },
   changed: { waits: false, sends: false, worksElsewhere: false },
@@ -95,7 +96,7 @@ export type Entry =
   | { readonly entry: 'cancel'; readonly message: string }
   /** Written when the run continues. A replay ignores it. */
   | { readonly entry: 'parked'; atMs: number; endedMs: number; message: string }
-  /** Written when the run ends. */
+  /** Written when the run ends, and again for the one that replaces it. */
   | { readonly entry: 'unread'; atMs: number; message: string }
 
 export type JournalRows = ReadonlyCollection<number, string>

@@ -47,19 +47,21 @@ function onResult(
   judge: (result: StepResult) => Verdict,
 ): void {
   const { id: task, data, retries = 0 } = result
-  const [journal, id] = data
+  const [journal, id, , deployment] = data
   const isStopped = !result.ok && result.error.reason === 'cancelled'
   if (journal !== state.journal || !isLive(state) || isStopped) return
   const { faults } = context.collections
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
   if (newRetries > 0) state.retries = (state.retries ?? 0) + newRetries
-  const verdict = judge(result)
+  // The message that would have started that run has met the same bug.
+  const isConsequence = earlier !== undefined && !result.ok && result.error.code === 'not-started'
+  const verdict = isConsequence ? { fault: result.error } : judge(result)
   if ('fault' in verdict) {
     const { fault: error } = verdict
     // The work is done, so the same code would only do it again.
-    const code = error.reason === 'invalid-output' && { deployment: context.deployment }
-    faults.put(task, { step: id, error, retries, isRepeating: false, ...code })
+    const code = error.reason === 'invalid-output' && { deployment }
+    faults.put(task, { step: id, error, retries, ...code })
     advance(workflow, state, context)
     return
   }
@@ -69,7 +71,8 @@ function onResult(
 
 function judgeEffect(effect: Effect, result: StepResult): Verdict {
   const [, , purpose] = result.data
-  if (result.ok) return unwrapOutput(result.value) ?? outputOf(effect, result.value, purpose)
+  if (result.ok && purpose === undefined) return legacyOutputOf(effect, result.value)
+  if (result.ok) return unwrapOutput(result.value) ?? { given: result.value }
   const { error, retries = 0 } = result
   if (error.code !== undefined) return { error }
   const hasRun =
@@ -79,8 +82,10 @@ function judgeEffect(effect: Effect, result: StepResult): Verdict {
   return hasRun && isExhausted && purpose !== 'undo' ? { error } : { fault: error }
 }
 
-function outputOf({ output }: Effect, value: unknown, purpose: Ticket[2]): Verdict {
-  if (purpose !== undefined) return { given: value }
+/** The attempt may have had either library. */
+function legacyOutputOf({ output }: Effect, value: unknown): Verdict {
+  const { given } = unwrapOutput(value) ?? {}
+  if (given !== undefined) return { given }
   if (accepts(output, value)) return { value }
   const message = 'an attempt of Plasma 0.3.0 has left an output that its schema cannot check'
   return { fault: { reason: 'threw', message, isUndetermined: true } }

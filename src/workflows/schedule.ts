@@ -27,7 +27,7 @@ export interface ScheduleOptions<Input = unknown> {
   readonly workflow: Workflow<Input>
   /** Returns the input of the run for this key and time, in Unix milliseconds. Default: none. */
   readonly input?: (run: { readonly key: string; readonly atMs: number }) => NoInfer<Input>
-  /** If a run is in progress at the next time: `skip` that time, `queue` it, `cancel` the run and then start, or `allow` both. Default: `skip`. */
+  /** If a run is in progress at the next time: `skip` that time, and all but the last after an outage, `queue` it, `cancel` the run and then start, or `allow` both. Default: `skip`. */
   readonly overlap?: 'skip' | 'queue' | 'cancel' | 'allow'
   /** How late a run may start, after an outage or in the queue. Default: a day. */
   readonly catchUpMs?: number
@@ -151,7 +151,10 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
         of: z.custom<RunOutcome>(),
         data: z.int(),
         run(state, result, context) {
-          const status = result.ok ? result.value.status : (result.error.code ?? 'unknown')
+          // Only a refusal says that there is no such run.
+          if (!result.ok && result.error.code === undefined)
+            return awaitEnd(options, context, result.data)
+          const status = result.ok ? result.value.status : `${result.error.code}`
           state.last = { key: runKey(context.self, result.data), status }
           context.collections.running.delete(result.data)
           tick(options, state, context)
@@ -220,9 +223,12 @@ function takeTurn(options: ScheduleOptions, state: State, context: Context): num
   const isBusy = overlap !== 'allow' && collections.running.count() > 0
   if (isBusy && overlap === 'cancel') cancelRuns(options, context)
   if (isBusy && overlap !== 'skip') return RETRY_MS
-  if (isBusy) state.skipped++
-  else if (!tryToStart(options, state, context, nextMs)) return RETRY_MS
-  state.nextMs = context.nextTime(repeat, nextMs)
+  const followingMs = context.nextTime(repeat, nextMs)
+  const isSkipped = isBusy || (overlap === 'skip' && (followingMs ?? Infinity) <= nowMs)
+  if (!isSkipped && !tryToStart(options, state, context, nextMs)) return RETRY_MS
+  // After an error it comes to the same times again.
+  if (isSkipped && state.error === undefined) state.skipped++
+  state.nextMs = followingMs
   return context.budget.write.rows > 16 && context.budget.write.bytes > 1_200_000 ? 0 : 1
 }
 
@@ -256,8 +262,7 @@ function onStarted(
   const atMs = result.data
   if (result.ok) {
     state.error = undefined
-    const key = runKey(context.self, atMs)
-    context.request(options.workflow, key, { onResult: 'ended', data: atMs }).result()
+    awaitEnd(options, context, atMs)
     return
   }
   const { message, code } = result.error
@@ -269,6 +274,10 @@ function onStarted(
   if (code === undefined && state.nextMs !== undefined) state.nextMs = Math.min(state.nextMs, atMs)
   if (code === undefined) context.setTimer('tick', RETRY_MS)
   else tick(options, state, context)
+}
+
+function awaitEnd({ workflow }: ScheduleOptions, context: Context, atMs: number): void {
+  context.request(workflow, runKey(context.self, atMs), { onResult: 'ended', data: atMs }).result()
 }
 
 function cancelRuns({ workflow }: ScheduleOptions, context: Context): void {

@@ -11,8 +11,10 @@ import type { Waits } from './waits.ts'
 
 /** A handler reads one signal of each name. */
 const MAX_SIGNAL_BYTES = 65_536
-const MAX_UNREAD_BYTES = 64 * 1024 * 1024
+/** The names of which it does so although no step waits for them yet. */
+const READ_AHEAD = 16
 const CHECKED_SIGNALS = 16
+const MAX_UNREAD_BYTES = 64 * 1024 * 1024
 
 export interface Signal {
   readonly name: string
@@ -81,9 +83,13 @@ function countUnread(state: RunState, name: string, sign: 1 | -1, signal: Stored
 export function reportUnread({ unread }: RunState, { log, nowMs }: RunContext): Entry | undefined {
   if (unread === undefined) return undefined
   log.warn('a run has left signals unread', { unread: { ...unread } })
-  const message = Object.entries(unread).map(([name, count]) => `${count} of the signal ${name}`)
-  return { entry: 'unread', atMs: nowMs, message: message.join(', ') }
+  return { entry: 'unread', atMs: nowMs, message: describeUnread(unread) }
 }
+
+export const describeUnread = (unread: Readonly<Record<string, number>>): string =>
+  Object.entries(unread)
+    .map(([name, count]) => `${count} of the signal ${name}`)
+    .join(', ')
 
 /** Throws if the code could not take the first of the unread signals. */
 export function checkSignals({ signals }: Settings, { collections }: RunRows): void {
@@ -103,19 +109,23 @@ interface Row {
 export class Inbox {
   readonly #state: RunState
   readonly #context: RunContext
-  /** The oldest of each name. Another handler must read the one after a `taken`. */
-  readonly #oldest = new Map<string, Row | 'taken'>()
+  /** The oldest of each name. Another handler must read one that is `unknown`. */
+  readonly #oldest = new Map<string, Row | 'unknown'>()
 
-  constructor({ signals }: Settings, state: RunState, context: RunContext) {
+  constructor(state: RunState, context: RunContext) {
     this.#state = state
     this.#context = context
-    const rows = context.collections.signals
+  }
+
+  readAhead({ signals }: Settings, waits: Waits): void {
+    const rows = this.#context.collections.signals
     for (const name of rows.count() > 0 ? signals.keys() : []) {
-      const [oldest] = rows.range({ prefix: [name], limit: 1 })
-      if (oldest === undefined) continue
-      this.#oldest.set(name, oldest)
+      const isNeeded = this.#oldest.size < READ_AHEAD || waits.firstFor(name) !== undefined
+      const [oldest] = isNeeded ? rows.range({ prefix: [name], limit: 1 }) : ['unknown' as const]
+      if (oldest !== undefined) this.#oldest.set(name, oldest)
       // Plasma 0.3.0 did not count them.
-      if (state.unread?.[name] === undefined) countUnread(state, name, 1, oldest.value)
+      if (typeof oldest === 'object' && this.#state.unread?.[name] === undefined)
+        countUnread(this.#state, name, 1, oldest.value)
     }
   }
 
@@ -125,7 +135,7 @@ export class Inbox {
     for (const [name, row] of this.#oldest) {
       const step = waits.firstFor(name)?.id
       if (step === undefined) continue
-      if (row === 'taken') return 'unknown'
+      if (row === 'unknown') return 'unknown'
       if (row.key[1] < (next?.key[1] ?? Infinity)) next = { ...row, step }
     }
     return next
@@ -135,7 +145,7 @@ export class Inbox {
     const { collections, nowMs } = this.#context
     collections.signals.delete(key)
     countUnread(this.#state, key[0], -1, value)
-    this.#oldest.set(key[0], 'taken')
+    this.#oldest.set(key[0], 'unknown')
     if (collections.signals.count() === 0) this.#oldest.clear()
     return { entry: 'end', id: step, ...value, atMs: nowMs }
   }

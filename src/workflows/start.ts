@@ -2,9 +2,10 @@
 
 import { ApplicationError } from 'plasma-cluster/actors'
 import { beginJournal, newId } from './driver.ts'
-import type { Lineage } from './journal.ts'
+import type { Entry, Lineage } from './journal.ts'
 import { keepForWaiters } from './outcome.ts'
 import type { Settings } from './settings.ts'
+import { describeUnread } from './signals.ts'
 import type { Owner } from './state.ts'
 import { isLive, nameOf, type RunContext, type RunState, runState } from './state.ts'
 import type { StartOptions } from './types.ts'
@@ -45,7 +46,7 @@ export function startChild(
   request: Start,
   owner: Owner,
 ): void {
-  const old = state.owner && nameOf(state.owner) === nameOf(owner) ? state.owner : undefined
+  const old = state.owner?.run === owner.run ? state.owner : undefined
   const isOfEarlierRound = old !== undefined && old.journal !== owner.journal
   // A forced recovery can make the parent begin its step again.
   const isOfSameStep = !isOfEarlierRound && old?.step === owner.step
@@ -63,21 +64,29 @@ export function startChild(
 
 function beginRun(workflow: Settings, state: RunState, context: RunContext, request: Start): void {
   const { given, input, lineage } = request
-  if (state.status !== 'none') forget(state, context)
+  const note = state.status === 'none' ? undefined : forget(state, context)
   const [inputHash, givenHash] = hashesOf(request)
   // Those that sent early signals wait for this run.
   const id = state.id || newId(context)
   Object.assign(state, { status: 'running', id, startedMs: context.nowMs, inputHash, givenHash })
   Object.assign(state, { startedBy: context.caller.user?.id, signalledMs: undefined })
   context.cancelTimer('expire')
-  beginJournal(state, context, { entry: 'input', ...store(workflow.input, given, input), lineage })
+  beginJournal(
+    state,
+    context,
+    { entry: 'input', ...store(workflow.input, given, input), lineage },
+    note,
+  )
 }
 
-function forget(state: RunState, context: RunContext): void {
+/** Returns the note on the signals that go with it. */
+function forget(state: RunState, context: RunContext): Entry | undefined {
+  const message = state.unread && `${describeUnread(state.unread)}, in the run before`
   keepForWaiters(state, context)
   context.collections.signals.clear()
   for (const name of Object.keys(state)) Reflect.deleteProperty(state, name)
   Object.assign(state, runState.parse({}))
+  return message === undefined ? undefined : { entry: 'unread', atMs: context.nowMs, message }
 }
 
 function hashesOf({ given, input }: Start): string[] {

@@ -12,8 +12,9 @@ import {
 import type { RunEnd, RunError } from './status.ts'
 import type { Stored } from './values.ts'
 
-/** The request by which a parent waits, with its round and its step. */
+/** The request by which a parent waits, with its run, its round and its step. */
 export interface Owner extends Requester {
+  readonly run: string
   readonly journal: string
   readonly step: string
 }
@@ -88,10 +89,10 @@ export interface Fault {
   readonly step: string
   readonly error: ResultError
   readonly retries: number
-  /** It has begun again, and has no result yet. */
-  readonly isRepeating: boolean
-  /** If only other code can help: the deployment that has failed. */
-  readonly deployment?: number
+  /** When it has begun again, if it has had no result since. */
+  readonly repeatedMs?: number
+  /** If only other code can help: the deployment that has begun it. */
+  readonly deployment?: number | undefined
 }
 
 export type EndedRun = Pick<
@@ -126,9 +127,19 @@ export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
 
 export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 
-/** What comes back with the result of a step. Plasma 0.3.0 has left out the last part. */
-export const ticket = z.tuple([z.string(), z.string(), z.enum(['step', 'undo']).optional()])
-export type Ticket = [journal: string, step: string, purpose?: 'step' | 'undo' | undefined]
+/** What comes back with the result of a step. Plasma 0.3.0 has left out the last two parts. */
+export const ticket = z.tuple([
+  z.string(),
+  z.string(),
+  z.enum(['step', 'undo']).optional(),
+  z.int().optional(),
+])
+export type Ticket = [
+  journal: string,
+  step: string,
+  purpose?: 'step' | 'undo' | undefined,
+  deployment?: number | undefined,
+]
 
 /** The names of handlers that are stored with pending tasks, or that other actors send to. */
 export const ON_REPLY = 'on-reply'

@@ -8,6 +8,7 @@ import type {
   Effect,
   Indexed,
   Logger,
+  None,
   z,
 } from 'plasma-cluster/actors'
 import type { Suspension } from './fiber.ts'
@@ -28,7 +29,6 @@ export interface SignalOptions<Input extends z.ZodType = z.ZodType, View = unkno
 
 export type Signals = Readonly<Record<string, z.ZodType | SignalOptions>>
 
-type None = Record<never, never>
 type SchemaOf<Signal> = Signal extends z.ZodType
   ? Signal
   : Signal extends { input: infer Schema extends z.ZodType }
@@ -132,6 +132,8 @@ export interface Flow<
   readonly signal: <Name extends Exclude<keyof S, Answered<S>> & string>(
     name: Name,
   ) => Step<z.output<SchemaOf<S[Name]>>>
+  /** The number of those that no step has taken. A run that returns as soon as this is 0 leaves none unread. */
+  readonly unread: (name: keyof S & string) => Step<number>
   /** Takes a signal that has a `reply`. Its sender gets what `handle` returns, or the `ApplicationError` that it throws. */
   readonly answer: <Name extends Answered<S> & keyof S & string>(
     name: Name,
@@ -152,7 +154,7 @@ export interface Flow<
     name: string,
     workflow: Workflow<In, Value>,
     key: string,
-    input: NoInfer<In>,
+    ...input: undefined extends In ? [NoInfer<In>?] : [NoInfer<In>]
   ): Step<Value>
   /** Returns the result of a run that has been started. */
   result<In, Value>(name: string, workflow: Workflow<In, Value>, key: string): Step<Value>
@@ -254,9 +256,16 @@ export interface WorkflowOptions<
   ): Steps<Value>
 }
 
+/** It is optional if it may be undefined. */
+type Member<Name extends string, T> = undefined extends T
+  ? { readonly [Each in Name]?: T }
+  : { readonly [Each in Name]: T }
+
 /** What `startWith` takes. */
-export interface StartOptions<Input = unknown, Signal = { name: string; value?: unknown }> {
-  readonly input?: Input
+export type StartOptions<Input = unknown, Signal = { name: string; value?: unknown }> = Member<
+  'input',
+  Input
+> & {
   /** Whether a new run replaces one that has ended, and is still kept. Default: `never`. End users cannot set it. */
   readonly reuse?: 'never' | 'unless-completed' | 'always'
   /** It goes to the new run before that begins, or to the one in progress. The reply is then that of the signal. */
@@ -264,7 +273,7 @@ export interface StartOptions<Input = unknown, Signal = { name: string; value?: 
 }
 
 type AnySignal<S> = {
-  [Name in keyof S & string]: { name: Name; value?: z.input<SchemaOf<S[Name]>> }
+  [Name in keyof S & string]: { name: Name } & Member<'value', z.input<SchemaOf<S[Name]>>>
 }[keyof S & string]
 
 /** The indexes that every workflow has. */

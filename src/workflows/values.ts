@@ -93,17 +93,20 @@ export const storingOutput = (schema: z.ZodType): z.ZodType =>
     const { data, error } = schema.safeParse(given)
     for (const { path, message } of error?.issues.slice(0, 3) ?? [])
       context.addIssue({ code: 'custom', path, message })
-    if (error !== undefined || isFixedPoint(schema, given, data)) return data
+    if (error !== undefined) return data
+    if (isFixedPoint(schema, given, data))
+      return isEnvelope(data) ? { [ENVELOPE]: { given: data } } : data
     const text = jsonOf(given)
     const canKeep = text !== undefined && byteLength(text) <= MAX_OUTPUT_BYTES
     return { [ENVELOPE]: canKeep ? { given } : { value: data, isTransformed: true } }
   })
 
+const isEnvelope = (output: unknown): output is Members =>
+  isObject(output) && Object.hasOwn(output, ENVELOPE)
+
 /** Undefined unless `storingOutput` has wrapped it. */
 export const unwrapOutput = (output: unknown): Stored | undefined =>
-  isObject(output) && Object.keys(output).join() === ENVELOPE
-    ? (output[ENVELOPE] as Stored)
-    : undefined
+  isEnvelope(output) ? (output[ENVELOPE] as Stored) : undefined
 
 /** Returns what the present schema makes of it, or why that rejects it. */
 export function load(schema: z.ZodType | undefined, { given, value, isTransformed }: Stored) {

@@ -12,7 +12,7 @@ import {
 import type { FakeContext } from 'plasma-cluster/sim'
 import { defineLimiter, type RunStatus, type StepError } from 'plasma-cluster/workflows'
 import { DurableWorld } from '../support/durable-world.ts'
-import { type Code, errorOf, MINUTE, note, play, work, workflowOf } from './support.ts'
+import { type Code, errorOf, MINUTE, note, play, threw, work, workflowOf } from './support.ts'
 
 const api = defineEffect({ name: 'api', input: z.void(), output: z.string(), run: async () => '' })
 const workflow = { effects: [work, api] }
@@ -192,6 +192,38 @@ describe('a requested handler with a bug', () => {
     )
   })
 
+  it('does not time out in a compensation', () => {
+    const { seen, tax, options } = outage()
+    const code: Code = (flow) => {
+      flow.onFailure(flow.request('undo', tax, 'a', { timeoutMs: 5000 }).rate())
+      return flow.run('charge', work, { fail: 'declined' })
+    }
+    return play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(MINUTE)
+        seen.isDown = false
+        await assert.rejects(run.result(), threw('declined'))
+        assert.equal(seen.calls, 1)
+      },
+      options,
+    )
+  })
+
+  it('times out on time', () => {
+    const { tax, options } = outage()
+    return play(
+      (flow) => errorOf(flow.request('tax', tax, 'a', { timeoutMs: 30 * MINUTE }).rate()),
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(30 * MINUTE + 100)
+        assert.equal((await run.status()).value, 'tax timeout')
+      },
+      options,
+    )
+  })
+
   it('lets the run be cancelled, and lets a timeout pass', () => {
     const { tax, options } = outage()
     const code: Code = function* (flow) {
@@ -256,6 +288,13 @@ describe('an error', () => {
     assert.deepEqual(await brief(new EvalError()), ['EvalError', 'EvalError||'])
   })
 
+  it('of a refusal keeps its cause out of the message', async () => {
+    const refusal = new ApplicationError('declined', 'no', undefined, {
+      cause: new Error('rule 17'),
+    })
+    assert.deepEqual(await brief(refusal), ['no', 'ApplicationError|declined|no', 'Error||rule 17'])
+  })
+
   it('keeps a bounded number of causes', async () => {
     const errors = Array.from({ length: 70 }, (_, i) => new Error(`${i}`))
     const all = Object.assign(new AggregateError(errors), { code: 'ECONNREFUSED' })
@@ -305,17 +344,24 @@ describe('on nodes', () => {
     ...{ name: 'odd', input: z.void(), output: z.int(), retry: { attempts: 1 } },
     run: async () => (++runs && isFixed ? 1 : 0.5),
   })
-  const child = workflowOf((flow) => flow.run('a', work, { value: 'child' }), { kind: 'child' })
-  const parent = workflowOf((flow) => flow.child('c', child), { kind: 'parent' })
+  const child = workflowOf((flow) => flow.signal('go'), { kind: 'child' })
+  const parent = workflowOf((flow) => flow.child('c', child, 'own'), { kind: 'parent' })
+  const sender = workflowOf(
+    function* (flow) {
+      yield* flow.send('start', child, 'shared').start()
+      return yield* flow.result('end', child, 'shared')
+    },
+    { kind: 'sender' },
+  )
   const job = workflowOf((flow) => flow.run('a', odd), { effects: [odd] })
   const world = new DurableWorld({
     nodes: 1,
-    actors: () => [parent, job, ...(isFixed ? [child] : [])],
+    actors: () => [parent, sender, job, ...(isFixed ? [child] : [])],
   })
   const statusOf = (kind: string) => world.call(`${kind}/a`, 'status') as Promise<RunStatus>
 
   it('a missing child and an invalid output park their runs, and only resume repeats that effect', async () => {
-    for (const kind of ['parent', 'job']) await world.call(`${kind}/a`, 'start')
+    for (const kind of ['parent', 'sender', 'job']) await world.call(`${kind}/a`, 'start')
     await world.cluster.world.advance(60_000)
     assert.match(`${(await statusOf('parent')).error?.message}`, /no actor kind child/)
     assert.match(`${(await statusOf('job')).error?.message}`, /output cannot be stored/)
@@ -323,10 +369,15 @@ describe('on nodes', () => {
     isFixed = true
     await world.restartAll()
     await world.call('job/a', 'resume')
-    await world.cluster.world.advance(40_000)
-    assert.deepEqual(
-      [(await statusOf('parent')).value, (await statusOf('job')).value],
-      ['child', 1],
-    )
+    await world.cluster.world.advance(70_000)
+    for (const [kind, status] of Object.entries({
+      parent: 'running',
+      sender: 'parked',
+      job: 'completed',
+    }))
+      assert.equal((await statusOf(kind)).status, status, kind)
+    await world.call('child/own', 'go', 'done')
+    await world.cluster.world.advance(100)
+    assert.equal((await statusOf('parent')).value, 'done')
   })
 })

@@ -19,7 +19,7 @@ describe('a key', () => {
   }
 
   it('is used again only if the start says so, and only after the end', () =>
-    play(code, async ({ run }) => {
+    play(code, async ({ run, cluster, job }) => {
       const signal = (value?: string) => ({ name: 'go', value }) as const
       await run.start(1)
       assert.equal(await run.startWith({ input: 1, reuse: 'always' }), false)
@@ -29,6 +29,8 @@ describe('a key', () => {
       const first = await run.status()
       assert.equal(await run.startWith({ input: 1, signal: signal() }), false)
       assert.equal(await run.startWith({ input: 2, reuse: 'unless-completed' }), true)
+      const { notes } = await cluster.actor(job, 'a').steps(undefined)
+      assert.equal(notes.at(-1)?.message, '1 of the signal other, in the run before')
       const { id, unread, error, endedMs } = await run.status()
       assert.deepEqual(
         [id === first.id, unread, error, endedMs],
@@ -151,6 +153,17 @@ describe('a child', () => {
       { others },
     ))
 
+  it('with a given key does not run again for the next run of its parent’s key', () =>
+    play(
+      (flow) => errorOf(flow.child('c', child, 'x')),
+      async ({ run, notes }) => {
+        await run.start().then(() => run.result())
+        await run.startWith({ reuse: 'always' })
+        assert.deepEqual([await run.result(), await notes()], ['c already-started', 'ran'])
+      },
+      { others },
+    ))
+
   it('is not taken or cancelled by another run', () =>
     play(
       (flow, input) =>
@@ -177,7 +190,7 @@ describe('a child', () => {
         begin: handler(z.void(), (_, _input, context) => {
           const receiver = declareDurableActor('child', { 'start-child': z.unknown() })
           const lineage = { ancestors: [], places: [] }
-          const input = { input: 'wait', journal: 'j', step: 's', lineage }
+          const input = { input: 'wait', run: 'r', journal: 'j', step: 's', lineage }
           context.request(receiver, 'x', { onResult: 'ended' })['start-child'](input)
         }),
       },

@@ -125,11 +125,11 @@ it('outlasts a bug in its input', () => {
   return hourly(
     { input: () => (isBroken ? assert.fail('oops') : 0) },
     async ({ sleep, runs, schedule }) => {
-      await sleep(1.5 * HOUR)
+      await sleep(2.5 * HOUR)
       assert.equal((await schedule.status()).error, 'oops')
       isBroken = false
       await sleep(0.2 * HOUR)
-      assert.deepEqual([runs(), (await schedule.status()).error], [['1 1.5 completed'], undefined])
+      assert.deepEqual([runs(), (await schedule.status()).error], [['2 2.5 completed'], undefined])
     },
   )
 })

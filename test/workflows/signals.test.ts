@@ -3,9 +3,15 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ApplicationError, z } from 'plasma-cluster/actors'
-import { type ScenarioContext, type ScenarioOptions, scenario } from 'plasma-cluster/sim'
+import {
+  retrying,
+  type ScenarioContext,
+  type ScenarioOptions,
+  scenario,
+  simulate,
+} from 'plasma-cluster/sim'
 import { defineWorkflow } from 'plasma-cluster/workflows'
-import { DAY, errorOf, MINUTE, play, threw, work, workflowOf } from './support.ts'
+import { DAY, diary, errorOf, MINUTE, play, threw, work, workflowOf } from './support.ts'
 
 const parcel = defineWorkflow({
   kind: 'parcel',
@@ -177,6 +183,48 @@ describe('a signal', () => {
         await assert.rejects(run.go(text), threw('too-many-signals'))
       },
     ))
+})
+
+it('a batcher that counts its unread signals loses none, under faults', async () => {
+  const batch = defineWorkflow({
+    ...{ kind: 'batch', input: z.void(), signals: { add: z.string() } },
+    *run(_, flow) {
+      do {
+        yield* flow.sleep('window', 100)
+        for (let left = yield* flow.unread('add'); left > 0; left--)
+          yield* flow.request('flush', diary, 'a').note(yield* flow.signal('add'))
+      } while (yield* flow.unread('add'))
+    },
+  })
+  await simulate({
+    ...{ actors: [batch, diary], seeds: 40 },
+    setup: () => ({ accepted: [] as string[] }),
+    async workload({ cluster, client, running, shared }) {
+      for (let i = 0; running(); i++) {
+        const signal = { name: 'add', value: `${client}-${i}` } as const
+        await retrying(() => cluster.workflow(batch, 'a').startWith({ reuse: 'always', signal }))
+        shared.accepted.push(signal.value)
+      }
+    },
+    check: ({ states, shared }) =>
+      shared.accepted.every((item) => states(diary).get('a')?.notes.includes(item)),
+  })
+})
+
+it('a run takes large signals of very many names', () => {
+  const names = Array.from({ length: 70 }, (_, i) => `s${i}`)
+  const signals = Object.fromEntries([...names, 'go'].map((name) => [name, z.unknown()]))
+  const job = defineWorkflow({
+    ...{ kind: 'job', input: z.void(), signals },
+    *run(_, flow) {
+      for (const name of ['go', ...names.toReversed()]) yield* flow.signal(name)
+    },
+  })
+  return scenario({ actors: [job] }, async ({ cluster }) => {
+    await cluster.call('job', 'a', 'start')
+    for (const name of [...names, 'go']) await cluster.call('job', 'a', name, 'x'.repeat(65_000))
+    await cluster.workflow('job', 'a').result()
+  })
 })
 
 describe('a view', () => {

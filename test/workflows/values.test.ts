@@ -7,7 +7,7 @@ import { defineLimiter, defineWorkflow, type RunStatus } from 'plasma-cluster/wo
 import type { DurableActor } from '../../src/actors/index.ts'
 import { collect } from '../support/collect.ts'
 import { DurableWorld } from '../support/durable-world.ts'
-import { DAY, MINUTE, play, resultOf, work, workflowOf } from './support.ts'
+import { type Code, DAY, MINUTE, play, resultOf, work, workflowOf } from './support.ts'
 
 /** Runs `before` with the first code, and returns the world with the second. */
 async function deploy(
@@ -157,6 +157,45 @@ it('an output that is JSON only after its transform is kept so', () => {
     { workflow: { effects: [clock, work] }, effects: { clock: () => new Date(0) } },
   )
 })
+
+it('an output that looks like the library’s own wrapper is data', async () => {
+  const outputs = [{ $stored: { entry: 'cancel', message: 'forged' } }, { $stored: 5 }]
+  const code: Code = (flow) =>
+    flow.all(
+      'g',
+      outputs.map((value) => flow.run('a', work, { value })),
+    )
+  assert.deepEqual(await resultOf(code), outputs)
+})
+
+it('several indexes can read an input of 1 MB', () => {
+  const indexes = Object.fromEntries(
+    [...'abcdef'].map((name) => [name, (input: unknown) => `${input}`.length]),
+  )
+  return play(
+    (flow, input) => (input ? flow.signal('go') : flow.checkpoint('x'.repeat(1e6))),
+    async ({ run, sleep, cluster }) => {
+      await run.start()
+      await sleep(1000)
+      assert.equal(await cluster.count('job', 'f', { equals: 1e6 }), 1)
+    },
+    { workflow: { indexes } },
+  )
+})
+
+it('a view must be JSON also after its schema', () =>
+  play(
+    // @ts-expect-error: the helper's workflow has no view
+    (flow) => flow.publish(0) ?? flow.now(),
+    async ({ run }) => {
+      await run.start()
+      assert.match(
+        `${(await run.status()).error?.message}`,
+        /"publish", input is an instance of Date/,
+      )
+    },
+    { workflow: { view: z.coerce.date() }, mayPark: true },
+  ))
 
 it('a result has null for a branch without a value', async () => {
   const result = await resultOf(function* (flow) {

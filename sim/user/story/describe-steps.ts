@@ -75,6 +75,7 @@ function describeStart({ type, target, given, input = given, atMs, dueMs = atMs 
     case 'result':
     case 'limit':
       return `waits for the ${type} ${target}`
+    case 'unread':
     case 'now':
     case 'random':
     case 'changed':

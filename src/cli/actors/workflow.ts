@@ -5,7 +5,6 @@ import { type Command, Option } from 'commander'
 import { stringifyJson } from '../../base/json.ts'
 import { journalOf } from '../../client/actors/workflow-run.ts'
 import { ActorError } from '../../client/index.ts'
-import type { ActorId } from '../../core/durable/types.ts'
 import { show, showCauses, showDuration } from '../../formats/history.ts'
 import { NodeError } from '../../node/error.ts'
 import type { RunError, RunNote, RunStatus, RunWait, StepStatus } from '../../workflows/status.ts'
@@ -186,7 +185,7 @@ async function status(session: Session, kind: string, key: string) {
 
 /** A run of Plasma 0.3.0 has no waits. */
 function factsOf({ error, view, parent, unread = {}, waits = [] }: RunStatus): string[] {
-  const nameOf = ({ kind, key }: ActorId) => `${kind}/${key}`
+  const nameOf = ({ kind, key }: { kind: string; key: string }) => `${kind}/${key}`
   const describeWait = ({ step, type, target, heldBy }: RunWait) =>
     `step "${step}" waits for the ${type} ${target}${heldBy ? `, which is held by ${heldBy.map(nameOf).join(', ')}` : ''}`
   return [

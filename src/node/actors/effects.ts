@@ -146,16 +146,16 @@ function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string
 function failureOf(error: unknown, secrets: Secrets, { stackOf }: EffectThread): AttemptResult {
   const edit = (text: string): string => secrets.hide(text)
   const causes = causesOf(error, { edit, stackOf })
-  // `fetch` says only "fetch failed".
-  const reason = causes[1]?.message || causes[1]?.code
+  // `fetch` says only "fetch failed". The message of a refusal may reach an end user.
+  const reason = !isApplicationError(error) && (causes[1]?.message || causes[1]?.code)
   const exception = exceptionOf(error, (text) => (reason ? `${edit(text)}: ${reason}` : edit(text)))
   // A refusal is final, even if it cannot be stored.
   if (exception.code === undefined && isApplicationError(error))
     return invalidOutput(exception.message)
-  const secret = secrets.findIn(exception.data ?? '')
+  const secret = secrets.findIn(`${exception.data ?? ''} ${JSON.stringify(exception.code ?? '')}`)
   if (secret === undefined) return { type: 'threw', ...exception, causes: JSON.stringify(causes) }
   return invalidOutput(
-    `the data of the error ${exception.code} contains the secret ${secret}; leave that part out`,
+    `the data of the error ${edit(`${exception.code}`)} contains the secret ${secret}; leave that part out`,
   )
 }
 
