@@ -1,7 +1,7 @@
 /** `plasma sim soak`. */
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
@@ -11,11 +11,17 @@ import { PLASMA } from '../support/program.ts'
 const soak = (...args: string[]) =>
   runProgram(process.execPath, [PLASMA, 'sim', 'soak', ...args], { timeoutMs: 300_000 })
 
+/** Only a run that has failed leaves one. */
+function endOfLog(out: string): string {
+  const file = join(out, 'soak-nodes.log')
+  return existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(-150).join('\n') : ''
+}
+
 it('applies every kind of fault, and draws the resources', async (t) => {
   const out = mkdtempSync(join(tmpdir(), 'plasma-soak-'))
   t.after(() => rmSync(out, { recursive: true, force: true }))
   const { code, stdout, stderr } = await soak('--for', '20s', '--seed', '1', '--out', out)
-  assert.equal(code, 0, stderr)
+  assert.equal(code, 0, `${stderr}\n${endOfLog(out)}`)
   assert.equal(
     Object.keys(JSON.parse(stdout).faults).sort().join(' '),
     'backup compact crash crash-actors deploy join kill-actors lease-expiry partition pause remove replace',

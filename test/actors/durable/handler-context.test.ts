@@ -353,7 +353,7 @@ test('a deferred request has a row until it gets its reply or its error', () => 
     sends.map(({ task, input }) => [task, JSON.parse(input)]),
     [
       [5, { ok: true, value: 7 }],
-      [6, { ok: false, error: { reason: 'threw', message: 'no', isUndetermined: false } }],
+      [6, { ok: false, error: { reason: 'threw', message: 'no', isUndetermined: true } }],
     ],
   )
   assert.deepEqual(

@@ -10,12 +10,14 @@ import type { ModelActor } from '../../../sim/user/model/actor.ts'
 import { NOON_MS } from '../../../sim/user/model/context.ts'
 import { Model } from '../../../sim/user/model/model.ts'
 import { CommittedStates, nameOf } from '../../../sim/user/states.ts'
+import { userFrames } from '../../../sim/user/user-stack.ts'
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { taskRow } from '../../../src/core/durable/keys.ts'
+import { nextSequence } from '../../../src/core/durable/outbox.ts'
 import {
   isFormer,
   type OutboxMessage,
@@ -29,6 +31,9 @@ import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
 import { type History, outcomeOf, type Step } from './history.ts'
 
 const PAUSED = { type: 'rejected', code: 'unavailable', text: 'another timer is first' } as const
+
+/** A requester sees stacks, and those of the cluster have no frame of the director. */
+const isOfApplication = (frame: string): boolean => frame.includes('application.ts')
 
 const pairOf = (from: ActorId | undefined, to: ActorId): string =>
   `${from && nameOf(from)} to ${nameOf(to)}`
@@ -101,7 +106,7 @@ class Director {
       randomness: Object.assign(new Randomness(0), { stream }),
       kindsOf: () => kinds,
       run: (_, code) => code(),
-      stackOf: () => '',
+      stackOf: (error) => userFrames(error).filter(isOfApplication).join('\n'),
       intercept: this.#intercept,
       transmit: (from, message, arrive) =>
         this.#inFlight.set(pairOf(from, message.to), { message, arrive }),
@@ -118,6 +123,8 @@ class Director {
     for (const id of step.attempted) this.#startAttempt(actor, id)
     const { deadLetters } = actor.record
     this.#nowMs = nowMs
+    // A withdrawal in the same millisecond has taken a number.
+    if (step.sequence > nextSequence(actor.record, nowMs)) this.#runHiddenTasks(actor)
     this.#random = after.random ?? 0
     this.#expected = step
     this.kinds.push(this.#cause(actor, step))

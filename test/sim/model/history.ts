@@ -9,6 +9,7 @@ import { UserSuite } from '../../../sim/user/suite.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
 import { parseRow } from '../../../src/core/durable/keys.ts'
+import { nextSequence } from '../../../src/core/durable/outbox.ts'
 import { taskRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
 import { type ActorDefinition, ScopedContext } from '../../../src/runtime/index.ts'
@@ -17,6 +18,8 @@ export interface Step {
   readonly invocation: Invocation
   /** The time that the handler saw. */
   readonly nowMs: number
+  /** The number that the actor would give out next. */
+  readonly sequence: number
   readonly outcome: ReturnType<typeof outcomeOf>
   /** The effects that it has ended or cancelled after an attempt. */
   readonly attempted: readonly number[]
@@ -52,7 +55,8 @@ class RecordingSuite extends UserSuite<unknown> {
     super(sim, options, (run, result) => {
       const { invocation, nowMs } = run
       const outcome = outcomeOf(run, result)
-      const step = { invocation, nowMs, outcome, attempted: attemptedBy(run), after: {} }
+      const sequence = nextSequence(run.record, nowMs)
+      const step = { invocation, nowMs, sequence, outcome, attempted: attemptedBy(run), after: {} }
       recording.after = step.after
       return () => recording.steps.push(step)
     })

@@ -96,7 +96,9 @@ function failureOf(error: unknown, source: Invocation['source'], { stackOf }: Us
   const threw = { type: 'threw', ...exceptionOf(error), stack: stackOf(error) } as const
   if (source !== 'request') return threw
   // A refusal is a reply like any other, and needs no stack.
-  const causes = causesOf(error, { stackOf: threw.code === undefined ? stackOf : undefined })
+  const causes = causesOf(error, {
+    stackOf: (each) => (exceptionOf(each).code === undefined ? stackOf(each) : ''),
+  })
   return { ...threw, causes: JSON.stringify(causes) }
 }
 
