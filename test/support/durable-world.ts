@@ -5,6 +5,7 @@ import { inspect } from 'node:util'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { Telemetry } from '../../src/actors/durable/host/run-reports.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
+import type { CodeStatus } from '../../src/actors/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
@@ -34,13 +35,21 @@ export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
   /** The variables that effects get. */
   readonly environment?: Readonly<Record<string, string>>
   readonly telemetry?: Telemetry
+  readonly code?: CodeStatus
 }
 
 export class DurableWorld extends FlareWorld {
   /** The definitions on the node that receives requests. */
   routerKinds: readonly DurableActor[] = []
 
-  constructor({ actors, region, environment = {}, telemetry, ...options }: DurableWorldOptions) {
+  constructor({
+    actors,
+    region,
+    environment = {},
+    telemetry,
+    code,
+    ...options
+  }: DurableWorldOptions) {
     super({
       flare: {
         ...FLARE_OPTIONS,
@@ -49,6 +58,7 @@ export class DurableWorld extends FlareWorld {
       userActors: (name) => ({
         durableActors: typeof actors === 'function' ? actors() : actors,
         telemetry,
+        ...(code && { codeStatus: () => code }),
         startAttempt: (...args) => {
           // That of a node which has crashed meanwhile sends nothing.
           const external = this?.cluster.node(name).external(1)

@@ -381,3 +381,24 @@ describe('on nodes', () => {
     assert.equal((await statusOf('parent')).value, 'done')
   })
 })
+
+it('each deployment repeats an effect with an invalid output once, also one that came during the attempt', async () => {
+  const code = { running: 1, hasFailed: false }
+  const attempts: number[] = []
+  const odd = defineEffect({
+    ...{ name: 'odd', input: z.void(), output: z.int() },
+    async run() {
+      attempts.push(code.running)
+      if (code.running === 1) code.running = 2
+      return 0.5
+    },
+  })
+  const job = workflowOf((flow) => flow.run('a', odd), { effects: [odd] })
+  const world = new DurableWorld({ nodes: 1, actors: [job], code })
+  await world.call('job/a', 'start')
+  await world.cluster.world.advance(5 * MINUTE)
+  assert.deepEqual(attempts, [1, 2])
+  code.running = 3
+  await world.cluster.world.advance(10 * MINUTE)
+  assert.deepEqual(attempts, [1, 2, 3])
+})

@@ -267,6 +267,15 @@ test('a secret is also kept out of names, JSON text and a thrown string', async 
   assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [4, false])
 })
 
+test('a secret is not stored as the code of a refusal', async () => {
+  const { attempts, start, results } = setUp({ secrets: ['PIN'] })
+  await start('worker/a', 'x')
+  attempts[0]?.reject(new ApplicationError(`${attempts[0].secrets.PIN}`, 'refused'))
+  const [{ error }] = await results()
+  assert.equal(error.reason, 'invalid-output')
+  assert.doesNotMatch(JSON.stringify(error), /873412/)
+})
+
 test('an exception that is invalid or cannot be read ends its attempt, and says why', async () => {
   const { attempts, start, results } = setUp({ retry: { attempts: 1 } })
   await start('worker/a', 'x', 'y')
