@@ -257,3 +257,18 @@ describe('a branch beside the main line', () => {
     assert.deepEqual(results, ['main', 'b/side/side no'])
   })
 })
+
+it('a group that a cancellation has not cut short returns its values', () =>
+  play(
+    function* (flow) {
+      const step = flow.uninterruptible(flow.run('a', work, { ms: MINUTE, value: 'kept' }))
+      const [value] = yield* flow.all('g', [step])
+      yield* flow.uninterruptible(note(flow, `${value}`))
+    },
+    async ({ run, sleep, notes }) => {
+      await run.start()
+      await run.cancel()
+      await sleep(2 * MINUTE)
+      assert.equal(await notes(), 'kept')
+    },
+  ))

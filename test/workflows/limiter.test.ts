@@ -145,3 +145,19 @@ it('drains before the check of a simulation', async () => {
     check: ({ states }) => [...states(job).values()].every(({ status }) => status === 'completed'),
   })
 })
+
+it('finds a deleted holder although requests keep arriving', () =>
+  withLimiter({ concurrency: 1 }, async ({ cluster, job, run, notes, sleep }) => {
+    await run.start().then(notes)
+    await cluster.delete(job, 'a')
+    for (const key of 'bcdefghi') {
+      await cluster.workflow(job, key).start()
+      await sleep(2000)
+    }
+    assert.equal(await notes(), 'a b')
+  }))
+
+it('refuses options that limit nothing, or are invalid', () => {
+  for (const options of [{}, { concurrency: 0 }, { rate: { count: 1, perMs: -1 } }])
+    assert.throws(() => defineLimiter({ kind: 'gate', ...options }), /limiter gate/)
+})

@@ -152,3 +152,22 @@ it('catches up once its workflow is deployed', async () => {
       'completed',
     )
 })
+
+it('catches up with inputs that together exceed what a handler may write', async () => {
+  const large = defineWorkflow({ kind: 'large', input: z.string(), *run() {} })
+  let isBroken = true
+  const often = defineSchedule({
+    ...{ kind: 'often', workflow: large, overlap: 'allow' },
+    input: () => (isBroken ? assert.fail('a bug') : 'x'.repeat(500_000)),
+  })
+  await scenario(
+    { actors: [often, large], allow: ['exceptions'] },
+    async ({ cluster, sleep, states }) => {
+      await cluster.actor(often, 'a').set({ everyMs: MINUTE })
+      await sleep(20.5 * MINUTE)
+      isBroken = false
+      await sleep(5 * MINUTE)
+      assert.ok(states(large).size >= 25)
+    },
+  )
+})

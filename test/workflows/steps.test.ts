@@ -6,6 +6,7 @@ import { ApplicationError, defineDurableActor, handler, z } from 'plasma-cluster
 import { scenario } from 'plasma-cluster/sim'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 import { checkCallable, handlerOf, STEPS } from '../../src/core/durable/iam.ts'
+import { StepTable } from '../../src/workflows/step-table.ts'
 import {
   type Code,
   DAY,
@@ -489,4 +490,32 @@ describe('a bug', () => {
       /must be a generator/,
     )
   })
+})
+
+it('a search finds a run in a step that its status has no room for', () =>
+  play(
+    (flow) =>
+      flow.all(
+        'g',
+        [...'abcdefghijk'].map((name) => flow.run(name, work, { ms: MINUTE })),
+      ),
+    async ({ run, cluster, job, sleep }) => {
+      await run.start()
+      await sleep(1000)
+      assert.equal((await run.status()).waitingFor.length, 10)
+      assert.equal(await cluster.count(job, 'step', { equals: 'k' }), 1)
+    },
+  ))
+
+it('of two sleeps that end together, the first wins a race', async () => {
+  const code: Code = (flow) => flow.race('r', { a: flow.sleep(MINUTE), b: flow.sleep(MINUTE) })
+  assert.equal(Object(await resultOf(code)).winner, 'a')
+})
+
+it('a run keeps no finished step in memory', async (t) => {
+  const ask = t.mock.method(StepTable.prototype, 'ask')
+  await resultOf(function* (flow) {
+    for (let i = 0; i < 20; i++) yield* flow.run('a', work, {})
+  })
+  assert.equal((ask.mock.calls.at(-1)?.this as StepTable).size, 0)
 })

@@ -130,6 +130,21 @@ describe('after a deployment', () => {
     })
   }
 
+  it("an idle limiter remembers its grants for its rate's new period, and then ends", async () => {
+    const codeOf = (isNew: boolean) => {
+      const gate = defineLimiter({
+        kind: 'gate',
+        rate: { count: 1, perMs: isNew ? MINUTE : 20_000 },
+      })
+      return [gate, workflowOf((flow) => flow.limit('turn', gate, 'x', flow.now()))]
+    }
+    const world = await deploy(codeOf, (world) => world.call('job/a', 'start'))
+    await world.cluster.world.advance(30_000)
+    assert.notEqual(await world.state('gate/x'), null)
+    await world.cluster.world.advance(MINUTE)
+    assert.equal(await world.state('gate/x'), null)
+  })
+
   it('an index with a bug parks the run, and loses no signal', async () => {
     const codeOf = (isNew: boolean) => [
       workflowOf((flow) => flow.signal('go'), { indexes: { n: () => (isNew ? Number.NaN : 1) } }),
