@@ -517,5 +517,5 @@ it('a run keeps no finished step in memory', async (t) => {
   await resultOf(function* (flow) {
     for (let i = 0; i < 20; i++) yield* flow.run('a', work, {})
   })
-  assert.equal((ask.mock.calls.at(-1)?.this as StepTable).size, 0)
+  assert.equal((ask.mock.calls.at(-1)?.this as StepTable | undefined)?.size, 0)
 })
