@@ -130,6 +130,14 @@ groups:
           summary: FlareDB has not collected old versions for two hours
           description: Look for a region without a leader, with plasma flare regions.
 
+      - alert: PlasmaActorCollectionStalled
+        expr: max by (job) (plasma_placement_watermark_age_seconds) > 24 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The remains of durable actors have not been collected for a day
+          description: plasma status names the region or the message that holds the collection back.
+
       - alert: PlasmaDeadLetters
         expr: sum by (job, kind) (increase(plasma_actor_dead_letters_total[1h])) > 0
         labels: { severity: warning }
@@ -145,12 +153,18 @@ groups:
           description: The log has the stack.
 
       - alert: PlasmaParkedRuns
-        # A parked run is tried again at least every five minutes.
-        expr: sum by (job, kind) (increase(plasma_actor_handler_seconds_count{handler="retry-parked"}[10m])) > 0
+        expr: sum by (job, kind) (plasma_workflow_parked_runs) > 0
         labels: { severity: warning }
         annotations:
           summary: "Workflow {{ $labels.kind }} has parked runs"
           description: List them with plasma workflow list KIND --status parked, and deploy a fix.
+
+      - alert: PlasmaActorBacklog
+        expr: max by (job, effect) (plasma_actor_backlog_age_seconds) > 15 * 60
+        labels: { severity: warning }
+        annotations:
+          summary: "Work has waited for 15 minutes: {{ or $labels.effect \"timers and tasks\" }}"
+          description: Raise the effect's concurrency, or add nodes or user threads.
 
       - alert: PlasmaDeploymentFailed
         expr: plasma_deployment_failed > 0

@@ -83,6 +83,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     sessionBytes: 16,
     outboxMessages: 1,
     retryMs: 200,
+    collectMs: random.pick([100, 1000]),
     taskBytes: random.pick([1000, 4000]),
     keptEvents: random.pick([1, 4]),
     leaseMs: random.pick([300, 1500]),

@@ -80,14 +80,14 @@ export function handlersOf(workflow: Settings): Record<string, never> {
   const handlers: Record<string, unknown> = {
     start: handler(input, bound(onStart)),
     startWith: handler(startOptions(workflow), bound(onStartWith)),
-    cancel: handler(cancelOptions, bound(cancel)),
-    resume: handler(z.void(), bound(resume)),
+    cancel: handler(cancelOptions, bound(ifStarted(cancel))),
+    resume: handler(z.void(), bound(ifStarted(resume))),
     status: query(z.void(), bound(status)),
     view: query(z.void(), bound(viewOf)),
     steps: query(stepCursor, bound(steps)),
     result: handler(z.void(), result),
     [START_CHILD]: internalHandler(child, bound(onStartChild)),
-    [CANCEL_CHILD]: internalHandler(z.int(), bound(onCancelChild)),
+    [CANCEL_CHILD]: internalHandler(z.int(), bound(ifStarted(onCancelChild))),
     [LEGACY_CHILD]: internalHandler(input, bound(onLegacyChild)),
     [HELD_BY]: internalHandler(holders, noteHolders),
     ...resultHandlersOf(workflow),
@@ -102,6 +102,16 @@ export function handlersOf(workflow: Settings): Record<string, never> {
     )
   }
   return handlers as Record<string, never>
+}
+
+/** A handler that returns would make an actor that never expires. */
+function ifStarted<Input, Reply>(
+  run: (workflow: Settings, state: RunState, input: Input, context: RunContext) => Reply,
+): typeof run {
+  return (workflow, state, input, context) => {
+    if (state.status === 'none' && state.signalledMs === undefined) context.deleteSelf()
+    return run(workflow, state, input, context)
+  }
 }
 
 export function timersOf(workflow: Settings) {

@@ -116,7 +116,7 @@ export const collections = {
 
 export const events = { ended: z.custom<RunEnd>() }
 
-/** `wake` ends a sleep, and `proceed` continues work that was too much for one handler. An alert counts `retry-parked`. */
+/** `wake` ends a sleep, and `proceed` continues work that was too much for one handler. */
 type Timer = 'wake' | 'retry-parked' | 'proceed' | 'answer' | 'expire'
 
 export type RunContext = DurableContext<Timer, typeof collections, typeof events>

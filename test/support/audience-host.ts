@@ -96,7 +96,11 @@ export class AudienceHost {
     this.limits = limits
     this.memberBudget = new Budget(options.memberBytes ?? limits.attachmentBytes)
     this.pushBudget = new Budget(options.pushBytes ?? limits.attachmentBytes)
-    this.environment = new HostEnvironment(context, shared, new Claims(effects, unused))
+    this.environment = new HostEnvironment(
+      context,
+      shared,
+      new Claims(effects, { add: unused, isResumed: () => false }),
+    )
     const { environment, memberBudget, pushBudget } = this
     this.audiences = new Audiences({ context, environment, code, memberBudget, pushBudget, submit })
     this.outlet = this.newOutlet(1)

@@ -5,6 +5,7 @@
 
 import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
 import type { Claim } from '../../../src/actors/durable/effects/attempt.ts'
+import { Backlog } from '../../../src/actors/durable/effects/backlog.ts'
 import { Claims } from '../../../src/actors/durable/effects/claims.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
@@ -29,6 +30,7 @@ import {
 import type { RowScan } from '../../../src/core/durable/row-cache.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
+import { BLOCKED } from '../../../src/core/durable/tasks.ts'
 import type { ActorId, AttemptResult } from '../../../src/core/durable/types.ts'
 import { withdrawWait } from '../../../src/core/durable/withdrawals.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
@@ -40,6 +42,8 @@ import { ModelContext } from './context.ts'
 const YEAR_MS = 365 * 86_400_000
 /** No process is lost, so renewing leases would only cost time. A fault may pause a client for days before its retry. */
 const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS, resultsMs: YEAR_MS }
+/** The backlog of one actor fits in memory. */
+const REGION = { from: '', scan() {} }
 const ONE_HANDLER_PER_JOB = { fits: () => false, countHandler() {} }
 
 /** What the actors of a model share. */
@@ -91,13 +95,6 @@ export class ModelActor {
     }))
     const submit = (job: Pick<Job, 'run' | 'done'>): unknown =>
       context.later(() => this.#run(job.run, () => job.done(undefined)))
-    const claims = new Claims(effects, (_, queue, done) =>
-      submit({
-        run: (batch, actor) =>
-          batch.setRecord(actor, applyQueue(actor.record, id, queue, this.#environment)),
-        done,
-      }),
-    )
     this.id = id
     this.#services = services
     this.#context = context
@@ -116,7 +113,16 @@ export class ModelActor {
       hasClusterVersion: () => true,
       codeAgeMs: () => YEAR_MS,
     }
-    this.#environment = new HostEnvironment(context, shared, claims)
+    const environment = () => this.#environment
+    const backlog = new Backlog({
+      context,
+      region: REGION,
+      environment,
+      code: this.#code,
+      effects,
+      submit,
+    })
+    this.#environment = new HostEnvironment(context, shared, new Claims(effects, backlog))
     this.#chores = new Chores(this.#environment, submit)
     this.attachments = new ModelAttachments({
       context,
@@ -157,7 +163,10 @@ export class ModelActor {
 
   /** Takes what an export has of a new actor. Its pending work waits for its next commit. */
   load(record: ActorRecord, rows: ReadonlyMap<KeyText, Bytes>): void {
-    this.active.record = record
+    const queues = record.queues.map((each) =>
+      each.wakeMs === BLOCKED ? { ...each, wakeMs: each.firstMs } : each,
+    )
+    this.active.record = { ...record, queues }
     for (const [row, value] of rows) this.active.rows.load(row, value)
   }
 

@@ -7,6 +7,8 @@ import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts
 import type { ActorRouter } from '../../../src/api/durable/contracts.ts'
 import type { EventRange } from '../../../src/api/durable/event-reader.ts'
 import { eventRowsOf, pageOf } from '../../../src/api/durable/event-reader.ts'
+import type { ListRequest } from '../../../src/api/durable/list.ts'
+import { checkList, rangeOfList } from '../../../src/api/durable/list.ts'
 import type { Done } from '../../../src/api/durable/outcome.ts'
 import { problem } from '../../../src/api/durable/outcome.ts'
 import { selectRows } from '../../../src/api/durable/pages.ts'
@@ -18,19 +20,12 @@ import {
   checkCall,
   routedCall,
 } from '../../../src/api/durable/requests.ts'
-import type { ListRequest } from '../../../src/api/durable/router.ts'
 import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import { checkProjectKey } from '../../../src/core/durable/iam.ts'
 import type { SearchPage, SearchRequest } from '../../../src/core/durable/indexes.ts'
-import {
-  actorOfRow,
-  checkActorKey,
-  checkKind,
-  listRange,
-  toUtf8,
-} from '../../../src/core/durable/keys.ts'
+import { actorOfRow, toUtf8 } from '../../../src/core/durable/keys.ts'
 import type { ActorRecord } from '../../../src/core/durable/record.ts'
 import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
 import { HISTORY } from '../../../src/core/durable/reserved-names.ts'
@@ -142,15 +137,11 @@ export class ModelRouter implements ActorRouter {
     done(this.#read(id, read))
   }
 
-  list(
-    kind: string,
-    { prefix = '', after, withDeadLetters }: ListRequest,
-    done: Done<ActorPage>,
-  ): void {
-    const bounds = [prefix || undefined, after].filter((key) => key !== undefined)
-    const error = checkKind(kind) ?? bounds.map(checkActorKey).find(Boolean)
+  list(kind: string, request: ListRequest, done: Done<ActorPage>): void {
+    const error = checkList(kind, request)
     if (error !== undefined) return void done(problem('invalid', error))
-    const { from, to } = listRange(kind, prefix, after)
+    const { withDeadLetters } = request
+    const { from, to } = rangeOfList(kind, request)
     const keys = [...this.#model.actors]
       .filter(([row]) => row >= from && row < to)
       .filter(([, { record }]) => (withDeadLetters ? record.deadLetters > 0 : exists(record)))

@@ -72,6 +72,7 @@ import {
   writeError,
   writeOps,
 } from '../../core/flaredb/region/types.ts'
+import { watermarks } from '../../core/flaredb/region/watermarks.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
 
@@ -187,6 +188,9 @@ const noticeReply = struct({
   notices: optional(list(struct({ actor: text(1024), lastEvent: count }), 1024)),
 })
 
+/** The scans of one round of loads. */
+export const MAX_LOADED_RANGES = 256
+
 /** The actors in one report of work. */
 export const MAX_SAMPLED_KEYS = 64
 
@@ -233,7 +237,7 @@ export const linkProtocol = {
     { reply: queryResult, error: regionError },
   ),
   'commit-rows': request(
-    { epoch, ops: writeOps, unused: bool, freesSpace: added(bool) },
+    { epoch, ops: writeOps, unused: bool, freesSpace: added(bool), watermarks: added(watermarks) },
     { reply: commandResult, error: writeError },
   ),
   /** Delivers to that region, which may be this one. */
@@ -241,6 +245,20 @@ export const linkProtocol = {
   work: message({ busyMs: count, keys: list(key, MAX_SAMPLED_KEYS) }),
   /** The host should run on this user thread. */
   'move-host': message({ shard: count }),
+  'load-floors': request(
+    { epoch },
+    {
+      reply: struct({ watermarks: optional(watermarks), evictedSession: timestamp }),
+      error: regionError,
+    },
+  ),
+  /** Like `load-rows`. The queries that do not fit in the reply have no result. */
+  'load-many': request(
+    { epoch, queries: list(regionQuery, MAX_LOADED_RANGES + 1) },
+    { reply: list(optional(queryResult), MAX_LOADED_RANGES + 1), error: regionError },
+  ),
+  /** Asks the placement driver. The reply is 0 if that does not know. */
+  'get-watermark': request({}, { reply: count, error: regionError }),
 }
 export type LinkProtocol = typeof linkProtocol
 

@@ -266,6 +266,10 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_backup_failures_total: 'Scheduled backups that failed.',
   plasma_batch_bytes: 'Size of a synced write batch in bytes.',
   plasma_batch_seconds: 'Time until a write batch is durable.',
+  plasma_actor_backlog:
+    'Actors that wait for a place for an effect. With an empty effect: those whose timers or tasks are overdue.',
+  plasma_actor_backlog_age_seconds: 'For how long the oldest of those has waited.',
+  plasma_workflow_parked_runs: 'Runs that are parked.',
   plasma_actor_active: 'Durable actors in memory.',
   plasma_actor_handler_seconds: 'Run time of a handler or timer of a durable actor.',
   plasma_actor_effect_seconds: 'Duration of an attempt of an effect.',
@@ -341,6 +345,8 @@ export const HELP: Readonly<Record<string, string>> = {
     'How far the GC safe point trails the oracle. It exceeds the GC life time while a service, a lock or an unreported region holds it back.',
   plasma_placement_safe_point_silent:
     'Regions whose oldest lock is unknown. They block the GC safe point.',
+  plasma_placement_watermark_age_seconds:
+    'The age of the watermark below which the cursors of durable actors are collected. plasma status names what holds it back.',
   plasma_placement_moves: 'Replica moves in progress. Reported by the placement driver leader.',
   plasma_placement_moves_total: 'Replica moves started, by rule.',
   plasma_leader_changes_total: 'Leader changes seen by this node, by Raft group.',

@@ -1,8 +1,14 @@
-/** Checks a deployment before the switch: reads the actors' rows, and has this node's staged code try them. */
+/**
+ * Checks a deployment before the switch: reads the actors' rows, and has this node's staged code try them.
+ * One that has little time takes a workflow's unfinished runs before its other actors.
+ */
 
 import { deployerActor } from '../../actors/deployer/protocol.ts'
+import { must } from '../../base/assert.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
 import {
   addFinding,
   type CheckInput,
@@ -12,10 +18,11 @@ import {
   MAX_FINDINGS,
   type RowPage,
 } from '../../core/durable/findings.ts'
-import { afterGroup, afterType, listRange, parseRow } from '../../core/durable/keys.ts'
+import { afterActor, afterGroup, afterType, listRange, parseRow } from '../../core/durable/keys.ts'
 import { MAX_RUNS } from '../../core/durable/limits.ts'
-import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import { ACTORS_NAMESPACE_ID, splitKeyOf } from '../../core/durable/namespace.ts'
 import type { RowRange, RowScan } from '../../core/durable/row-cache.ts'
+import { packRows, unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import { failure, type Outcome, type ProblemReason, success } from '../../core/iam/outcome.ts'
 import type { CheckReport } from '../../rpc/proto/plasma/v1/deploy.ts'
@@ -26,11 +33,14 @@ import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { LinkAwareCaller } from '../link-aware-caller.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
+import { isWorkflow, unfinishedRuns } from './unfinished-runs.ts'
 
 export interface CheckOptions {
   /** The bundle that the nodes have loaded. */
   readonly hash: string
   readonly kinds: readonly string[]
+  /** Those of the code that runs now. */
+  readonly current: readonly KindManifest[]
   /** Those that are asked for missing secrets. */
   readonly nodes: readonly NodeName[]
   readonly isQuick: boolean
@@ -53,8 +63,24 @@ const MAX_RANGES = 16
 /** A missed scan reads this many further rows, and twice as many in each run. */
 const READ_AHEAD_ROWS = 16
 const MAX_CONTEXT_BYTES = 12 * 1024 * 1024
+/** Chosen actors are read so many at a time, each with up to so many rows, until a page has this size. */
+const CHOSEN = { actors: 16, rows: 256, bytes: 1024 * 1024 }
 const CHECKED_TYPES = ['record', 'overflow', 'row', 'task']
 const REPLACED = 'another deployment ran at the same time; check the history'
+
+interface Range extends RowRange {
+  /** Only these actors, which are sorted. */
+  readonly only?: readonly KeyText[] | undefined
+}
+
+/** What is left of one kind. */
+interface Work {
+  /** They take turns. */
+  readonly ranges: Range[]
+  /** Its unfinished runs, until those are all among the ranges. */
+  runs: ReturnType<typeof unfinishedRuns> | undefined
+  mayHaveRuns: boolean
+}
 
 class Refusal extends Error {
   readonly reason: ProblemReason
@@ -80,8 +106,10 @@ class Check {
   readonly #clients: Clients
   readonly #caller: LinkAwareCaller
   readonly #untilMs: number
-  /** What is left of each kind. The kinds take turns, and so do the ranges of one. */
-  readonly #ranges = new Map<string, RowRange[]>()
+  /** The kinds take turns. */
+  readonly #work = new Map<string, Work>()
+  /** The runs that were taken first. The time limit bounds their number. */
+  readonly #taken = new Set<KeyText>()
   readonly #findings: Finding[] = []
   readonly #counts = { actors: 0, rows: 0 }
   #reportMs = 0
@@ -103,11 +131,12 @@ class Check {
     for (const output of await this.#askNodes()) if (output) this.#add(output)
     const missingSecrets = this.#findings.length
     const kinds = (await this.#hasActors()) ? this.#options.kinds : []
-    for (const kind of kinds) this.#ranges.set(kind, [listRange(kind, '')])
-    while (this.#ranges.size > 0 && this.#mayContinue) {
-      for (const [kind, ranges] of this.#ranges) {
-        if (this.#mayContinue) await this.#takeTurn(kind, ranges)
-        if (ranges.length === 0) this.#ranges.delete(kind)
+    for (const kind of kinds) this.#work.set(kind, this.#workOf(kind))
+    while (this.#work.size > 0 && this.#mayContinue) {
+      for (const [kind, work] of this.#work) {
+        if (work.ranges.length === 0) await this.#refill(kind, work)
+        if (this.#mayContinue) await this.#takeTurn(kind, work.ranges)
+        if (work.ranges.length === 0 && work.runs === undefined) this.#work.delete(kind)
       }
     }
     this.#report()
@@ -123,28 +152,52 @@ class Check {
     return !!listed && unwrap(listed).some(({ namespace }) => namespace.id === ACTORS_NAMESPACE_ID)
   }
 
-  async #takeTurn(kind: string, ranges: RowRange[]): Promise<void> {
-    const { from, to } = ranges.shift() as RowRange
-    const next = await this.#checkPage(kind, { from, to })
+  #workOf(kind: string): Work {
+    const { current, isQuick } = this.#options
+    const workflow = current.find((each) => each.kind === kind && isWorkflow(each))
+    const runs = workflow && isQuick ? unfinishedRuns(this.#deps, workflow) : undefined
+    return { ranges: runs ? [] : [listRange(kind, '')], runs, mayHaveRuns: workflow !== undefined }
+  }
+
+  async #refill(kind: string, work: Work): Promise<void> {
+    const page = await must(work.runs, 'a kind without ranges has runs').next()
+    const all = listRange(kind, '')
+    if (page.done) {
+      work.runs = undefined
+      work.mayHaveRuns = !page.value
+      work.ranges.push(all)
+      return
+    }
+    // A run may have been parked or resumed between two pages.
+    const only = page.value.filter((row) => !this.#taken.has(row))
+    for (const row of only) this.#taken.add(row)
+    work.ranges.push({ ...all, only })
+  }
+
+  async #takeTurn(kind: string, ranges: Range[]): Promise<void> {
+    const { from, to, only } = ranges.shift() as Range
+    const next = await this.#checkPage(kind, { from, to, only })
     // An actor that fills a page must not keep the check from the data behind it.
     const isSameActor = next.startsWith(`${from.split('\0', 1)[0]}\0`)
     const isSplit = isSameActor && ranges.length < MAX_RANGES && afterGroup(next) < to
     const end = isSplit ? afterGroup(next) : to
-    if (isSplit) ranges.push({ from: end, to })
+    if (isSplit) ranges.push({ from: end, to, only })
     const isNeeded = !next.includes('\0') || CHECKED_TYPES.includes(parseRow(keyBytes(next)).type)
-    const rest = { from: isNeeded ? next : afterType(next), to: end }
+    const rest = { from: isNeeded ? next : afterType(next), to: end, only }
     if (rest.from < rest.to) ranges.push(rest)
   }
 
   /** Checks the first rows of a range, and returns the key at which to continue. All reads are one snapshot. */
-  async #checkPage(kind: string, range: RowRange): Promise<KeyText> {
+  async #checkPage(kind: string, range: Range): Promise<KeyText> {
     const readTs = await this.#read<Timestamp>((backoff, done) =>
       this.#clients.timestamps.next(backoff, done),
     )
     const scan = (range: RowRange, limit: number, reverse = false) =>
       this.#scan({ ...range, limit: Math.min(limit, PAGE_ROWS), reverse }, readTs)
     const [actor = '', rest] = range.from.split('\0', 2)
-    const page = await scan(range, PAGE_ROWS)
+    const page = range.only
+      ? await scanChosen(range, range.only, scan)
+      : this.#withoutTaken(await scan(range, PAGE_ROWS))
     const context = rest === undefined ? [] : [await scan({ from: actor, to: `${actor}\0` }, 1)]
     const missCounts = new Map<string, number>()
     for (let runs = 1, ahead = 2 * READ_AHEAD_ROWS; this.#mayContinue; runs++, ahead *= 2) {
@@ -169,6 +222,13 @@ class Check {
         throw new Refusal('invalid', `the check of ${kind} reads too much of ${nameOf(page)}`)
     }
     return range.from
+  }
+
+  #withoutTaken(page: RowPage): RowPage {
+    if (this.#taken.size === 0) return page
+    const rows = unpackRows({ count: 0, parts: [page.rows] })
+    const others = rows.filter(({ key }) => !this.#taken.has(keyText(splitKeyOf(key))))
+    return { ...page, rows: Buffer.concat(packRows(others).parts) }
   }
 
   async #scan({ from, to, limit, reverse }: RowScan, readTs: Timestamp): Promise<RowPage> {
@@ -231,9 +291,42 @@ class Check {
 
   #report(): void {
     this.#reportMs = this.#deps.external.nowMs() + PROGRESS_MS
-    const unfinishedKinds = [...this.#ranges.keys()]
-    this.#options.onProgress({ ...this.#counts, unfinishedKinds, findings: [...this.#findings] })
+    const unfinishedKinds = [...this.#work.keys()]
+    const unfinishedWorkflows = unfinishedKinds.filter((kind) => this.#work.get(kind)?.mayHaveRuns)
+    this.#options.onProgress({
+      ...this.#counts,
+      unfinishedKinds,
+      unfinishedWorkflows,
+      findings: [...this.#findings],
+    })
   }
+}
+
+/** A page that has only the rows of these actors, as if nothing were between them. */
+async function scanChosen(
+  { from, to }: RowRange,
+  actors: readonly KeyText[],
+  scan: (range: RowRange, limit: number) => Promise<RowPage>,
+): Promise<RowPage> {
+  const ranges = actors
+    .filter((row) => afterActor(row) > from && row < to)
+    .map((row) => ({
+      from: row < from ? from : row,
+      to: afterActor(row) < to ? afterActor(row) : to,
+    }))
+  const pages = await Promise.all(
+    ranges.slice(0, CHOSEN.actors).map((each) => scan(each, CHOSEN.rows)),
+  )
+  const parts: Bytes[] = []
+  let [end, bytes] = [to, 0]
+  for (const [index, page] of pages.entries()) {
+    const isWhole = page.to === ranges[index]?.to
+    parts.push(page.rows)
+    bytes += page.rows.length
+    end = isWhole ? (ranges[index + 1]?.from ?? to) : page.to
+    if (!isWhole || bytes >= CHOSEN.bytes) break
+  }
+  return { from, to: end, rows: Buffer.concat(parts) }
 }
 
 /** The kind and key of a page's first actor. */

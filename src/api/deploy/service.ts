@@ -177,9 +177,12 @@ async function loadAndCommit(
   const planned = addDeployment(before, { ...next, kinds, author: '', atMs: 0 })
   if (!planned.ok) return planned
   if (check !== 'skip') {
+    const current = await deps.store.manifest(0)
+    if (!current.ok) return current
     const checked = await checkDeployment(deps.membership, {
       hash: next.hash,
       kinds: kinds.map(({ kind }) => kind),
+      current: current.value?.kinds ?? [],
       nodes: clusterVersion >= VERSION_0_3 ? [...reports.keys()].sort() : [deps.membership.node],
       isQuick: check !== 'all' && check !== 'only',
       isCancelled: () => call.isClosed,

@@ -5,7 +5,8 @@ import type { ActorIam, ClientIdentity } from '../../core/durable/types.ts'
 import type { CallTrace } from '../../rpc/grpc/service.ts'
 import type { UserAccount } from '../access/gate.ts'
 import type { Attachment } from './attachments.ts'
-import type { DurableRouter, KeyFilter } from './router.ts'
+import type { KeyFilter } from './list.ts'
+import type { DurableRouter } from './router.ts'
 
 /** The service's way to the actors: a `DurableRouter`, or the simulator's model. */
 export interface ActorRouter

@@ -4,7 +4,7 @@ import type { ActorIam } from '../../core/durable/types.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import type { Authorizer } from '../access/gate.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
-import type { KeyFilter } from './router.ts'
+import type { KeyFilter } from './list.ts'
 import { readAccess } from './rules.ts'
 
 export class ProjectAccess {

@@ -3,7 +3,7 @@
  * deadline. Like FlareDB's router, it belongs to one shard, holds only caches, and never throws.
  */
 
-import { keyBytes, keyText } from '../../base/bytes.ts'
+import { keyBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { parseStrictJson } from '../../base/json.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
@@ -16,33 +16,22 @@ import {
   roleOf,
 } from '../../core/durable/iam.ts'
 import type { IndexIds, SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
-import {
-  actorOfRow,
-  actorRow,
-  afterActor,
-  checkActorKey,
-  checkKind,
-  listRange,
-  parseRow,
-} from '../../core/durable/keys.ts'
+import { actorRow } from '../../core/durable/keys.ts'
 import { checkOldSize, UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
-import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
+import { actorRecord, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
 import { HISTORY } from '../../core/durable/reserved-names.ts'
 import { type RegionEntries, Search } from '../../core/durable/search.ts'
 import type {
   ActorId,
-  ActorOutcome,
   ActorPage,
   ActorSnapshot,
   CallAnswer,
   ClientIdentity,
   EventPage,
   InspectRequest,
-  ListOptions,
 } from '../../core/durable/types.ts'
-import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
@@ -57,6 +46,8 @@ import type { EventRange } from './event-reader.ts'
 import { EventReader } from './event-reader.ts'
 import { checkExport, ExportReader, type ExportRequest } from './export-reader.ts'
 import { IndexReader } from './index-reader.ts'
+import type { KeyFilter, ListRequest } from './list.ts'
+import { checkList, listKeys, STALE_POLICY } from './list.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type CallDeps, PendingCall } from './pending-call.ts'
@@ -75,13 +66,6 @@ export interface DurableRouterOptions {
   readonly isBefore0_4?: (() => boolean) | undefined
 }
 
-/** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
-export type KeyFilter = (key: string) => boolean | undefined
-
-export interface ListRequest extends ListOptions {
-  readonly filter?: KeyFilter | undefined
-}
-
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
@@ -93,7 +77,6 @@ interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading' | 'i
 
 const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
 const NO_WAITS = `no call waits ${UNTIL_FINALIZED}`
-const STALE_POLICY = problem('unavailable', "this node's copy of the policy is stale")
 const TOO_MANY_HIDDEN = problem(
   'unavailable',
   'the search has met too many actors that you may not read; narrow it',
@@ -102,8 +85,6 @@ const building = ({ kind, index }: SearchRequest) =>
   errorOutcome('unavailable', `the index ${index} of ${kind} is being built; search again later`)
 const BUILDING_RETRY_MS = 100
 const OLD_POLL_MS = 250
-const PAGE_ROWS = 1000
-const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
 
 export class DurableRouter {
   readonly #clients: Clients
@@ -316,39 +297,10 @@ export class DurableRouter {
     else done(problem('not-found', `there is no actor kind ${kind}`))
   }
 
-  /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */
   list(kind: string, request: ListRequest, done: Done<ActorPage>): void {
-    const { prefix = '', after } = request
-    const error =
-      checkKind(kind) ??
-      (prefix === '' ? undefined : checkActorKey(prefix)) ??
-      (after === undefined ? undefined : checkActorKey(after))
-    this.#begin(error, done, (backoff) => {
-      const range = listRange(kind, prefix, after)
-      const scan = (from: string): void => {
-        if (from >= range.to) {
-          done({ ok: true, value: { keys: [], more: false } })
-          return
-        }
-        this.#reader(backoff).scan(
-          { from: keyBytes(from), to: keyBytes(range.to), ...SCAN },
-          andThen(failWith(done), ({ rows, next }) => {
-            const keys = this.#keysIn(kind, unpackRows(rows), request)
-            if (!keys.ok || keys.value.length > 0 || next === undefined) {
-              done(
-                keys.ok
-                  ? { ok: true, value: { keys: keys.value, more: next !== undefined } }
-                  : keys,
-              )
-              return
-            }
-            // An actor can have very many rows, and a region as many index entries.
-            const [owner = '', rest] = keyText(next).split('\0')
-            scan(rest === undefined ? owner : afterActor(owner))
-          }),
-        )
-      }
-      scan(range.from)
+    this.#begin(checkList(kind, request), done, (backoff) => {
+      const source = { reader: this.#reader(backoff), backoff, access: this.#kinds.get(kind) }
+      listKeys(source, kind, request, done)
     })
   }
 
@@ -395,27 +347,6 @@ export class DurableRouter {
       reader.read(andThen(restart, onEntries))
     }
     this.#clients.timestamps.next(backoff, andThen(restart, onTimestamp))
-  }
-
-  #keysIn(
-    kind: string,
-    rows: ReturnType<typeof unpackRows>,
-    { filter = () => true, withDeadLetters }: ListRequest,
-  ): ActorOutcome<string[]> {
-    const keys: string[] = []
-    for (const { key: rowKey, value } of rows) {
-      const row = parseRow(rowKey)
-      if (row.type !== 'record') continue
-      const record = actorRecord.decode(value)
-      if (withDeadLetters ? record.deadLetters === 0 : !exists(record)) continue
-      const rejection = checkStoredIam(kind, this.#kinds.get(kind), record)
-      if (rejection !== undefined) return { ok: false, problem: rejection }
-      const { key } = actorOfRow(row.actor)
-      const isShown = filter(key)
-      if (isShown === undefined) return STALE_POLICY
-      if (isShown) keys.push(key)
-    }
-    return { ok: true, value: keys }
   }
 
   #checkRead(actor: ActorId): string | undefined {

@@ -41,10 +41,10 @@ import { ActorCallTrace } from './call-trace.ts'
 import { ClientAttachment } from './client-attachment.ts'
 import { outcomeFor } from './concealment.ts'
 import type { ActorRouter, Answer, Attached, Origin, Sink } from './contracts.ts'
+import type { KeyFilter } from './list.ts'
 import { problem } from './outcome.ts'
 import type { ProjectAccess } from './project-access.ts'
 import type { ClientCall } from './requests.ts'
-import type { KeyFilter } from './router.ts'
 import type { Sessions } from './session-signer.ts'
 import { SharedSession } from './shared-session.ts'
 import { problemOf } from './status.ts'
@@ -281,16 +281,21 @@ export class ActorService {
 
   #list({ kind, ...options }: Requests['list'], origin: Origin, done: Answer<ActorPage>): void {
     const { kinds, projects } = this.#options
-    const { prefix = '', after, withDeadLetters } = options
+    const { prefix = '', after, from, withDeadLetters } = options
     const hasIam = kinds().get(kind)?.iam !== undefined
     const filter = hasIam ? this.#filterFor(kind, origin) : undefined
-    this.#router(origin, done)?.list(kind, { prefix, after, withDeadLetters, filter }, (page) => {
-      // The actors of a deleted project can still be listed.
-      const isEmpty = page.ok && page.value.keys.length === 0 && after === undefined
-      if (!(projects && hasIam && isEmpty)) return done(page)
-      const missing = { ok: false, problem: missingProject(prefix) } as const
-      void projects.lacksProject(prefix).then((isMissing) => done(isMissing ? missing : page))
-    })
+    this.#router(origin, done)?.list(
+      kind,
+      { prefix, after, from, withDeadLetters, filter },
+      (page) => {
+        // The actors of a deleted project can still be listed.
+        const isEmpty =
+          page.ok && page.value.keys.length === 0 && !page.value.more && !(after ?? from)
+        if (!(projects && hasIam && isEmpty)) return done(page)
+        const missing = { ok: false, problem: missingProject(prefix) } as const
+        void projects.lacksProject(prefix).then((isMissing) => done(isMissing ? missing : page))
+      },
+    )
   }
 
   #listKinds(): LoadedKind[] {

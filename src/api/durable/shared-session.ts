@@ -4,6 +4,7 @@
  */
 
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
+import { SESSION_MS } from '../../core/durable/limits.ts'
 import type { ActorOutcome, CallAnswer } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import { type Done, problem } from './outcome.ts'
@@ -29,6 +30,7 @@ export interface SessionRouter extends Pick<DurableRouter, 'timeoutMs' | 'openSe
 export class SharedSession {
   readonly #sequencer = new Sequencer()
   #session: Promise<ActorOutcome<Timestamp>> | undefined
+  #sinceMs = 0
   #waitingBytes = 0
   readonly #bytesByActor = new Map<string, number>()
   readonly #nowMs: () => number
@@ -69,7 +71,10 @@ export class SharedSession {
     { sequence, ackedBelow }: CallNumber,
     deadlineMs: number,
   ): Promise<ActorOutcome<CallAnswer>> {
-    this.#session ??= new Promise((resolve) => router.openSession(resolve))
+    if (this.#session === undefined || this.#nowMs() - this.#sinceMs > SESSION_MS) {
+      this.#session = new Promise((resolve) => router.openSession(resolve))
+      this.#sinceMs = this.#nowMs()
+    }
     const opening = this.#session
     const opened = await opening
     const outcome = opened.ok

@@ -84,7 +84,7 @@ export class Subscription {
           : ({ ok: true, value: known } as const)
       if (!start.ok || start.value <= record.lastEvent) return start
       const last = `the actor's last event is ${record.lastEvent}, not ${start.value}`
-      return fellBehind(`${last}, as after a restore or a forced recovery`)
+      return fellBehind(`${last}, as after a deletion, a restore or a forced recovery`)
     }
     const done = this.#afterRead((position: number) => {
       this.#position = position

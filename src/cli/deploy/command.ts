@@ -116,6 +116,11 @@ function printCheck(out: Output, check: CheckReport): void {
   const rest = check.unfinishedKinds.join(', ')
   if (rest === '') out.print(`checked all ${countsOf(check)}`)
   else out.print(`checked ${countsOf(check)}, but not all of ${rest}; use --check all`)
+  const workflows = check.unfinishedWorkflows.join(', ')
+  if (workflows !== '')
+    printNotice(
+      `warning: the check has not seen all unfinished runs of ${workflows}; those that do not fit the new code are parked`,
+    )
 }
 
 const kindsOf = ({ kinds }: Deployment): string =>

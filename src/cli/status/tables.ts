@@ -81,11 +81,22 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
   const isImporting = statuses.some(({ report }) => report && chainfireOf(report)?.isImporting)
   if (isImporting) warnings.push(colors.yellow(IMPORTING))
+  warnings.push(...collectionLines(statuses))
   return [formatTable(columns, rows), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
 }
 
 const IMPORTING =
   ' Chainfire rejects writes until "plasma import" ends with --cutover or --abort; see docs/guides/migration.md'
+
+function collectionLines(statuses: readonly NodeStatus[]): string[] {
+  const shards = statuses.flatMap(({ report }) => report?.shards ?? [])
+  return shards
+    .flatMap(({ stalledCollection }) => stalledCollection ?? [])
+    .map(({ ageSeconds, reason }) => {
+      const hours = Math.floor(ageSeconds / 3600)
+      return colors.yellow(` the collection of actors' remains is ${hours} h behind, at ${reason}`)
+    })
+}
 
 const ALARM_EFFECTS = {
   NOSPACE: 'Chainfire has reached limits.quotaBytes and rejects puts',

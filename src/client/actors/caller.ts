@@ -2,6 +2,7 @@
 
 import { must } from '../../base/assert.ts'
 import { Sequencer } from '../../base/sequencer.ts'
+import { SESSION_MS } from '../../core/durable/limits.ts'
 import type { CallRequest } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import type { OpenCall } from './call-line.ts'
@@ -55,8 +56,6 @@ interface Sending extends Delivery {
   expiries: number
 }
 
-/** A deleted actor forgets an old session. If it said so and that reply were lost, the call would stay undetermined. */
-const MAX_SESSION_MS = 600_000
 /** The actors for which the client remembers a call that it has given up, besides those with open calls. */
 const MAX_IDLE_LINES = 10_000
 
@@ -228,9 +227,7 @@ export class Caller {
 
   #currentSession(): string | undefined {
     const session = this.#session
-    return session && this.#clock.nowMs() - session.sinceMs <= MAX_SESSION_MS
-      ? session.id
-      : undefined
+    return session && this.#clock.nowMs() - session.sinceMs <= SESSION_MS ? session.id : undefined
   }
 
   /** Concurrent calls share one request. */

@@ -145,10 +145,12 @@ export class ActorClient {
     options: ListOptions = {},
   ): AsyncGenerator<string, void, void> {
     const prefix = checkKey(options.prefix ?? '')
-    for (let { after } = options, more = true; more; ) {
-      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, after })
+    for (let { after } = options, from = '', more = true; more; ) {
+      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, after, from })
       yield* page.keys
+      // A node before 0.4 knows no `from`.
       after = page.keys.at(-1) ?? after
+      from = page.next ?? from
       more = page.more
     }
   }

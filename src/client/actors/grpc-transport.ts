@@ -64,8 +64,8 @@ export class GrpcTransport implements ActorTransport {
       const { actor } = await this.#unary(methods.inspect, { kind, key, rows }, ms)
       return ok(actor && snapshotOf(actor))
     },
-    list: async ({ kind, prefix = '', after, withDeadLetters = false }, ms) =>
-      ok(await this.#unary(methods.list, { kind, prefix, after, withDeadLetters }, ms)),
+    list: async ({ kind, prefix = '', after, from, withDeadLetters = false }, ms) =>
+      ok(await this.#unary(methods.list, { kind, prefix, after, from, withDeadLetters }, ms)),
     search: async (request, ms) => ok(await this.#unary(methods.search, request, ms)),
     listKinds: async (_, ms) => {
       const { kinds } = await this.#unary(methods.listKinds, {}, ms)

@@ -1,17 +1,20 @@
 /**
  * The changes of one commit. It also maintains the wake-up index: an actor with work to do has an entry
  * there that is due no later than that work. An entry may be early or unnecessary, so most commits leave it alone.
- * It does the same for the presence index, which has the actors with connections or waits, and for the kinds' indexes.
+ * It does the same for the presence index, which has the actors with connections or waits, for the backlog, and for the kinds' indexes.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import type { Broadcast } from './attachments.ts'
+import type { Floors } from './floors.ts'
+import { isEmpty } from './floors.ts'
 import { hasDroppedEntries } from './history.ts'
 import { type EntryRows, entriesPrefix, writeEntries } from './indexes.ts'
 import { presenceRow, wakeRow } from './keys.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
+import { BLOCKED, backlogRows } from './tasks.ts'
 import { isAttended } from './waits.ts'
 
 /** With the largest changes of one more handler, a commit stays below FlareDB's limit for it. */
@@ -51,6 +54,8 @@ export class Batch {
   readonly before = new Map<LoadedActor, ActorRecord>()
   /** For the rows whose keys do not tell when they expire. */
   readonly ttlsMs = new Map<KeyText, number>()
+  /** The region's, once it is committed. Without them it deletes no record. */
+  floors: Floors | undefined
   readonly #start: KeyText
   readonly #entryRows: EntryRows
   readonly #writes: RowWrites = new Map()
@@ -58,8 +63,9 @@ export class Batch {
   readonly #woken = new Map<LoadedActor, boolean>()
   #bytes = 0
 
-  /** Both are those of the region. */
-  constructor(start: KeyText, entryRows?: EntryRows) {
+  /** All are those of the region. */
+  constructor(start: KeyText, entryRows?: EntryRows, floors?: Floors) {
+    this.floors = floors
     this.#entryRows = entryRows ?? { prefix: entriesPrefix(start, 0), storesRemovals: false }
     this.#start = start
   }
@@ -80,9 +86,17 @@ export class Batch {
     if (!this.before.has(actor)) this.before.set(actor, actor.record)
     if (isAttended(record) !== isAttended(actor.record))
       this.write(presenceRow(this.#start, actor.row), isAttended(record) ? EMPTY : undefined)
+    if (record.queues !== actor.record.queues) this.#updateBacklog(actor, record)
     if (record.indexed !== actor.record.indexed)
       writeEntries(this.#entryRows, actor.row, [actor.record.indexed, record.indexed], this.write)
     actor.record = record
+  }
+
+  #updateBacklog({ row, record }: LoadedActor, next: ActorRecord): void {
+    const before = backlogRows(this.#start, row, record)
+    const after = backlogRows(this.#start, row, next)
+    for (const entry of before) if (!after.includes(entry)) this.write(entry, undefined)
+    for (const entry of after) if (!before.includes(entry)) this.write(entry, EMPTY)
   }
 
   /** For an index that is being built, which may lack the entries that have not changed. */
@@ -127,9 +141,16 @@ export class Batch {
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
-      this.#writes.set(actor.row, encode(actor.record))
+      if (this.floors !== undefined && isEmpty(actor.record)) this.#remove(actor, this.floors)
+      else this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes
+  }
+
+  #remove(actor: LoadedActor, floors: Floors): void {
+    this.floors = floors.covering(actor.record)
+    this.#writes.set(actor.row, undefined)
+    actor.record = this.floors.absent
   }
 
   #index(actor: LoadedActor, wakeMs: number): void {
@@ -159,7 +180,8 @@ function nextWakeMs(
   for (const { dueMs } of record.timers) {
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
-  for (const queue of record.queues) wakeMs = Math.min(wakeMs, queue.wakeMs)
+  for (const queue of record.queues)
+    if (queue.wakeMs !== BLOCKED) wakeMs = Math.min(wakeMs, queue.wakeMs)
   return Math.min(wakeMs, expiryMsOf(record))
 }
 

@@ -1,9 +1,17 @@
 /** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
 
-import { VERSION_0_3 } from '../../base/versions.ts'
+import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
-import { findQueue, readTask, replaceTask, setQueue, type TaskRows } from './tasks.ts'
+import {
+  BLOCKED,
+  findQueue,
+  readTask,
+  replaceTask,
+  setQueue,
+  type TaskRows,
+  waitUntilMs,
+} from './tasks.ts'
 import type { ActorId } from './types.ts'
 
 /** Leases end at multiples of this part of their duration, so that one commit finds many that have ended. */
@@ -42,6 +50,19 @@ export function leased(task: Task, environment: EffectEnvironment): Task {
   return { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
 }
 
+/** The host resumes the queue when a place is free. Before cluster version 23, a new host finds it only by its wake-ups. */
+export function block(
+  record: ActorRecord,
+  queue: string,
+  sinceMs: number,
+  environment: EffectEnvironment,
+): ActorRecord {
+  const hasBacklog = environment.hasClusterVersion(VERSION_0_4)
+  return setQueue(record, queue, {
+    wakeMs: hasBacklog ? BLOCKED : waitUntilMs(sinceMs, environment),
+  })
+}
+
 /** Claims the effects that a handler has just created, or else queues them. */
 export function startEffects(
   before: ActorRecord,
@@ -49,7 +70,7 @@ export function startEffects(
   ids: readonly number[],
   environment: EffectEnvironment,
 ): ActorRecord {
-  const { rows, nowMs, limits } = environment
+  const { rows, nowMs } = environment
   let record = before
   for (const id of ids) {
     const task = readTask(rows, id)
@@ -64,9 +85,7 @@ export function startEffects(
       task,
       claim === 'claimed' ? attempt : { ...task, dueMs: nowMs },
     )
-    // It is resumed when a place is free, so a wake-up now would only cost a commit.
-    if (claim === 'blocked')
-      record = setQueue(record, task.handler, { wakeMs: nowMs + limits.retryMs })
+    if (claim === 'blocked') record = block(record, task.handler, nowMs, environment)
   }
   return record
 }

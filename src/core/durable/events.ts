@@ -1,5 +1,5 @@
 /**
- * The numbers of an actor's events. They are consecutive, except that they jump after a restore or a forced recovery.
+ * The numbers of an actor's events. They are consecutive, except that they jump after a restore, a forced recovery, or the collection of a record.
  * The lost events had numbers too, and a subscriber that has one of those must not continue in another history.
  */
 
@@ -15,14 +15,16 @@ import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './
 const JUMP = ''
 
 /** Every lost event has a number up to this one. `recoveredMs` is that of the region. */
-const floorOf = (recoveredMs = 0): number => recoveredMs * SEQUENCES_PER_MS
+const floorOf = ({ eventFloor = 0 }: ActorRecord, recoveredMs = 0): number =>
+  Math.max(eventFloor, recoveredMs * SEQUENCES_PER_MS)
 
 /** The number of the last event, once `count` more are emitted. */
 export const lastEventAfter = (
-  { lastEvent }: ActorRecord,
+  record: ActorRecord,
   count: number,
   recoveredMs: number | undefined,
-): number => (count === 0 ? lastEvent : Math.max(lastEvent, floorOf(recoveredMs)) + count)
+): number =>
+  count === 0 ? record.lastEvent : Math.max(record.lastEvent, floorOf(record, recoveredMs)) + count
 
 interface EventEnvironment {
   readonly limits: DurableLimits
@@ -39,7 +41,7 @@ export function writeEvents(
 ): number {
   if (events.length === 0) return record.lastEvent
   const { actor } = environment.rows
-  const floor = floorOf(environment.recoveredMs)
+  const floor = floorOf(record, environment.recoveredMs)
   let lastEvent = Math.max(record.lastEvent, floor)
   if (lastEvent > record.lastEvent) {
     const jump = eventRecord.encode({ name: JUMP, data: `${lastEvent}` })
@@ -68,10 +70,12 @@ export const fellBehind = (reason: string): { ok: false; problem: ActorProblem }
 
 /** Where a subscription begins. It gets no event from before the actor's last deletion. */
 export function firstPosition(
-  { lastEvent, formerLife }: ActorRecord,
+  { lastEvent, eventFloor = 0, formerLife }: ActorRecord,
   { after = lastEvent, isResumed }: Pick<SubscribeRequest, 'after' | 'isResumed'>,
 ): ActorOutcome<number> {
   const first = formerLife?.lastEvent ?? 0
+  if (after > 0 && after < eventFloor)
+    return fellBehind('the actor was deleted, and its events with it')
   if (first === 0 || after >= first) return { ok: true, value: after }
   if (after === 0 && !isResumed) return { ok: true, value: first }
   return fellBehind(`the actor was deleted, and its events up to ${first} with it`)

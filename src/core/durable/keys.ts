@@ -15,6 +15,7 @@
  *     kind/key \0 r id key           a row of one of the actor's collections
  *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
+ *     start \0 b kind/queue \0 since kind/key   an entry of that region's backlog: an actor whose effects wait for a place
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 i                     the kinds' indexes that are complete in that region
  *     start \0 j                     those that it shares with the other part of a recent split
@@ -134,6 +135,9 @@ export function collectionRange(actor: KeyText, id: number) {
   return { from, to: `${from}\xff` }
 }
 
+/** An actor's queues, collections, sessions and tasks. */
+export const workRange = (actor: KeyText) => ({ from: `${actor}\0q`, to: `${actor}\0u` })
+
 /** The lowest key above an actor's rows of the same type as this one, which is not its record. */
 export function afterType(row: KeyText): KeyText {
   const tag = row.indexOf('\0') + 1
@@ -160,6 +164,26 @@ export const presenceRow = (start: KeyText, actor: KeyText): KeyText => `${start
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
   `${start}\0w${hex(dueMs)}${actor}`
 
+/** A *line* is the kind and the name of a queue of effects. */
+export const lineOf = (actor: KeyText, queue: string): string =>
+  actor.slice(0, actor.indexOf('/') + 1) + queue
+
+export const backlogRange = (start: KeyText) => ({ from: `${start}\0b`, to: `${start}\0c` })
+
+export function lineRange(start: KeyText, line: string) {
+  const prefix = backlogRange(start).from + line
+  return { from: `${prefix}\0`, to: `${prefix}\x01` }
+}
+
+export const backlogRow = (start: KeyText, actor: KeyText, queue: string, sinceMs: number) =>
+  lineRange(start, lineOf(actor, queue)).from + hex(sinceMs) + actor
+
+export function parseBacklogRow(row: KeyText) {
+  const [start = '', line = '', rest = ''] = row.split('\0')
+  const sinceMs = Number.parseInt(rest.slice(0, NUMBER_DIGITS), 16)
+  return { start, line: line.slice(1), sinceMs, actor: rest.slice(NUMBER_DIGITS) }
+}
+
 export const wakeRange = (start: KeyText) => ({ from: wakeRow(start, 0, ''), to: `${start}\0x` })
 
 export function actorOfRow(row: KeyText): ActorId {
@@ -171,7 +195,7 @@ export function actorOfRow(row: KeyText): ActorId {
 export type ParsedRow =
   | { readonly type: 'record' | (typeof TYPES)[keyof typeof TYPES]; readonly actor: KeyText }
   | { readonly type: 'header' | 'built' | 'split' | 'entry'; readonly start: KeyText }
-  | { readonly type: 'presence'; readonly start: KeyText; readonly actor: KeyText }
+  | { readonly type: 'presence' | 'backlog'; readonly start: KeyText; readonly actor: KeyText }
   | {
       readonly type: 'wake'
       readonly start: KeyText
@@ -190,6 +214,7 @@ export function parseRow(key: Bytes): ParsedRow {
   if (row[end + 1] === 'i') return { type: 'built', start }
   if (row[end + 1] === 'j') return { type: 'split', start }
   if (row[end + 1] === 'x') return { type: 'entry', start }
+  if (row[end + 1] === 'b') return { type: 'backlog', start, actor: parseBacklogRow(row).actor }
   if (row[end + 1] === 'p') return { type: 'presence', start, actor: row.slice(end + 2) }
   return {
     type: 'wake',

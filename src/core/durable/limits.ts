@@ -69,6 +69,8 @@ export const MAX_WAIT_LENGTH = 24
 /** How often a handler is run in order to find out which rows it needs. */
 export const MAX_RUNS = 256
 
+/** A client replaces its session after this long, well before an actor without a record refuses it. */
+export const SESSION_MS = 5 * 60 * 1000
 /** Results that an actor keeps for retries: of one session, and of all. */
 export const MAX_SESSION_RESULTS = 256
 export const MAX_RESULTS = 2048
@@ -110,6 +112,8 @@ export interface DurableLimits {
   readonly keepsHistory: boolean
   /** A session that has left the record, or whose actor is deleted, is kept for at least this long. */
   readonly resultsMs: number
+  /** The interval of a region's collection, and for how long a record must be unchanged before that deletes it. */
+  readonly collectMs: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
   /** The overflow rows of one actor. */
@@ -151,6 +155,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   inlineSessionBytes: 48,
   keepsHistory: false,
   resultsMs: 10 * 60 * 1000,
+  collectMs: 6 * 60 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,
   taskBytes: 64 * MIB,

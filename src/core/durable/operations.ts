@@ -13,7 +13,7 @@ import type {
   EventPage,
   Exception,
   InspectRequest,
-  ListOptions,
+  PageOptions,
   SubscribeRequest,
 } from './types.ts'
 
@@ -50,7 +50,7 @@ export interface Requests {
   openSession: object
   call: CallRequest
   inspect: InspectRequest
-  list: ListOptions & { readonly kind: string }
+  list: PageOptions & { readonly kind: string }
   search: SearchRequest
   listKinds: object
 }

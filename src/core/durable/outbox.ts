@@ -116,19 +116,19 @@ export function refill(
   actor: KeyText,
   record: ActorRecord,
   sends: readonly Send[],
-  nowMs: number,
+  sendMs: number,
 ): ActorRecord {
   const overflowBytes = record.overflowBytes - overflowRowBytes(sends)
   const after = { ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }
   if (record.overflowFrom >= (record.formerLife?.overflowTo ?? 0))
-    return enqueue(after, sends, nowMs)
+    return enqueue(after, sends, sendMs)
   // They get numbers of the new life, so those to the actor itself become replies, which nothing awaits.
   const harmless = sends.map((send) =>
     actorRow(send.to) === actor
       ? { ...newSend(send.to, '', '{}', send.task), stored: send.stored }
       : send,
   )
-  return enqueue(after, harmless, nowMs)
+  return enqueue(after, harmless, sendMs)
 }
 
 /**

@@ -215,6 +215,8 @@ export const actorRecord = recordCodec(
     history: added(struct({ swept: count, first: count, half: count, next: count, bytes: count })),
     /** Each entry is an index's ID and an encoded value. `signature` stands for all the IDs. See `indexes.ts`. */
     indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
+    /** An earlier record of this key, which was collected, may have had the events up to this one. See `floors.ts`. */
+    eventFloor: added(count),
   }),
 )
 
@@ -247,6 +249,7 @@ export const NEW_RECORD: ActorRecord = {
   sessionRows: undefined,
   history: undefined,
   indexed: undefined,
+  eventFloor: undefined,
 }
 
 /** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endLife`. */
@@ -254,7 +257,7 @@ type NotReset =
   | ('sessions' | 'sessionRows' | 'evicted' | 'evictMs' | 'wakeMs' | 'iamVersion')
   | ('outbox' | 'lastSequence' | 'overflowFrom' | 'overflowTo' | 'overflowBytes')
   | ('collections' | 'lastCollectionId' | 'sweepFrom' | 'history')
-  | ('queues' | 'tasks' | 'deadLetters' | 'taskBytes' | 'lastEvent' | 'formerLife')
+  | ('queues' | 'tasks' | 'deadLetters' | 'taskBytes' | 'lastEvent' | 'eventFloor' | 'formerLife')
 
 /** What a deletion resets. Each field of the record is either here or in `NotReset`. */
 export const DELETED: Omit<ActorRecord, NotReset> = {

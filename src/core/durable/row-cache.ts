@@ -62,6 +62,13 @@ export class RowCache {
     this.#miss().scans.push(...scans)
   }
 
+  /** What is left of earlier misses. Call it between jobs. */
+  stillMissing({ rows, scans }: Misses): Misses | undefined {
+    for (const row of rows) this.get(row)
+    for (const scan of scans) this.scan(scan, () => {})
+    return this.takeMisses()
+  }
+
   get(key: KeyText): Bytes | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined && this.#completeAt(key) === undefined) this.#miss().rows.add(key)

@@ -3,7 +3,7 @@
 import { VERSION_0_4 } from '../../base/versions.ts'
 import type { ChunkRange } from './chunk-log.ts'
 import type { MissingEffect } from './effects.ts'
-import { leased } from './effects.ts'
+import { block, leased } from './effects.ts'
 import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
@@ -195,9 +195,10 @@ export function applyQueue(
       return record
     const task = readTask(rows, id)
     if (rows.hasMissed) return record
-    const next = task ? applyDue(record, actor, task, environment) : 'blocked'
+    const next = task ? applyDue(record, actor, task, environment) : 'postponed'
     if (next === undefined) return record
-    if (next === 'blocked') return postpone(record, dueMs)
+    if (next === 'postponed') return postpone(record, dueMs)
+    if (next === 'blocked') return block(record, name, dueMs, environment)
     record = next
   }
 }
@@ -207,7 +208,7 @@ function applyDue(
   actor: ActorId,
   task: Task,
   environment: Environment,
-): ActorRecord | 'blocked' | undefined {
+): ActorRecord | 'blocked' | 'postponed' | undefined {
   if (isOwnTask(task)) return runOwnTask(record, task, environment)
   if (task.type === 'request') return timeOut(record, actor, task, environment)
   if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
@@ -241,10 +242,10 @@ function giveUpEffect(
   task: Task,
   { missing: error, isFailure }: MissingEffect,
   environment: Environment,
-): ActorRecord | 'blocked' | undefined {
+): ActorRecord | 'postponed' | undefined {
   const { rows } = environment
   const { handler, input, dueMs = 0 } = task
-  if (!hasWaitedForCode(dueMs, environment)) return 'blocked'
+  if (!hasWaitedForCode(dueMs, environment)) return 'postponed'
   if (isFailure) return runTask(before, actor, task, unavailableOutcome(error), environment)
   let record = removeTask(before, rows, task)
   if (!isFormer(before, task.id)) {

@@ -5,7 +5,7 @@
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import { deadLetterRow, queueRow, taskRow } from './keys.ts'
+import { backlogRow, deadLetterRow, queueRow, taskRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
 import { type ActorRecord, isFormer, type Task, taskRecord } from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
@@ -19,6 +19,9 @@ export interface TaskRows {
 
 /** The queue of all tasks other than effects. */
 export const HANDLER_QUEUE = ''
+
+/** The `wakeMs` of a queue whose first effect waits for a place. It is in its region's backlog instead of the wake-up index. */
+export const BLOCKED = Number.MAX_SAFE_INTEGER
 
 const TASK_BYTES = 256
 
@@ -50,7 +53,8 @@ export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorR
     rows.set(queueRow(rows.actor, name, dueMs, id), new Uint8Array(0))
     const old = findQueue(record, name)
     const first = old && old.firstMs <= dueMs ? old : { firstMs: dueMs, firstId: id }
-    const wakeMs = Math.min(old?.wakeMs ?? dueMs, dueMs)
+    const isBehindBlocked = first === old && old.wakeMs === BLOCKED
+    const wakeMs = isBehindBlocked ? BLOCKED : Math.min(old?.wakeMs ?? dueMs, dueMs)
     const queue = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
     queues = [...queues.filter((each) => each !== old), queue]
   }
@@ -84,6 +88,12 @@ export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task
 
 export const findQueue = ({ queues }: ActorRecord, name: string) =>
   queues.find((each) => each.name === name)
+
+/** An actor's entries in the backlog of the region that begins at `start`. */
+export const backlogRows = (start: KeyText, actor: KeyText, { queues }: ActorRecord): KeyText[] =>
+  queues
+    .filter(({ wakeMs }) => wakeMs === BLOCKED)
+    .map(({ name, firstMs }) => backlogRow(start, actor, name, firstMs))
 
 export const setQueue = (
   record: ActorRecord,
@@ -161,7 +171,7 @@ export function retryDelayMs(
 }
 
 /** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
-export const MAX_WAIT_FACTOR = 30
+const MAX_WAIT_FACTOR = 30
 
 export const waitUntilMs = (
   sinceMs: number,

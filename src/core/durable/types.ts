@@ -239,6 +239,11 @@ export interface ListOptions {
   readonly withDeadLetters?: boolean | undefined
 }
 
+export interface PageOptions extends ListOptions {
+  /** Empty for the first page. With it, a page may be empty although there are more. */
+  readonly from?: string | undefined
+}
+
 /** How IAM guards a kind of actor whose keys are `ORG/PROJECT/NAME`. */
 export interface ActorIam<HandlerName extends string = string> {
   /** An actor is the resource `RESOURCE/NAME` in its project. Default: the kind. */
@@ -258,6 +263,8 @@ export type KindRole = 'workflow' | 'limiter'
 export interface ActorPage {
   readonly keys: readonly string[]
   readonly more: boolean
+  /** The `from` of the next page. */
+  readonly next?: string | undefined
 }
 
 /** Names the code that is about to run. `handler` is the name of a handler or of a timer. */

@@ -1,6 +1,8 @@
 /** What each shard tells the main thread about itself. */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
+import { driverActor } from '../../actors/flaredb/placement-driver/protocol.ts'
+import type { StalledWatermark } from '../../actors/flaredb/placement-driver/watermark.ts'
 import { regionActor } from '../../actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
@@ -51,6 +53,7 @@ function shardReport(
     connections: server?.connections ?? 0,
     groups: info.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
     regions: countRegions(info),
+    stalledCollection: stalledCollection(info),
     guard: server?.guard,
   }
 }
@@ -65,6 +68,11 @@ function countRegions({ actors }: ShardInfo): ShardReport['regions'] {
   const regions = actors.filter(({ kind }) => kind === regionActor.kind)
   const leaders = regions.filter(({ detail }) => (detail as Partial<RegionInspection>).leads)
   return { peers: regions.length, leaders: leaders.length }
+}
+
+function stalledCollection({ actors }: ShardInfo): StalledWatermark | undefined {
+  const driver = actors.find(({ kind }) => kind === driverActor.kind)
+  return (driver?.detail as { stalled?: StalledWatermark } | undefined)?.stalled
 }
 
 function groupReport({ key, detail }: ActorInfo): GroupReport[] {

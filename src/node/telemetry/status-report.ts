@@ -1,5 +1,6 @@
 /** The JSON format of `/status`, the token with which the CLI reads it, and the words for its links. */
 
+import type { StalledWatermark } from '../../actors/flaredb/placement-driver/watermark.ts'
 import type { AccessStats } from '../../api/admin/metrics.ts'
 import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
 import { createMonitoringToken } from '../../api/gate/monitoring.ts'
@@ -29,6 +30,8 @@ export interface ShardReport {
   readonly groups: readonly GroupReport[]
   /** The FlareDB peers on this thread, and how many of them are leaders. */
   readonly regions: { readonly peers: number; readonly leaders: number }
+  /** Present on the placement driver's leader, if the remains of durable actors have not been collected for a day. */
+  readonly stalledCollection?: StalledWatermark | undefined
   /** Present on threads that serve clients with `access: iam`. */
   readonly guard?: AccessStats | undefined
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { defineWorkflow } from 'plasma-cluster/workflows'
+import type { Commit } from '../../../src/actors/durable/host/region-client.ts'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
 import { TimestampBatcher } from '../../../src/actors/flaredb/region/timestamp-batcher.ts'
@@ -15,7 +16,6 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
-import type { RowWrites } from '../../../src/core/durable/batch.ts'
 import type { ActorCall } from '../../../src/core/durable/types.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
@@ -126,7 +126,7 @@ function countCosts(t: TestContext) {
     },
   )
   return () => {
-    const commits = writes.mock.calls.map(({ arguments: [rows] }) => rows as RowWrites)
+    const commits = writes.mock.calls.map(({ arguments: [commit] }) => (commit as Commit).writes)
     const rows = commits.flatMap((each) => [...each])
     const bytes = rows.reduce((sum, [key, value]) => sum + key.length + (value?.length ?? 0), 0)
     const costs = [commits.length, read, rows.length, bytes]

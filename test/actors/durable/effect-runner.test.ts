@@ -6,14 +6,18 @@ import { z } from 'zod'
 import { defineEffect } from '../../../src/actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../../src/actors/durable/effects/attempt.ts'
 import { Claims } from '../../../src/actors/durable/effects/claims.ts'
+import type { WaitingLine } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
+import type { LoadedActor } from '../../../src/core/durable/batch.ts'
 import { ChunkLog } from '../../../src/core/durable/chunk-log.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import type { Task } from '../../../src/core/durable/record.ts'
+import { NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { AttemptReport } from '../../../src/core/durable/run-tasks.ts'
+import { BLOCKED } from '../../../src/core/durable/tasks.ts'
 import type { AttemptResult } from '../../../src/core/durable/types.ts'
 import { unused } from '../../support/unused.ts'
-import { KIB, recordingTracer, TimedContext, TRACE_ID, times } from './scripted-host.ts'
+import { recordingTracer, TimedContext, TRACE_ID, times } from './scripted-host.ts'
 
 const effect = defineEffect({
   name: 'pay',
@@ -101,43 +105,32 @@ function setUp(canStart = true) {
   return { context, runner, spans: tracer.spans, tokens, aborts, sent, start, freePlaces, last }
 }
 
-test('actors get the free places in order, and nobody passes those who wait', () => {
+test('lines get the free places in turns, and nobody passes those who wait', () => {
   const { runner, freePlaces } = setUp()
-  const resumed = new Map<string, () => void>()
-  const order = () => [...resumed.keys()].join('')
+  const resumed: [string, () => void][] = []
+  const order = () => resumed.map(([name]) => name).join('')
+  const lineOf = (name: string, length: number): WaitingLine => ({
+    resume: (done) => resumed.push([name, done]) > 0 && --length > 0,
+  })
   assert.deepEqual(
     times(3, () => runner.acquire(effect, false)),
     [true, true, false],
   )
-  for (const id of 'abac') runner.wait(effect, id, (done) => resumed.set(id, done))
+  const [a, b, closed] = [lineOf('a', 2), lineOf('b', 1), lineOf('c', 1)]
+  for (const line of [a, b, a, closed]) runner.wait(effect, line)
+  runner.stopWaiting(effect, closed)
   assert.equal(order(), '')
   runner.release(effect)
   assert.deepEqual([order(), runner.acquire(effect, false)], ['a', false])
-  resumed.get('a')?.()
+  resumed[0]?.[1]()
   assert.ok(runner.acquire(effect, true))
-  resumed.get('b')?.()
+  resumed[1]?.[1]()
   assert.equal(order(), 'ab')
   runner.release(effect)
-  assert.deepEqual([order(), runner.acquire(effect, false)], ['abc', false])
-  resumed.get('c')?.()
+  assert.deepEqual([order(), runner.acquire(effect, false)], ['aba', false])
+  resumed[2]?.[1]()
   runner.release(effect)
   assert.equal(freePlaces(), 2)
-})
-
-test('the actors that wait for an effect take at most 8 MiB, and free it again', () => {
-  const { runner } = setUp()
-  for (const _round of [1, 2]) {
-    let resumed = 0
-    times(2, () => runner.acquire(effect, false))
-    for (let n = 0; n < 17_000; n++) {
-      runner.wait(effect, `${Math.max(1, n)}`.padEnd(256), (done) => {
-        resumed++
-        done()
-      })
-    }
-    times(2, () => runner.release(effect))
-    assert.equal(resumed, 16 * KIB)
-  }
 })
 
 test('a thread that is retired, or cannot run effects, gives no place and resumes nobody', () => {
@@ -145,7 +138,7 @@ test('a thread that is retired, or cannot run effects, gives no place and resume
   retired.retire()
   for (const runner of [retired, setUp(false).runner]) {
     assert.ok(!runner.acquire(effect, true))
-    runner.wait(effect, 'a', unused)
+    runner.wait(effect, { resume: unused })
   }
 })
 
@@ -248,7 +241,7 @@ test('an attempt that is no longer wanted is aborted once, and passes its place 
     const token = start(claimOf(1, { trace: 'trace' }))
     let resumed = 0
     runner.acquire(effect, false)
-    runner.wait(effect, 'b', () => resumed++)
+    runner.wait(effect, { resume: () => ++resumed < 1 })
     context.advance(1000)
     times(2, () => (isByResult ? runner.onResult(actor, 1) : last().reply(false)))
     runner.onEnded(token, RETURNED)
@@ -328,26 +321,32 @@ test('a retired thread passes on its open reports and all chunks, and ends with 
   assert.deepEqual([forwarded.length, sent.length, runner.retire()], [6, 2, 0])
 })
 
+function loaded(key: string): LoadedActor {
+  const queues = [{ name: 'paid', count: 1, firstMs: 7, firstId: 1, wakeMs: BLOCKED }]
+  return { row: `k/${key}`, record: { ...NEW_RECORD, queues }, state: undefined }
+}
+
 function setUpClaims() {
   const rig = setUp()
-  const jobs: { readonly queue: string; done(): void }[] = []
-  const claims = new Claims(rig.runner, ({ key }, queue, done) =>
-    jobs.push({ queue: `${key} ${queue}`, done }),
-  )
-  const claim = (keys: string) => [...keys].map((key) => claims.claim(claimOf(1, {}, key)))
-  const finish = (key: string) => claims.onResult({ kind: 'k', key }, 1)
-  return { ...rig, claims, jobs, claim, finish }
+  const waiting: string[] = []
+  const claims = new Claims(rig.runner, {
+    add: (...entry) => waiting.push(entry.join(' ')),
+    isResumed: () => false,
+  })
+  const claim = (keys: string) =>
+    [...keys].map((key) => claims.claim(claimOf(1, {}, key), loaded(key)))
+  return { ...rig, claims, waiting, claim }
 }
 
 test('claims start only if their batch commits, and otherwise leave no place taken and nobody waiting', () => {
-  for (const end of ['committed', 'failed', 'closed']) {
-    const { runner, tokens, claims, jobs, claim, freePlaces } = setUpClaims()
+  for (const end of ['committed', 'failed']) {
+    const { runner, tokens, claims, waiting, claim, freePlaces } = setUpClaims()
     assert.deepEqual(claim('abc'), ['claimed', 'claimed', 'blocked'])
     assert.deepEqual([tokens, runner.unstarted], [[], 2])
-    if (end === 'closed') claims.close()
-    else claims.endBatch(end === 'committed')
+    claims.endBatch(end === 'committed')
     const started = end === 'committed' ? 2 : 0
-    assert.deepEqual([new Set(tokens).size, freePlaces(), jobs], [started, 2 - started, []])
+    assert.deepEqual([new Set(tokens).size, freePlaces()], [started, 2 - started])
+    assert.deepEqual(waiting, end === 'committed' ? ['k/c paid 7'] : [])
   }
 })
 
@@ -361,20 +360,6 @@ test('a task gets no attempt while it has one, or after 20 were lost', () => {
   const { claims, claim } = setUpClaims()
   claim('a')
   claims.endBatch(true)
-  const others = [24, 23].map((attempts) => claims.claim(claimOf(2, { attempts })))
+  const others = [24, 23].map((attempts) => claims.claim(claimOf(2, { attempts }), loaded('a')))
   assert.deepEqual([...claim('a'), ...others], ['running', 'exhausted', 'claimed'])
-})
-
-test('a blocked queue may pass the others only during its turn, and gets none once its host is closed', () => {
-  const { runner, claims, jobs, claim, finish } = setUpClaims()
-  claim('abcde')
-  claims.endBatch(true)
-  finish('a')
-  assert.deepEqual([jobs[0]?.queue, ...claim('fc')], ['c paid', 'blocked', 'claimed'])
-  claims.endBatch(false)
-  jobs[0]?.done()
-  assert.deepEqual([jobs[1]?.queue, ...claim('c')], ['d paid', 'blocked'])
-  claims.close()
-  jobs[1]?.done()
-  assert.deepEqual([jobs.length, runner.acquire(effect, false)], [2, true])
 })

@@ -89,7 +89,10 @@ function setUp(overrides: Partial<UserCode> = {}) {
       hasClusterVersion: () => true,
       codeAgeMs: () => 0,
     },
-    new Claims(new EffectRunner(context, limits, undefined, () => ({ send: unused })), unused),
+    new Claims(new EffectRunner(context, limits, undefined, () => ({ send: unused })), {
+      add: unused,
+      isResumed: () => false,
+    }),
   )
   const queued: { actor: ActiveActor; replay: Replay | undefined } = {
     actor: new ActiveActor('k/a'),

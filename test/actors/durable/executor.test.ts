@@ -7,6 +7,7 @@ import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import { Floors } from '../../../src/core/durable/floors.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
@@ -21,15 +22,17 @@ function createExecutor() {
     context,
     region: {
       from: '',
-      get: (rows, done) =>
-        replies.push(() => done({ ok: true, value: new Map(rows.map((row) => [row, undefined])) })),
-      scan: unused,
+      load(rows, _, done) {
+        const found = new Map(rows.map((row) => [row, undefined]))
+        replies.push(() => done({ ok: true, value: { found, pages: [] } }))
+      },
       confirm: (_, done) => done({ ok: true, value: undefined }),
-      write: (_writes, _fence, _freesSpace, done) =>
-        done({ ok: false, problem: { reason: 'no-space' } }),
+      write: (_, done) => done({ ok: false, problem: { reason: 'no-space' } }),
     },
     environment: {
       limits: DURABLE_LIMITS,
+      floors: new Floors(),
+      hasClusterVersion: () => false,
       run: ({ actor }, batch, job) => job(batch, actor),
       reports: { endQueries: ignore },
       endBatch: ignore,

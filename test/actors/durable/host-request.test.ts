@@ -22,6 +22,7 @@ import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
 import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { EMPTY, keyText } from '../../../src/base/bytes.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
+import { Floors } from '../../../src/core/durable/floors.ts'
 import { eventRow, headerRow } from '../../../src/core/durable/keys.ts'
 import {
   DURABLE_LIMITS,
@@ -57,6 +58,8 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
     region: new RegionClient(context, descriptorOf(), 1000),
     environment: {
       limits,
+      floors: new Floors(),
+      hasClusterVersion: () => false,
       run: ({ actor }, batch, job) => job(batch, actor),
       reports: { endQueries: ignore },
       endBatch: ignore,
@@ -307,7 +310,7 @@ test("a job can be withdrawn until it has run, and its actor's record counts as 
 
 function missing(rows: string[], scans: RowScan[], runs = 0): QueuedJob {
   const job = { bytes: 0, run: ignore, done: ignore }
-  const state = { status: 'waiting', hasLostRows: false, runsAlone: false } as const
+  const state = { status: 'waiting', loadedBytes: 0, hasLostRows: false, runsAlone: false } as const
   const misses = { rows: new Set(rows), scans }
   return {
     job,
@@ -323,8 +326,11 @@ function load(pageRows: number, jobs: QueuedJob[], actors: ActiveActor[] = []) {
   const { queries } = new MemoryRegion(context)
   const served: number[] = []
   const region = new RegionClient(context, descriptorOf(), 1000)
-  loadRows(region, { ...DURABLE_LIMITS, pageRows }, { actors, jobs }, (each) =>
-    served.push(each.actors.length, each.jobs.length),
+  loadRows(
+    region,
+    { limits: { ...DURABLE_LIMITS, pageRows }, floors: new Floors() },
+    { actors, jobs },
+    (each) => served.push(each.actors.length, each.jobs.length),
   )
   context.advance()
   const sizes = queries.map((query) =>
@@ -333,20 +339,21 @@ function load(pageRows: number, jobs: QueuedJob[], actors: ActiveActor[] = []) {
   return { served, sizes }
 }
 
-test('one load gets a page of records, as many other rows, and four different scans', () => {
+test('one load gets a page of records, as many other rows, and each scan once', () => {
   const actors = times(5, (n) => new ActiveActor(`k/${n}`))
   const gets = times(3, (n) => missing([`${n}x`, `${n}y`], []))
   assert.deepEqual(load(3, gets, actors), { served: [3, 2], sizes: [6] })
   const scan = (from: string, to: string, reverse = false) => ({ from, to, reverse, limit: 1 })
-  const scans = [
+  const scans = () => [
     missing([], [scan('a', 'y'), scan('b', 'y'), scan('a', 'y', true)]),
     missing([], [scan('a', 'z'), scan('b', 'y', true)], 1),
-    missing([], [scan('c', 'y'), scan('d', 'y')], 2),
-    missing([], [scan('e', 'y')]),
+    missing([], [scan('c', 'y')], 2),
   ]
   // A scan reads further ahead with each run, up to a page.
-  assert.deepEqual(load(100, scans), { served: [0, 3], sizes: [17, 17, 17, 65] })
-  assert.deepEqual(load(20, scans).sizes, [17, 17, 17, 20])
+  assert.deepEqual(load(100, scans()), { served: [0, 3], sizes: [17, 17, 17, 65] })
+  assert.deepEqual(load(20, scans()).sizes, [17, 17, 17, 20])
+  const many = times(300, (n) => missing([], [scan(`${n}`, 'y')]))
+  assert.deepEqual(load(100, many).served, [0, 256])
 })
 
 function setUpRequest(items: readonly Partial<Item<string>>[], withdraws = false) {

@@ -8,6 +8,7 @@ import { hostActor, type LinkProtocol, linkProtocol } from '../../../src/actors/
 import { keyText } from '../../../src/base/bytes.ts'
 import { VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
+import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionError, regionId, timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { initialRoster } from '../../../src/core/membership/roster.ts'
 import { dispatch, type Handlers } from '../../../src/runtime/index.ts'
@@ -44,6 +45,8 @@ function setUp(status = { running: 0, hasFailed: false }, clusterVersion = VERSI
     check: () => peer.error,
     read: unused,
     write: unused,
+    watermarks: () => undefined,
+    evictedSession: () => NO_TS,
     clock: () => CLOCK,
     follow: (clock) => void notes.push(clock),
     addRequest: (key) => void notes.push(keyText(key)),

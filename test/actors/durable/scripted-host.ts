@@ -1,6 +1,7 @@
 /** What the unit tests of a host share: a context with virtual time and records, and a region in memory. */
 
 import assert from 'node:assert/strict'
+import type { LinkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { type HostProtocol, hostActor, linkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { GROUP_LIMITS, type NodeActorOptions } from '../../../src/actors/options.ts'
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../../src/base/bytes.ts'
@@ -11,6 +12,7 @@ import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { actorOfRow } from '../../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import { packRows } from '../../../src/core/flaredb/region/packed-rows.ts'
+import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import {
   type RegionDescriptor,
   type RegionQuery,
@@ -20,7 +22,9 @@ import {
   timestamp,
   type WriteOp,
 } from '../../../src/core/flaredb/region/types.ts'
+import type { Watermarks } from '../../../src/core/flaredb/region/watermarks.ts'
 import type { Address, Caller } from '../../../src/runtime/index.ts'
+import type { MessageOf } from '../../../src/runtime/protocol.ts'
 import { isMessage } from '../../support/messages.ts'
 import { recordingLog } from '../../support/recording-log.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
@@ -160,6 +164,9 @@ export class MemoryRegion {
   readonly commits: { readonly ops: readonly WriteOp[]; readonly freesSpace: unknown }[] = []
   /** These requests fail, or get no reply for now. */
   faults: Partial<Record<Access, RegionWriteError | 'held'>> = {}
+  watermarks: Watermarks | undefined
+  /** What the placement driver answers. */
+  clusterWatermarkMs = 0
   #version = 0n
 
   constructor(context: TimedContext) {
@@ -185,7 +192,15 @@ export class MemoryRegion {
       return true
     }
     if (isMessage(message, linkProtocol, 'commit-rows'))
-      return serve('commit', () => this.#commit(message.ops, message.freesSpace))
+      return serve('commit', () => this.#commit(message))
+    if (isMessage(message, linkProtocol, 'load-floors'))
+      return serve('get', () => ({ watermarks: this.watermarks, evictedSession: NO_TS }))
+    if (isMessage(message, linkProtocol, 'get-watermark'))
+      return serve('get', () => this.clusterWatermarkMs)
+    if (isMessage(message, linkProtocol, 'load-many')) {
+      const access = message.queries.some(({ op }) => op === 'scan') ? 'scan' : 'get'
+      return serve(access, () => message.queries.map((query) => this.#read(query)))
+    }
     if (!isMessage(message, linkProtocol, 'load-rows')) return false
     const { query, linearizable } = message
     const access = query.op === 'scan' ? 'scan' : linearizable ? 'confirm' : 'get'
@@ -206,11 +221,12 @@ export class MemoryRegion {
     return { op: 'scan', rows, next: next ? keyBytes(next) : undefined }
   }
 
-  #commit(ops: readonly WriteOp[], freesSpace: unknown) {
+  #commit({ ops, freesSpace, watermarks }: MessageOf<LinkProtocol, 'commit-rows'>) {
     const isStale = ({ key, expect }: WriteOp): boolean =>
       expect !== undefined && expect !== (this.rows.get(keyText(key))?.version ?? 0n)
     if (ops.some(isStale)) return { op: 'mismatch', versions: [] }
     this.commits.push({ ops, freesSpace })
+    this.watermarks = watermarks ?? this.watermarks
     const version = timestamp(++this.#version)
     for (const { key, value, action } of ops) {
       if (action === 'put') this.rows.set(keyText(key), { key, value, version, expiryMs: 0 })

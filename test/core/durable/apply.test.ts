@@ -27,6 +27,7 @@ beforeEach(takeInputs)
 /** The handler's name selects what else happens. */
 const environment: Environment & Authorizer = {
   nowMs: 100,
+  sendMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
   codeAgeMs: () => 0,

@@ -65,6 +65,9 @@ const emptyCache = () => Object.assign(new RowCache(), { actor: ROW })
 
 export class TestHost implements Environment, Authorizer {
   nowMs = NOW
+  get sendMs(): number {
+    return this.nowMs
+  }
   limits: DurableLimits
   clusterVersion = VERSIONS.max
   hasBudget = true

@@ -280,6 +280,7 @@ deployments:
       generation: count
       ids: { (list 100000): text 256 }
       isSwept: bool
+"durable actor: entry of a backlog": { (sample): "start\0bkind/name\00000000000012ckind/kÃ©" }
 "durable actor: entry of a history": { (sample): { (key): "kind/kÃ©\0l0000000000000c", (value): "0x01a27b7d" } }
 "durable actor: entry of an index":
   (sample):
@@ -288,6 +289,8 @@ deployments:
 "durable actor: event":
   (sample): { (key): "kind/kÃ©\0e0000000000000c", (value): "0x0192a27431a27432" }
   (schemas): [ { name: text 63, data: text 65536 } ]
+"durable actor: floors of a region":
+  (sample): { (low): { (timeMs): "0", (reason): "" }, (floors): [ "1", "2", "3", "4", "5", "6" ] }
 "durable actor: idempotency":
   (sample):
     (call): { (hash): q6MT3SjgHgOC29O8LZnJIF, (checksum): lI1SSfeI3au9UQ-sG09-oP }
@@ -437,6 +440,7 @@ deployments:
       history:
         (added): { swept: count, first: count, half: count, next: count, bytes: count }
       indexed: { (added): { signature: text 63, entries: { (list 64): text 2048 } } }
+      eventFloor: { (added): count }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"

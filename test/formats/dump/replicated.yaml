@@ -428,6 +428,11 @@
       000000046b0065790000002b00000000000000000500000000000000070000000000000006000000
       0000000004000000017076616c756503000000046b00657904000000046b00657900000000000000
       0800000000000000090000000576616c7565
+"region entry: data with watermarks":
+  (sample): |-
+    0x0100000000000000000d0c000000000000000e000000000000000f0000000d929212a6726561736f
+    6e92131400000000
+  (schemas): [ { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } } ]
 region group: { (sample): region-1 }
 "region row: eventual":
   (sample):
@@ -534,6 +539,8 @@ region group: { (sample): region-1 }
           recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
       conversionTs: { (optional): id }
+      watermarks:
+        (added): { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } }
     - session: id
       usedAt: count
       ackedBelow: count

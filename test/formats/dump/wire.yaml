@@ -1037,6 +1037,22 @@
           undetermined: 7
       text: text 400
       leader: { (optional): text 64 }
+  (request get-watermark):
+    (body): {}
+    (reply): { timeMs: count }
+    (error):
+      reason:
+        (one of):
+          no-leader: 0
+          not-found: 1
+          exists: 2
+          invalid: 3
+          stale: 4
+          replaced: 5
+          busy: 6
+          undetermined: 7
+      text: text 400
+      leader: { (optional): text 64 }
   (message leadership): { term: count, isReadyLeader: bool, leader: { (optional): text 64 } }
   (request list-namespaces):
     (body): { name: { (optional): text 64 } }
@@ -1346,6 +1362,7 @@
           reads: count
           busyMs: count
           oldestLock: { (optional): id }
+          low: { (added): { timeMs: count, reason: text 400 } }
       steppedDown: { (list 1024): count }
       orphans:
         (list 1024):
@@ -4079,6 +4096,8 @@
           006579000000000000000000000005
       unused: bool
       freesSpace: { (added): bool }
+      watermarks:
+        (added): { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } }
     (reply):
       (union):
         written: { (tag): 0, version: id }
@@ -4724,10 +4743,226 @@
         strong-namespace: { (tag): 9 }
         mode-changes: { (tag): 10 }
         future-version: { (tag): 11 }
+  (request get-watermark):
+    (body): {}
+    (reply): count
+    (error):
+      (union):
+        not-leader: { (tag): 0, leader: { (optional): text 64 } }
+        epoch:
+          (tag): 1
+          regions:
+            (list 1024):
+              descriptor:
+                id: count
+                namespace: count
+                from: bytes 16384
+                to: bytes 16384
+                epoch: { version: count, confVer: count }
+                peers:
+                  (list 64):
+                    peer: count
+                    store: text 64
+                    incarnation: text 64
+                    role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
+              leader: { (optional): text 64 }
+        not-here: { (tag): 2 }
+        busy: { (tag): 3, retryMs: count }
+        not-ready: { (tag): 4 }
+        no-space: { (tag): 5 }
+        quota:
+          (tag): 6
+          namespace: text 64
+          limit: { (one of): { bytes: 0, keys: 1 } }
+          max: count
+        eventual-namespace: { (tag): 7 }
+        too-large: { (tag): 8 }
+        strong-namespace: { (tag): 9 }
+        mode-changes: { (tag): 10 }
+        future-version: { (tag): 11 }
   (message hand-over): {}
   (message liveness):
     node: text 64
     state: { (one of): { silent: 0, resumed: 1, restarted: 2, delayed: 3 } }
+  (request load-floors):
+    (body): { epoch: { version: count, confVer: count } }
+    (reply):
+      watermarks:
+        (optional): { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } }
+      evictedSession: id
+    (error):
+      (union):
+        not-leader: { (tag): 0, leader: { (optional): text 64 } }
+        epoch:
+          (tag): 1
+          regions:
+            (list 1024):
+              descriptor:
+                id: count
+                namespace: count
+                from: bytes 16384
+                to: bytes 16384
+                epoch: { version: count, confVer: count }
+                peers:
+                  (list 64):
+                    peer: count
+                    store: text 64
+                    incarnation: text 64
+                    role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
+              leader: { (optional): text 64 }
+        not-here: { (tag): 2 }
+        busy: { (tag): 3, retryMs: count }
+        not-ready: { (tag): 4 }
+        no-space: { (tag): 5 }
+        quota:
+          (tag): 6
+          namespace: text 64
+          limit: { (one of): { bytes: 0, keys: 1 } }
+          max: count
+        eventual-namespace: { (tag): 7 }
+        too-large: { (tag): 8 }
+        strong-namespace: { (tag): 9 }
+        mode-changes: { (tag): 10 }
+        future-version: { (tag): 11 }
+  (request load-many):
+    (body):
+      epoch: { version: count, confVer: count }
+      queries:
+        (list 257):
+          (union):
+            get:
+              (tag): 0
+              keys: { (list 65536): bytes 16384 }
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+            scan:
+              (tag): 1
+              from: bytes 16384
+              to: bytes 16384
+              limit: count
+              reverse: bool
+              keysOnly: bool
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+              maxBytes: { (added): count }
+            checksum:
+              (tag): 2
+              from: bytes 16384
+              to: bytes 16384
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+            locks:
+              (tag): 3
+              from: bytes 16384
+              to: bytes 16384
+              before: id
+              limit: count
+            changes:
+              (tag): 4
+              from: bytes 16384
+              to: bytes 16384
+              since: id
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+              keysOnly: bool
+              previous: bool
+              cursor: { (optional): { since: id, until: id, key: bytes 16384, commitTs: id } }
+    (reply):
+      (list 257):
+        (optional):
+          (union):
+            get:
+              (tag): 0
+              rows:
+                (sample): "0xc42500000001000000046b0065790000000576616c756500000000000000010000000000000002"
+              processedKeys: count
+            scan:
+              (tag): 1
+              rows: { count: count, parts: { (list 1): bytes 3145728 } }
+              next: { (optional): bytes 16384 }
+            checksum:
+              (tag): 2
+              rows: count
+              bytes: count
+              hash: id
+              next: { (optional): bytes 16384 }
+            locks:
+              (tag): 3
+              locks:
+                (list 65536):
+                  key: bytes 16384
+                  primary: bytes 16384
+                  primaryNamespace: count
+                  startTs: id
+                  ttlMs: count
+              next: { (optional): bytes 16384 }
+            locked:
+              (tag): 4
+              locks:
+                (list 65536):
+                  key: bytes 16384
+                  primary: bytes 16384
+                  primaryNamespace: count
+                  startTs: id
+                  ttlMs: count
+            too-old: { (tag): 5, safePoint: id }
+            changes:
+              (tag): 6
+              changes:
+                (list 65536):
+                  key: bytes 16384
+                  action: { (one of): { put: 0, delete: 1 } }
+                  value: bytes 2097152
+                  version: id
+                  expiryMs: count
+                  previous:
+                    (optional): { key: bytes 16384, value: bytes 2097152, version: id, expiryMs: count }
+              resolved: id
+              cursor: { (optional): { since: id, until: id, key: bytes 16384, commitTs: id } }
+              locks:
+                (list 65536):
+                  key: bytes 16384
+                  primary: bytes 16384
+                  primaryNamespace: count
+                  startTs: id
+                  ttlMs: count
+    (error):
+      (union):
+        not-leader: { (tag): 0, leader: { (optional): text 64 } }
+        epoch:
+          (tag): 1
+          regions:
+            (list 1024):
+              descriptor:
+                id: count
+                namespace: count
+                from: bytes 16384
+                to: bytes 16384
+                epoch: { version: count, confVer: count }
+                peers:
+                  (list 64):
+                    peer: count
+                    store: text 64
+                    incarnation: text 64
+                    role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
+              leader: { (optional): text 64 }
+        not-here: { (tag): 2 }
+        busy: { (tag): 3, retryMs: count }
+        not-ready: { (tag): 4 }
+        no-space: { (tag): 5 }
+        quota:
+          (tag): 6
+          namespace: text 64
+          limit: { (one of): { bytes: 0, keys: 1 } }
+          max: count
+        eventual-namespace: { (tag): 7 }
+        too-large: { (tag): 8 }
+        strong-namespace: { (tag): 9 }
+        mode-changes: { (tag): 10 }
+        future-version: { (tag): 11 }
   (request load-rows):
     (body):
       epoch: { version: count, confVer: count }
@@ -4747,6 +4982,7 @@
             keysOnly: bool
             readTs: { (optional): id }
             bypassTxns: { (list 1024): id }
+            maxBytes: { (added): count }
           checksum:
             (tag): 2
             from: bytes 16384
@@ -5045,6 +5281,7 @@
             keysOnly: bool
             readTs: { (optional): id }
             bypassTxns: { (list 1024): id }
+            maxBytes: { (added): count }
           checksum:
             (tag): 2
             from: bytes 16384
@@ -5556,6 +5793,8 @@
                 000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
                 006579000000000000000000000005
             idempotencyKeys: { (list 65536): { session: id, sequence: count, ackedBelow: count } }
+            watermarks:
+              (added): { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } }
           delete-range: { (tag): 1, from: bytes 16384, to: bytes 16384, limit: count }
           prewrite:
             (tag): 2
@@ -5763,6 +6002,7 @@
     oldestLock: { (optional): id }
     orphan: bool
     lagMs: count
+    low: { (added): { timeMs: count, reason: text 400 } }
   (request split):
     (body):
       descriptors:

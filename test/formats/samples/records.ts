@@ -21,6 +21,7 @@ import {
 import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { Floors } from '../../../src/core/durable/floors.ts'
 import { encodeValue, entriesPrefix, writeEntries } from '../../../src/core/durable/indexes.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
@@ -198,6 +199,20 @@ records.output('durable actor: other keys', () => ({
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),
 }))
+records.output('durable actor: entry of a backlog', () =>
+  durableKeys.backlogRow('start', actor, 'name', 300),
+)
+records.output('durable actor: floors of a region', () => {
+  const counters = {
+    promiseMs: 1,
+    messagesMs: 2,
+    collectedMs: 3,
+    sessionMs: 4,
+    sequence: 5,
+    event: 6,
+  }
+  return new Floors().raise(counters).watermarks
+})
 records.sample(
   'durable actor: entry of a history',
   '{}',

@@ -163,6 +163,16 @@ replicated.sample(
   (all) => all.map(encodeRegionEntry),
   (all) => all.map(decodeRegionEntry),
 )
+replicated.sample(
+  'region entry: data with watermarks',
+  {
+    ...empty,
+    freed,
+    watermarks: { low: { timeMs: 18, reason: 'reason' }, floors: [19, 20] },
+  } as RegionEntry,
+  encodeRegionEntry,
+  decodeRegionEntry,
+)
 replicated.record('region entry: administration', encodeRegionEntry, decodeRegionEntry)
 
 replicated.output('region group', () => regionGroup(regionId(1)))
@@ -209,6 +219,7 @@ const meta: ReplicaMeta = {
   announced: [{ peer: peerId(6), store: nodeName('n1'), incarnation: 'i', role: 'learner' }],
   mode: { mode: 'eventual', epoch: 7, sealed: true },
   conversionTs: timestamp(8n),
+  watermarks: undefined,
   appliedIndex: 9,
   appliedTerm: 10,
   size: { rows: 11, bytes: 12 },

@@ -91,6 +91,11 @@ export class Audiences implements AudienceHooks {
     return this.#members.has(id)
   }
 
+  /** Whether a client is attached to the actor. */
+  attends(row: KeyText): boolean {
+    return this.#audiences.has(row)
+  }
+
   change(router: bigint, outlet: Outlet<Member>, change: AttachmentChange): void {
     const id = attachmentId(router, change.id)
     const member = this.#members.get(id)

@@ -29,19 +29,20 @@ const PUBLISH_MS = 20
 /** The next report makes up for one that is given up. */
 const PUBLISH_ATTEMPTS = 6
 const LOG_INTERVAL_MS = 1000
-/** Per effect. The other actors that wait for it are woken by their region's index. */
-const MAX_WAITING_BYTES = 8 * 1024 * 1024
-const WAITER_BYTES = 256
 
-/** Lets an actor claim the places that are free, and then calls `done`. */
-export type Resume = (done: () => void) => void
+/** A line of actors that wait for a place. */
+export interface WaitingLine {
+  /** Lets the first one claim the places that are free, and later calls `done`. Returns whether more wait. */
+  resume(done: () => void): boolean
+}
+
+type Pooled = Pick<Effect, 'name' | 'concurrency'>
 
 /** The places of one effect. */
 interface Pool {
   used: number
-  /** Oldest first. */
-  readonly waiting: Map<string, Resume>
-  waitingBytes: number
+  /** They take turns. */
+  readonly waiting: Set<WaitingLine>
   /** The number of actors that were resumed and are not done. */
   resumed: number
   readonly warnings: LogLimit
@@ -126,23 +127,23 @@ export class EffectRunner {
   acquire(effect: Effect, isResumed: boolean): boolean {
     const pool = this.#pool(effect)
     if (this.#isRetired) return false
-    const ahead = isResumed ? 0 : pool.waiting.size + pool.resumed
-    if (this.#start === undefined || pool.used + ahead >= effect.concurrency) return false
+    if (this.#start === undefined || (!isResumed && pool.waiting.size > 0)) return false
+    if (pool.used + (isResumed ? 0 : pool.resumed) >= effect.concurrency) return false
     pool.used++
     return true
   }
 
-  /** Calls `resume` when a place is free, unless too many actors wait. */
-  wait(effect: Effect, id: string, resume: Resume): void {
+  /** Resumes the waiter whenever a place is free. */
+  wait(effect: Pooled, waiter: WaitingLine): void {
     const pool = this.#pool(effect)
     this.#context.mark('durable.effect-blocked')
-    if (this.#isRetired) return
-    if (!pool.waiting.has(id)) {
-      if (pool.waitingBytes >= MAX_WAITING_BYTES || this.#start === undefined) return
-      pool.waitingBytes += WAITER_BYTES + id.length
-    }
-    pool.waiting.set(id, resume)
+    if (this.#start === undefined) return
+    pool.waiting.add(waiter)
     this.#resume(effect, pool)
+  }
+
+  stopWaiting(effect: Pooled, waiter: WaitingLine): void {
+    this.#pool(effect).waiting.delete(waiter)
   }
 
   /** Gives no more places. Returns the number of claims and attempts that are left. */
@@ -230,27 +231,25 @@ export class EffectRunner {
     this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
   }
 
-  #pool(effect: Effect): Pool {
+  #pool(effect: Pooled): Pool {
     const known = this.#pools.get(effect.name)
     if (known !== undefined) return known
     const warnings = new LogLimit(LOG_INTERVAL_MS)
-    const pool = { used: 0, waiting: new Map(), waitingBytes: 0, resumed: 0, warnings }
+    const pool = { used: 0, waiting: new Set<WaitingLine>(), resumed: 0, warnings }
     this.#pools.set(effect.name, pool)
     return pool
   }
 
-  #resume(effect: Effect, pool: Pool): void {
-    for (const [id, resume] of pool.waiting) {
-      if (pool.used + pool.resumed >= effect.concurrency) return
-      pool.waiting.delete(id)
-      pool.waitingBytes -= WAITER_BYTES + id.length
+  #resume(effect: Pooled, pool: Pool): void {
+    const done = (): void => {
+      pool.resumed--
+      this.#resume(effect, pool)
+    }
+    for (const waiter of pool.waiting) {
+      if (this.#isRetired || pool.used + pool.resumed >= effect.concurrency) return
+      pool.waiting.delete(waiter)
       pool.resumed++
-      let isNested = true
-      resume(() => {
-        pool.resumed--
-        if (!isNested) this.#resume(effect, pool)
-      })
-      isNested = false
+      if (waiter.resume(done)) pool.waiting.add(waiter)
     }
   }
 

@@ -30,6 +30,8 @@ export interface Job {
   /** Its share of the queue's limit. */
   readonly bytes: number
   readonly isQuery?: boolean
+  /** It is one of many that the host starts by itself, and calls may pass them. */
+  readonly isBackground?: boolean
   /** If it misses rows of the actor, it is run again once they are loaded. */
   run(batch: Batch, actor: ActiveActor): void
   /** Is asked after a run that has missed no rows. If it is true, the job runs again after `resume`. */
@@ -51,6 +53,8 @@ export interface QueuedJob {
   /** `finished`: it has run, or was withdrawn or failed. */
   status: 'waiting' | 'finished'
   misses: Misses | undefined
+  /** What was loaded for those. */
+  loadedBytes: number
   replay: Replay | undefined
   /** There was no space for its rows, so it waits until it is the oldest job that needs rows. */
   hasLostRows: boolean
@@ -77,6 +81,8 @@ export class ActiveActor implements LoadedActor {
   /** How long its last job took, and the longest of its recent ones. */
   costUs = 0
   peakUs = 0
+  /** Its record was read from the store, and none of its rows yet. */
+  isCold = false
   state: LiveState | undefined
   #record: ActorRecord | undefined
   #rows: RowCache | undefined
@@ -95,6 +101,11 @@ export class ActiveActor implements LoadedActor {
 
   set record(record: ActorRecord) {
     this.#record = record
+  }
+
+  load(stored: ActorRecord): void {
+    this.#record = stored
+    this.isCold = this.#rows === undefined
   }
 
   get rows(): RowCache {

@@ -4,6 +4,7 @@
  */
 
 import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
+import type { Floors } from '../../../core/durable/floors.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
 import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
@@ -32,7 +33,9 @@ import { EffectRunner } from '../effects/effect-runner.ts'
 import { type HostProtocol, hostActor } from '../protocol.ts'
 import { BatchSender } from './batch-sender.ts'
 import { ActorCache } from './cache.ts'
+import { CensusGauges } from './census.ts'
 import { Host, type HostServices } from './host.ts'
+import type { FoundRows } from './region-client.ts'
 import { NOT_READY, RegionClient } from './region-client.ts'
 import { Scheduler } from './scheduler.ts'
 import { UserUsage } from './user-usage.ts'
@@ -137,6 +140,8 @@ class HostActor implements Actor<HostProtocol> {
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
       usage: new UserUsage(context, limits),
+      gauges: new CensusGauges(context),
+      collectorTurn: { holder: undefined },
       memberBudget: new Budget(limits.attachmentBytes),
       pushBudget: new Budget(limits.attachmentBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
@@ -185,21 +190,23 @@ class HostActor implements Actor<HostProtocol> {
     const region = new RegionClient(context, descriptor, this.#timeoutMs)
     const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
     const row = headerRow(region.from)
+    const start = (rows: FoundRows, floors: Floors): void => {
+      opening.host = new Host({
+        ...this.#services,
+        context,
+        region,
+        header: rows.get(row),
+        indexState: decodeIndexState(region.from, (each) => rows.get(each)?.value),
+        floors,
+        onWork: (actor, us) => this.#meter.add(id, actor, us),
+        onStale: reopen,
+      })
+    }
     const readHeader = (): void =>
       region.get([row, ...indexStateRows(region.from)], (rows) => {
         if (!rows.ok && GONE.includes(rows.problem.reason)) this.#close(id)
         else if (!rows.ok || this.#date.isPending(context)) reopen()
-        else {
-          opening.host = new Host({
-            ...this.#services,
-            context,
-            region,
-            header: rows.value.get(row),
-            indexState: decodeIndexState(region.from, (each) => rows.value.get(each)?.value),
-            onWork: (actor, us) => this.#meter.add(id, actor, us),
-            onStale: reopen,
-          })
-        }
+        else region.loadFloors((floors) => (floors ? start(rows.value, floors) : reopen()))
       })
     this.#regions.set(id, opening)
     if (afterMs === 0) readHeader()

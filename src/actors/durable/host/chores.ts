@@ -45,7 +45,7 @@ export class Chores {
   }
 
   #step(batch: Batch, actor: ActiveActor): void {
-    const { limits, nowMs } = this.#environment
+    const { limits, sendMs } = this.#environment
     const { record, rows } = actor
     if (canRefill(record, limits)) {
       const row = overflowRow(actor.row, record.overflowFrom)
@@ -53,7 +53,7 @@ export class Chores {
       // It is not loaded yet, or a newer host has moved it.
       if (value === undefined) return
       rows.set(row, undefined)
-      batch.setRecord(actor, refill(actor.row, record, overflowRecord.decode(value), nowMs))
+      batch.setRecord(actor, refill(actor.row, record, overflowRecord.decode(value), sendMs))
     } else if (hasDroppedEntries(record)) {
       batch.setRecord(actor, sweepHistory(record, SWEEP_ROWS, this.#environment))
     } else {
@@ -67,7 +67,7 @@ export class Chores {
         return
       }
       this.#environment.mark('durable.rows-swept')
-      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, nowMs))
+      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, sendMs))
     }
     rows.commit(batch.write)
   }

@@ -13,6 +13,7 @@ import {
   type Decision,
   denied,
 } from '../../../core/durable/end-users.ts'
+import { Floors } from '../../../core/durable/floors.ts'
 import type { KeptHistory } from '../../../core/durable/history.ts'
 import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
@@ -67,6 +68,7 @@ interface Shared {
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
+  readonly floors?: Floors
   readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
 }
 
@@ -101,6 +103,8 @@ const rowsOf = (current: () => ActiveActor): Environment['rows'] => ({
 
 export class HostEnvironment implements Environment, Authorizer {
   failedBatches = 0
+  /** The region's, as committed. */
+  floors: Floors
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
@@ -125,6 +129,7 @@ export class HostEnvironment implements Environment, Authorizer {
     this.codeAgeMs = shared.codeAgeMs
     this.#claims = claims
     this.limits = limits
+    this.floors = shared.floors ?? new Floors()
     this.recoveredMs = region?.descriptor.recoveredMs
     this.#context = context
     this.#code = code
@@ -136,6 +141,10 @@ export class HostEnvironment implements Environment, Authorizer {
 
   get nowMs(): number {
     return this.#context.wallMs
+  }
+
+  get sendMs(): number {
+    return Math.max(this.nowMs, this.floors.counters.promiseMs)
   }
 
   get hasBudget(): boolean {
@@ -365,13 +374,12 @@ export class HostEnvironment implements Environment, Authorizer {
     if (suspension !== undefined)
       return { missing: suspension, isFailure: definition?.role === 'workflow' }
     const canStream = effect.chunk !== undefined && this.hasClusterVersion(VERSION_0_3)
-    const claim = this.#claims.claim({
-      effect,
-      actor,
-      task,
-      chunks: canStream ? new ChunkLog() : undefined,
-      isTimed: this.historyOf(kind) !== undefined,
-    })
+    const chunks = canStream ? new ChunkLog() : undefined
+    const isTimed = this.historyOf(kind) !== undefined
+    const claim = this.#claims.claim(
+      { effect, actor, task, chunks, isTimed },
+      this.#running.queued.actor,
+    )
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim
   }

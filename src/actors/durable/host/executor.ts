@@ -12,6 +12,7 @@
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { Heap } from '../../../base/heap.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
 import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
@@ -40,8 +41,11 @@ const MAX_READY_WHEN_FULL = 16
 
 export interface ExecutorOptions {
   readonly context: Context
-  readonly region: Pick<RegionClient, 'from' | 'get' | 'scan' | 'confirm' | 'write'>
-  readonly environment: Pick<HostEnvironment, 'limits' | 'run' | 'endBatch'> & {
+  readonly region: Pick<RegionClient, 'from' | 'load' | 'confirm' | 'write'>
+  readonly environment: Pick<
+    HostEnvironment,
+    'limits' | 'floors' | 'hasClusterVersion' | 'run' | 'endBatch'
+  > & {
     readonly reports: Pick<HostEnvironment['reports'], 'endQueries'>
   }
   readonly scheduler: Pick<
@@ -114,7 +118,7 @@ export class Executor implements Runnable {
     if (actor === undefined) {
       actor = new ActiveActor(row)
       if (row === REGION_ROW) actor.record = NEW_RECORD
-      else if (stored !== undefined) actor.record = actorRecord.decode(stored)
+      else if (stored !== undefined) actor.load(actorRecord.decode(stored))
       this.actors.set(row, actor)
       cache.touch(actor, this.actors)
     }
@@ -123,12 +127,13 @@ export class Executor implements Runnable {
       actor,
       status: 'waiting',
       misses: undefined,
+      loadedBytes: 0,
       replay: undefined,
       hasLostRows: false,
       runsAlone: false,
     }
     this.#jobs.add(queued)
-    scheduler.addJob(actor, job.bytes)
+    scheduler.addJob(actor, job.bytes, job.isBackground)
     actor.queue.push(queued)
     this.#schedule(actor)
     if (this.#phase === 'idle') scheduler.wake(this)
@@ -156,22 +161,22 @@ export class Executor implements Runnable {
   load(): void {
     if (this.#phase !== 'idle') return
     const { context, region, environment, scheduler, cache } = this.#options
-    const jobs = [...this.#repeating].filter(
-      ({ misses, hasLostRows }, age) => misses !== undefined && (!hasLostRows || age === 0),
-    )
     // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
     const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
-    const actors = mustWait ? new Set<ActiveActor>() : this.#unloaded
-    if (jobs.length + actors.size === 0) return
+    const actors = mustWait ? [] : [...this.#unloaded]
+    const jobs = [...this.#repeating].filter(
+      ({ misses, hasLostRows }, age) =>
+        misses !== undefined && (age === 0 || !(hasLostRows || mustWait)),
+    )
+    if (jobs.length + actors.length === 0) return
     this.#phase = 'loading'
-    loadRows(region, environment.limits, { actors, jobs }, (load, error) => {
+    loadRows(region, environment, { actors, jobs }, (load, error) => {
       if (error !== undefined) context.mark('durable.load-failed')
       const waiting = error === undefined ? [] : load.actors.flatMap(({ queue }) => [...queue])
       for (const queued of [...waiting, ...load.jobs].reverse()) {
         if (queued.status === 'finished') continue
-        queued.misses = undefined
-        if (error === undefined) queued.actor.queue.unshift(queued)
-        else this.#end(queued, error)
+        if (error !== undefined) this.#end(queued, error)
+        else if (queued.misses === undefined) queued.actor.queue.unshift(queued)
       }
       for (const actor of [...load.actors, ...load.jobs.map(({ actor }) => actor)]) {
         this.#unloaded.delete(actor)
@@ -185,8 +190,9 @@ export class Executor implements Runnable {
   }
 
   runBatch(): void {
-    const { scheduler, region, entryRows } = this.#options
-    const batch = new Batch(region.from, entryRows())
+    const { scheduler, region, environment, entryRows } = this.#options
+    const floors = environment.hasClusterVersion(VERSION_0_4) ? environment.floors : undefined
+    const batch = new Batch(region.from, entryRows(), floors)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()
@@ -220,6 +226,7 @@ export class Executor implements Runnable {
     const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
     onWork(actor.row, us)
     queued.misses = actor.usedRows?.takeMisses()
+    queued.loadedBytes = 0
     if (queued.misses !== undefined) this.#repeating.add(queued)
     else if (!job.isHeld?.(() => this.#resume(queued))) queued.status = 'finished'
     return queued.status === 'finished'
@@ -253,6 +260,8 @@ export class Executor implements Runnable {
   #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>, alone?: Alone): void {
     const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
     const writes = batch.finish(context.wallMs, environment.limits.retryMs)
+    const { floors = environment.floors, ttlsMs } = batch
+    const watermarks = floors === environment.floors ? undefined : floors.watermarks
     const queries = jobs.filter(({ job }) => job.isQuery)
     const changes = jobs.filter(({ job }) => !job.isQuery)
     const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before, writes) === true
@@ -269,7 +278,7 @@ export class Executor implements Runnable {
     }
     this.#phase = 'committing'
     // Duplicates and rejections repeat what is committed, or promise nothing.
-    if (writes.size === 0) {
+    if (writes.size === 0 && watermarks === undefined) {
       end(undefined)
       this.#confirm(queries, used)
       return
@@ -279,7 +288,7 @@ export class Executor implements Runnable {
     const { firstWrites } = this.#options
     for (const [row, value] of firstWrites) if (!writes.has(row)) writes.set(row, value)
     const fence = { row, version: this.#headerVersion }
-    const onWritten: Parameters<RegionClient['write']>[3] = (result) => {
+    const onWritten: Parameters<RegionClient['write']>[1] = (result) => {
       if (!result.ok && result.problem.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()
@@ -293,12 +302,13 @@ export class Executor implements Runnable {
         onStale()
       } else {
         this.#headerVersion = result.value
+        environment.floors = floors
         firstWrites.clear()
         end(undefined)
         this.#finish(queries, used, undefined)
       }
     }
-    region.write(writes, fence, freesSpace, onWritten, batch.ttlsMs)
+    region.write({ writes, fence, freesSpace, ttlsMs, watermarks }, onWritten)
   }
 
   #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {

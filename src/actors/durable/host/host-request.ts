@@ -21,6 +21,8 @@ export interface Item<Result> {
   readonly actor: KeyText
   readonly bytes: number
   readonly isQuery?: boolean
+  /** An item that is sent again while the first still waits has the same ID, and shares its job. */
+  readonly id?: string
   /** The end user whose share of the queue it takes. */
   readonly user?: string | undefined
   /** Replaces `run` for an item that needs no data of its actor. */
@@ -39,6 +41,14 @@ export interface RequestOptions<Result> {
   readonly whenFull?: Result
   /** An item that is left out must have no effect. Otherwise it keeps its place in the queue. */
   readonly withdraws?: boolean
+  /** The host's jobs of items with IDs. */
+  readonly shared?: Map<string, SharedJob<Result>>
+}
+
+/** Only the latest request waits for it. */
+export interface SharedJob<Result> {
+  readonly queued: QueuedJob
+  onDone(result: Result | undefined, error: RegionWriteError | undefined): void
 }
 
 type JobQueue = Pick<Executor, 'hasSpaceFor' | 'submit' | 'withdraw'>
@@ -94,6 +104,18 @@ export class HostRequest<Result> {
   }
 
   #submit(item: Item<Result>, index: number): void {
+    const earlier = item.id === undefined ? undefined : this.#options.shared?.get(item.id)
+    const job = earlier ?? this.#createJob(item)
+    job.onDone = (result, error) => {
+      if (this.#remove(job.queued)) this.#onDone(index, result, error)
+    }
+    this.#pending.set(job.queued, item)
+    if (item.user !== undefined) this.#usage.queued.add(item.user, item.bytes)
+  }
+
+  #createJob(item: Item<Result>): SharedJob<Result> {
+    const { id } = item
+    const { shared } = this.#options
     let result: Result | undefined
     const queued = this.#executor.submit({
       ...item,
@@ -101,12 +123,14 @@ export class HostRequest<Result> {
       run(batch, actor) {
         result = item.run(batch, actor)
       },
-      done: (error) => {
-        if (this.#remove(queued)) this.#onDone(index, result, error)
+      done(error) {
+        if (id !== undefined) shared?.delete(id)
+        job.onDone(result, error)
       },
     })
-    this.#pending.set(queued, item)
-    if (item.user !== undefined) this.#usage.queued.add(item.user, item.bytes)
+    const job: SharedJob<Result> = { queued, onDone() {} }
+    if (id !== undefined) shared?.set(id, job)
+    return job
   }
 
   #remove(queued: QueuedJob): boolean {

@@ -2,6 +2,7 @@
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
+import type { Floors } from '../../../core/durable/floors.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import type { IndexState } from '../../../core/durable/index-state.ts'
 import { actorOfRow, actorRow, cursorRow } from '../../../core/durable/keys.ts'
@@ -9,22 +10,27 @@ import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
-import { type AttemptReport, applyQueue, applyReport } from '../../../core/durable/run-tasks.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
+import { type AttemptReport, applyReport } from '../../../core/durable/run-tasks.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
 import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
+import { Backlog } from '../effects/backlog.ts'
 import { Claims } from '../effects/claims.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
 import { CallItems, ITEM_BYTES } from './call-items.ts'
+import type { CensusGauges } from './census.ts'
+import { Census } from './census.ts'
 import { Chores } from './chores.ts'
+import type { CollectorTurn } from './collector.ts'
+import { Collector } from './collector.ts'
 import { HostEnvironment } from './environment.ts'
 import { Executor } from './executor.ts'
+import type { SharedJob } from './host-request.ts'
 import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
 import { IndexBuilder } from './index-builder.ts'
 import { runDelivery } from './jobs.ts'
@@ -43,6 +49,10 @@ const QUEUE_FULL: CallOutcome = {
   text: 'too many calls are waiting for this actor or its thread; send fewer at a time',
 }
 
+/** An attempt's reports are the same until it has ended. */
+const reportId = ({ actor, task, attempt, text }: AttemptReport): string =>
+  `${task} ${attempt} ${text === ''} ${actor.kind}/${actor.key}`
+
 /** What the hosts of a thread share. */
 export interface HostServices extends AudienceBudgets {
   readonly code: UserCode
@@ -51,6 +61,8 @@ export interface HostServices extends AudienceBudgets {
   readonly cache: ActorCache
   readonly effects: EffectRunner
   readonly usage: UserUsage
+  readonly gauges: CensusGauges
+  readonly collectorTurn: CollectorTurn
   /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
   codeAgeMs(): number
   hasClusterVersion(version: number): boolean
@@ -63,6 +75,7 @@ export interface HostOptions extends HostServices {
   readonly region: RegionClient
   readonly header: ResultRow | undefined
   readonly indexState: IndexState
+  readonly floors: Floors
   onWork(actor: KeyText, us: number): void
   /** The host no longer knows what is committed, and must be replaced. */
   onStale(): void
@@ -76,28 +89,44 @@ export class Host {
   readonly #index: WakeIndex
   readonly #sender: MessageSender
   readonly #chores: Chores
+  readonly #backlog: Backlog
+  readonly #census: Census
   readonly #claims: Claims
   readonly #audiences: Audiences
   readonly #builder: IndexBuilder
+  readonly #collector: Collector
   readonly #calls: CallItems
+  readonly #deliveries = new Map<string, SharedJob<number>>()
+  readonly #reports = new Map<string, SharedJob<boolean>>()
 
   /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
   constructor(options: HostOptions) {
     const { context, region, header, limits, effects, code } = options
     const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
     this.#options = options
-    this.#claims = new Claims(effects, (actor, queue, done) => this.#resume(actor, queue, done))
-    const environment = new HostEnvironment(context, options, this.#claims)
+    this.#backlog = new Backlog({ ...options, environment: () => environment, submit })
+    this.#claims = new Claims(effects, this.#backlog)
+    const environment: HostEnvironment = new HostEnvironment(context, options, this.#claims)
     const parts = { ...options, environment, submit }
     this.#environment = environment
     this.#calls = new CallItems(context, environment, code)
     this.#audiences = new Audiences(parts)
     this.leases = new Leases({ ...parts, audiences: this.#audiences })
     this.#builder = new IndexBuilder(parts)
+    this.#collector = new Collector({
+      ...parts,
+      hasAudience: (row) => this.#audiences.attends(row),
+    })
     this.#index = new WakeIndex({
       ...parts,
       indexedVersion: header === undefined ? 0 : numberRecord.decode(header.value),
       onIndexed: () => this.#onIndexed(),
+    })
+    this.#census = new Census({
+      ...parts,
+      backlog: this.#backlog,
+      firstWakeRow: () => this.#index.first,
+      entryRows: () => this.#builder.entryRows,
     })
     this.#sender = new MessageSender(context, region.descriptor.id, limits, submit)
     this.#chores = new Chores(environment, submit)
@@ -125,15 +154,17 @@ export class Host {
       const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
       const run = (batch: Batch, actor: ActiveActor) =>
         runDelivery(this.#environment, batch, actor, delivery)
-      return { actor: row, bytes: bytes + cursor.length, run }
+      const id = `${cursor} ${delivery.messages.at(-1)?.sequence}`
+      return { id, actor: row, bytes: bytes + cursor.length, run }
     })
     // A delivery keeps its place in the queue, and its sender learns the result with the next one.
-    this.#serve({ caller, items })
+    this.#serve({ caller, items, shared: this.#deliveries })
   }
 
   report(reports: readonly AttemptReport[], caller: RequestCaller<boolean>): void {
     const items = reports.map(
       (report): Item<boolean> => ({
+        id: reportId(report),
         actor: actorRow(report.actor),
         bytes: ITEM_BYTES + report.text.length,
         immediate: report.chunks && (() => this.#audiences.publish(report)),
@@ -144,14 +175,17 @@ export class Host {
         },
       }),
     )
-    this.#serve({ caller, items })
+    this.#serve({ caller, items, shared: this.#reports })
   }
 
   /** Fails the pending requests. The context must be closed too. */
   close(): void {
     this.#audiences.close()
     this.leases.close()
-    this.#claims.close()
+    this.#backlog.close()
+    this.#census.close()
+    this.#claims.endBatch(false)
+    this.#collector.close()
     this.#executor.close()
   }
 
@@ -172,16 +206,11 @@ export class Host {
     }
   }
 
-  /** Effects that had no place may have one now. */
-  #resume(actor: ActorId, queue: string, done: Job['done']): void {
-    const run: Job['run'] = (batch, loaded) =>
-      batch.setRecord(loaded, applyQueue(loaded.record, actor, queue, this.#environment))
-    this.#executor.submit({ actor: actorRow(actor), bytes: 0, run, done })
-  }
-
   #onIndexed(): void {
     this.leases.onIndexed()
+    this.#backlog.start()
     this.#builder.step()
+    this.#census.schedule()
   }
 
   #serve<Result>(request: RequestOptions<Result>): void {
@@ -197,6 +226,7 @@ export class Host {
     this.#builder.onCommitted(batch)
     this.#audiences.onCommitted(batch)
     this.#index.onAdded(firstWakeRow)
+    this.#census.schedule()
     for (const actor of changed.keys()) {
       this.#sender.offer(actor.row, actor.record.outbox)
       this.#chores.offer(actor)

@@ -21,6 +21,7 @@ import {
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
 import {
   type ActorRecord,
+  actorRecord,
   type Built,
   builtRecord,
   type Split,
@@ -135,11 +136,16 @@ export class IndexBuilder {
 
   #indexPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
     for (const { key, value } of rows.filter(({ key }) => parseRow(key).type === 'record')) {
+      // Without a state it has no entries, and a handler that gives it one writes them.
+      if (actorRecord.decode(value).stateVersion === 0) continue
       const row = keyText(key)
       let runs = 0
       const run: Job['run'] = (batch, actor) => this.#index(batch, actor, ++runs)
       const stored = this.#changed?.has(row) ? undefined : value
-      this.#options.submit({ actor: row, bytes: 0, run, done: addWork() }, stored)
+      this.#options.submit(
+        { actor: row, bytes: 0, isBackground: true, run, done: addWork() },
+        stored,
+      )
     }
     this.#changed = undefined
     return next && skipRows(next, this.#options.region.from)

@@ -2,10 +2,11 @@
 
 import { applyMessages, applyTimers } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
+import type { Floors } from '../../../core/durable/floors.ts'
 import { actorOfRow, cursorRow, overflowRow } from '../../../core/durable/keys.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
 import { acknowledge } from '../../../core/durable/outbox.ts'
-import { type ActorRecord, numberRecord, overflowRecord } from '../../../core/durable/record.ts'
+import { numberRecord, overflowRecord } from '../../../core/durable/record.ts'
 import type { Environment } from '../../../core/durable/run.ts'
 import { applyQueue } from '../../../core/durable/run-tasks.ts'
 import { expireSessions } from '../../../core/durable/session-rows.ts'
@@ -14,7 +15,7 @@ import type { ActiveActor } from './active-actor.ts'
 
 /** Returns the sequence number of the sender's last applied message, or undefined if rows were missed. */
 export function runDelivery(
-  environment: Environment,
+  environment: Environment & { readonly floors: Floors },
   batch: Batch,
   actor: ActiveActor,
   delivery: Delivery,
@@ -23,7 +24,7 @@ export function runDelivery(
   const row = cursorRow(actor.row, delivery.from)
   const stored = rows.get(row)
   if (rows.hasMissed) return undefined
-  const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
+  const cursor = Math.max(stored ? numberRecord.decode(stored) : 0, environment.floors.lastMessage)
   const after = applyMessages(record, cursor, delivery, environment)
   batch.setRecord(actor, after.record)
   if (after.cursor !== cursor) rows.set(row, numberRecord.encode(after.cursor))
@@ -53,32 +54,14 @@ export function runWakeUp(
   dueMs: number,
 ): void {
   const before = actor.record
-  const after = applyTimers(before, actorOfRow(actor.row), environment)
+  const id = actorOfRow(actor.row)
+  const after = applyTimers(before, id, environment)
   batch.setRecord(actor, after)
   const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
-  runQueues(environment, batch, actor, due)
-  if (batch.hasSpaceFor(actor)) batch.setRecord(actor, expireSessions(actor.record, environment))
-  if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
-}
-
-/** Lets the effects that found no place try again, before the actor's wake-up. */
-export function runBlocked(environment: Environment, batch: Batch, actor: ActiveActor): void {
-  const { nowMs } = environment
-  const blocked = actor.record.queues.filter(
-    ({ firstMs, wakeMs }) => firstMs <= nowMs && nowMs < wakeMs,
-  )
-  runQueues(environment, batch, actor, blocked)
-}
-
-function runQueues(
-  environment: Environment,
-  batch: Batch,
-  actor: ActiveActor,
-  queues: ActorRecord['queues'],
-): void {
-  const id = actorOfRow(actor.row)
-  for (const { name } of queues.toSorted((a, b) => a.wakeMs - b.wakeMs)) {
+  for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs)) {
     if (!batch.hasSpaceFor(actor)) break
     batch.setRecord(actor, applyQueue(actor.record, id, name, environment))
   }
+  if (batch.hasSpaceFor(actor)) batch.setRecord(actor, expireSessions(actor.record, environment))
+  if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
 }

@@ -1,80 +1,139 @@
-/** Loads the records and the other rows that the jobs of a region wait for. */
+/** Loads the records and the other rows that the jobs of a region wait for, in rounds of one request each. */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
-import type { DurableLimits } from '../../../core/durable/limits.ts'
-import { actorRecord, NEW_RECORD } from '../../../core/durable/record.ts'
-import type { RowScan } from '../../../core/durable/row-cache.ts'
+import { afterGroup, workRange } from '../../../core/durable/keys.ts'
+import { ROW_LIMITS } from '../../../core/durable/limits.ts'
+import { type ActorRecord, actorRecord } from '../../../core/durable/record.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
+import { MAX_LOADED_RANGES } from '../protocol.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
-import type { RegionClient } from './region-client.ts'
+import type { HostEnvironment } from './environment.ts'
+import type { Loaded, LoadScan, RegionClient } from './region-client.ts'
 
-/** Each reply has up to a megabyte. */
-const MAX_SCANS = 4
-/** One round gets up to this many times `pageRows` keys, so records leave room for other rows. */
-const KEYS_PER_PAGE_ROW = 2
+/** Records leave as many keys for other rows. */
+const MAX_RECORDS = 256
 /** A scan reads at least this many rows, and twice as many each time that its job is repeated. */
 const READ_AHEAD_ROWS = 16
+/** An actor with no more rows than this gets them all when it first misses one, unless they are large. */
+const SMALL_ACTOR = { limit: 64, maxBytes: 32 * 1024 }
+/** A job that keeps missing so few rows probably counts upwards, so it also learns which keys after them are free. */
+const FEW_ROWS = 4
 
 export interface Load {
   readonly actors: readonly ActiveActor[]
+  /** Each has lost the misses that were loaded. */
   readonly jobs: readonly QueuedJob[]
 }
 
+type LoadEnvironment = Pick<HostEnvironment, 'limits' | 'floors'>
+
 /**
- * Starts one round of reads for the first of `jobs`, whose actors are loaded, and of `actors`. `done` gets
- * those that it has served, perhaps only in part. Nothing may be committed meanwhile.
+ * Starts a round for some of `jobs`, whose actors are loaded, and of `actors`. The actors whose turn comes first are
+ * served first, and `done` gets those that it has tried to serve. Nothing may be committed meanwhile.
  */
 export function loadRows(
-  region: Pick<RegionClient, 'get' | 'scan'>,
-  { pageRows }: DurableLimits,
-  wanted: { readonly actors: Iterable<ActiveActor>; readonly jobs: Iterable<QueuedJob> },
+  region: Pick<RegionClient, 'load'>,
+  environment: LoadEnvironment,
+  wanted: Load,
   done: (load: Load, error: RegionWriteError | undefined) => void,
 ): void {
-  const maxKeys = KEYS_PER_PAGE_ROW * pageRows
-  const load = { actors: [] as ActiveActor[], jobs: [] as QueuedJob[] }
-  const keys = new Map<KeyText, ActiveActor>()
-  const scans = new Map<string, readonly [ActiveActor, RowScan]>()
-  for (const actor of wanted.actors) {
-    if (keys.size === pageRows) break
-    keys.set(actor.row, actor)
-    load.actors.push(actor)
+  const round = new Round(environment)
+  for (const actor of wanted.actors.toSorted((a, b) => a.virtualUs - b.virtualUs))
+    if (!round.addActor(actor)) break
+  for (const queued of wanted.jobs.toSorted((a, b) => a.actor.virtualUs - b.actor.virtualUs))
+    if (!round.addJob(queued)) break
+  const scans = [...round.scans.values()].map(({ scan }) => scan)
+  region.load([...round.keys.keys()], scans, (result) => {
+    if (result.ok) round.store(result.value)
+    done(round, result.ok ? undefined : result.problem)
+  })
+}
+
+class Round implements Load {
+  readonly actors: ActiveActor[] = []
+  readonly jobs: QueuedJob[] = []
+  readonly keys = new Map<KeyText, ActiveActor>()
+  /** By direction and start. */
+  readonly scans = new Map<string, { readonly actor: ActiveActor; readonly scan: LoadScan }>()
+  readonly #environment: LoadEnvironment
+  readonly #pageRows: number
+  /** The small actors that get all their rows. */
+  readonly #whole = new Set<ActiveActor>()
+
+  constructor(environment: LoadEnvironment) {
+    this.#environment = environment
+    this.#pageRows = environment.limits.pageRows
   }
-  for (const queued of wanted.jobs) {
-    if (keys.size === maxKeys || scans.size === MAX_SCANS) break
+
+  /** Both return false if the round is full. */
+  addActor(actor: ActiveActor): boolean {
+    if (this.keys.size >= Math.min(MAX_RECORDS, this.#pageRows)) return false
+    this.keys.set(actor.row, actor)
+    this.actors.push(actor)
+    return true
+  }
+
+  addJob(queued: QueuedJob): boolean {
+    if (!this.#hasSpace) return false
     const { actor, misses, replay } = queued
-    load.jobs.push(queued)
-    for (const row of misses?.rows ?? []) if (keys.size < maxKeys) keys.set(row, actor)
-    for (const scan of misses?.scans ?? []) {
-      const id = `${scan.reverse} ${scan.reverse ? scan.to : scan.from}`
-      const limit = Math.min(pageRows, scan.limit + READ_AHEAD_ROWS * 2 ** (replay?.runs ?? 0))
-      if (scans.size < MAX_SCANS && !scans.has(id)) scans.set(id, [actor, { ...scan, limit }])
+    const runs = replay?.runs ?? 0
+    const { from, to } = workRange(actor.row)
+    this.jobs.push(queued)
+    if (actor.isCold) {
+      actor.isCold = false
+      if (isSmall(actor.record)) this.#whole.add(actor)
+    }
+    const isWhole = this.#whole.has(actor)
+    if (isWhole) this.#addScan(actor, { from, to, reverse: false, ...SMALL_ACTOR })
+    for (const row of misses?.rows ?? []) {
+      if (isWhole && row >= from && row < to) continue
+      if (runs > 1 && (misses?.rows.size ?? 0) <= FEW_ROWS)
+        this.#addScan(actor, { from: row, to: afterGroup(row), reverse: false, limit: 1 })
+      else if (this.#hasSpace) this.keys.set(row, actor)
+    }
+    for (const scan of isWhole ? [] : (misses?.scans ?? []))
+      this.#addScan(actor, { ...scan, limit: scan.limit + READ_AHEAD_ROWS * 2 ** runs })
+    return true
+  }
+
+  store({ found, pages }: Loaded): void {
+    const bytesBefore = this.jobs.map(({ actor }) => actor.rows.bytes)
+    for (const [row, stored] of found) {
+      const actor = this.keys.get(row) as ActiveActor
+      if (row !== actor.row) actor.rows.load(row, stored?.value)
+      else if (stored === undefined) actor.record = this.#environment.floors.absent
+      else actor.load(actorRecord.decode(stored.value))
+    }
+    for (const [index, { actor, scan }] of [...this.scans.values()].entries()) {
+      const page = pages[index]
+      if (page === undefined) continue
+      const { from, to, reverse } = scan
+      const { rows, next } = page
+      for (const { key, value } of rows) actor.rows.load(keyText(key), value)
+      actor.rows.markComplete(reverse ? { from: next ?? from, to } : { from, to: next ?? to })
+    }
+    for (const [index, queued] of this.jobs.entries()) {
+      const { actor, misses } = queued
+      queued.loadedBytes += actor.rows.bytes - (bytesBefore[index] as number)
+      // More would only make its handler fail.
+      const hasEnough = queued.loadedBytes > ROW_LIMITS.read.bytes
+      queued.misses = hasEnough ? undefined : misses && actor.rows.stillMissing(misses)
     }
   }
-  let pending = scans.size + Math.min(1, keys.size)
-  let failure: RegionWriteError | undefined
-  const end = (error?: RegionWriteError): void => {
-    failure ??= error
-    if (--pending === 0) done(load, failure)
+
+  get #hasSpace(): boolean {
+    return this.keys.size < 2 * this.#pageRows && this.scans.size < MAX_LOADED_RANGES
   }
-  if (keys.size > 0) {
-    region.get([...keys.keys()], (result) => {
-      for (const [row, found] of result.ok ? result.value : []) {
-        const actor = keys.get(row) as ActiveActor
-        if (row !== actor.row) actor.rows.load(row, found?.value)
-        else actor.record = found === undefined ? NEW_RECORD : actorRecord.decode(found.value)
-      }
-      end(result.ok ? undefined : result.problem)
-    })
+
+  #addScan(actor: ActiveActor, scan: LoadScan): void {
+    const id = `${scan.reverse} ${scan.reverse ? scan.to : scan.from}`
+    if (!this.#hasSpace || this.scans.has(id)) return
+    this.scans.set(id, { actor, scan: { ...scan, limit: Math.min(scan.limit, this.#pageRows) } })
   }
-  for (const [{ rows }, scan] of scans.values()) {
-    region.scan(scan, (result) => {
-      if (result.ok) {
-        const { from, to, reverse } = scan
-        const { next } = result.value
-        for (const { key, value } of result.value.rows) rows.load(keyText(key), value)
-        rows.markComplete(reverse ? { from: next ?? from, to } : { from, to: next ?? to })
-      }
-      end(result.ok ? undefined : result.problem)
-    })
-  }
+}
+
+/** A task may also have an entry in a queue. */
+function isSmall({ collections, tasks }: ActorRecord): boolean {
+  const rows = collections.reduce((sum, { count }) => sum + count, 2 * tasks)
+  return rows > 0 && rows < SMALL_ACTOR.limit
 }

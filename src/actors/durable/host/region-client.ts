@@ -3,6 +3,7 @@
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Result } from '../../../base/result.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
+import { Floors } from '../../../core/durable/floors.ts'
 import { ttlMsOf } from '../../../core/durable/keys.ts'
 import type { RowScan } from '../../../core/durable/row-cache.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
@@ -15,6 +16,7 @@ import type {
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
+import type { Watermarks } from '../../../core/flaredb/region/watermarks.ts'
 import type { ActorRef, AskOptions, AskResult, Context } from '../../../runtime/index.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
@@ -30,6 +32,26 @@ export interface ScanPage {
   readonly rows: readonly ResultRow[]
   /** Where the range continues, or undefined at its end. */
   readonly next: KeyText | undefined
+}
+
+/** A row that does not exist is undefined. */
+export type FoundRows = Map<KeyText, ResultRow | undefined>
+
+export interface LoadScan extends RowScan {
+  readonly maxBytes?: number
+}
+
+export interface Loaded {
+  readonly found: FoundRows
+  readonly pages: readonly (ScanPage | undefined)[]
+}
+
+export interface Commit {
+  readonly writes: RowWrites
+  readonly fence: { readonly row: KeyText; readonly version: Timestamp }
+  readonly freesSpace: boolean
+  readonly ttlsMs?: ReadonlyMap<KeyText, number>
+  readonly watermarks?: Watermarks | undefined
 }
 
 export class RegionClient {
@@ -54,42 +76,37 @@ export class RegionClient {
     return row >= this.from && (this.to === '' || row < this.to)
   }
 
-  /** Reads as many of the leading rows as fit in a page. A row that does not exist is undefined. */
-  get(
-    rows: readonly KeyText[],
-    done: (result: RegionResult<Map<KeyText, ResultRow | undefined>>) => void,
-  ): void {
-    this.#read({ op: 'get', keys: rows.map(keyBytes), ...LATEST }, false, done, (page) => {
-      const found = new Map<KeyText, ResultRow | undefined>()
-      for (const row of rows.slice(0, page.processedKeys)) found.set(row, undefined)
-      for (const row of page.rows) found.set(keyText(row.key), row)
-      return found
-    })
+  /** Reads as many of the leading rows as fit in a page. */
+  get(rows: readonly KeyText[], done: (result: RegionResult<FoundRows>) => void): void {
+    this.#read(getQuery(rows), false, done, (page) => foundRows(rows, page))
   }
 
   /** Reads the version of a row linearizably. It is undefined if there is no such row. */
   confirm(row: KeyText, done: (result: RegionResult<Timestamp | undefined>) => void): void {
-    const query = { op: 'get', keys: [keyBytes(row)], ...LATEST } as const
-    this.#read(query, true, done, ({ rows }) => rows[0]?.version)
+    this.#read(getQuery([row]), true, done, ({ rows }) => rows[0]?.version)
   }
 
-  scan(
-    { from, to, limit, reverse }: RowScan,
-    done: (result: RegionResult<ScanPage>) => void,
+  scan(scan: RowScan, done: (result: RegionResult<ScanPage>) => void): void {
+    this.#read(scanQuery(scan), false, done, scanPage)
+  }
+
+  /** Like `get` and several scans, in one request. Its reply may be too full for some of them. */
+  load(
+    rows: readonly KeyText[],
+    scans: readonly LoadScan[],
+    done: (result: RegionResult<Loaded>) => void,
   ): void {
-    const range = { from: keyBytes(from), to: keyBytes(to) }
-    const query = {
-      op: 'scan',
-      ...range,
-      limit,
-      reverse,
-      keysOnly: false,
-      ...LATEST,
-    } as const
-    this.#read(query, false, done, ({ rows, next }) => ({
-      rows: unpackRows(rows),
-      next: next && keyText(next),
-    }))
+    const queries = [...(rows.length > 0 ? [getQuery(rows)] : []), ...scans.map(scanQuery)]
+    const request = { kind: 'load-many', epoch: this.descriptor.epoch, queries } as const
+    this.#context.ask(this.#region, request, this.#options, (result) => {
+      if (!result.ok) return done(failedRead(result))
+      const [first] = result.value
+      const found: FoundRows = first?.op === 'get' ? foundRows(rows, first) : new Map()
+      const pages = result.value
+        .slice(queries.length - scans.length)
+        .map((each) => (each?.op === 'scan' ? scanPage(each) : undefined))
+      done({ ok: true, value: { found, pages } })
+    })
   }
 
   /**
@@ -97,11 +114,8 @@ export class RegionClient {
    * the new version, or undefined if the row has another one.
    */
   write(
-    writes: RowWrites,
-    fence: { readonly row: KeyText; readonly version: Timestamp },
-    freesSpace: boolean,
+    { writes, fence, freesSpace, ttlsMs, watermarks }: Commit,
     done: (result: RegionResult<Timestamp | undefined>) => void,
-    ttlsMs?: ReadonlyMap<KeyText, number>,
   ): void {
     const ops: WriteOp[] = []
     for (const [row, value] of writes) {
@@ -109,12 +123,36 @@ export class RegionClient {
       ops.push(writeOp(row, value, expect, ttlsMs?.get(row) ?? ttlMsOf(row)))
     }
     const { epoch } = this.descriptor
-    const request = { kind: 'commit-rows', epoch, ops, unused: false, freesSpace } as const
+    const request = {
+      kind: 'commit-rows',
+      epoch,
+      ops,
+      unused: false,
+      freesSpace,
+      watermarks,
+    } as const
     this.#context.ask(this.#region, request, this.#options, (result) => {
       if (!result.ok) done({ ok: false, problem: errorOf(result) })
       else
         done({ ok: true, value: result.value.op === 'written' ? result.value.version : undefined })
     })
+  }
+
+  /** Call it after the header was read. If a commit has changed the floors since, the header tells. */
+  loadFloors(done: (floors: Floors | undefined) => void): void {
+    const { epoch, recoveredMs } = this.descriptor
+    this.#context.ask(this.#region, { kind: 'load-floors', epoch }, this.#options, (result) => {
+      if (!result.ok) return done(undefined)
+      const { watermarks, evictedSession } = result.value
+      done(new Floors(watermarks, { recoveredMs, evictedSession }))
+    })
+  }
+
+  /** The cluster's watermark, or 0 if it is unknown. */
+  getWatermark(done: (timeMs: number) => void): void {
+    this.#context.ask(this.#region, { kind: 'get-watermark' }, this.#options, (result) =>
+      done(result.ok ? result.value : 0),
+    )
   }
 
   #read<Query extends RegionQuery, T>(
@@ -132,15 +170,35 @@ export class RegionClient {
     this.#context.ask(this.#region, request, this.#options, (result) => {
       if (result.ok && result.value.op === query.op) {
         done({ ok: true, value: convert(result.value as Parameters<typeof convert>[0]) })
-      } else {
-        done({
-          ok: false,
-          problem: !result.ok && result.reason === 'rejected' ? result.error : BUSY,
-        })
-      }
+      } else done(failedRead(result))
     })
   }
 }
+
+const getQuery = (rows: readonly KeyText[]) =>
+  ({ op: 'get', keys: rows.map(keyBytes), ...LATEST }) as const
+
+function scanQuery({ from, to, limit, reverse, maxBytes }: LoadScan) {
+  const range = { from: keyBytes(from), to: keyBytes(to) }
+  return { op: 'scan', ...range, limit, reverse, keysOnly: false, ...LATEST, maxBytes } as const
+}
+
+function foundRows(rows: readonly KeyText[], page: Extract<QueryResult, { op: 'get' }>): FoundRows {
+  const found: FoundRows = new Map()
+  for (const row of rows.slice(0, page.processedKeys)) found.set(row, undefined)
+  for (const row of page.rows) found.set(keyText(row.key), row)
+  return found
+}
+
+const scanPage = ({ rows, next }: Extract<QueryResult, { op: 'scan' }>): ScanPage => ({
+  rows: unpackRows(rows),
+  next: next && keyText(next),
+})
+
+const failedRead = (result: AskResult<unknown, RegionWriteError>): RegionResult<never> => ({
+  ok: false,
+  problem: !result.ok && result.reason === 'rejected' ? result.error : BUSY,
+})
 
 /** The region error for a request that writes and got no reply. */
 export function errorOf(

@@ -22,6 +22,8 @@ import {
   type Timer,
   userShards,
 } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import { driverActor } from '../../flaredb/placement-driver/protocol.ts'
 import type {
   AttachedCoprocessor,
   CoprocessedRegion,
@@ -36,6 +38,7 @@ import {
   linkProtocol,
 } from '../protocol.ts'
 import { ASK_OPTIONS } from './batch-sender.ts'
+import { loadMany } from './load-many.ts'
 import { BUSY, errorOf, NOT_READY, UNDETERMINED } from './region-client.ts'
 
 const RETRY_MS = 200
@@ -119,9 +122,25 @@ class RegionLink implements AttachedCoprocessor {
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),
-    'commit-rows': ({ epoch, ops, freesSpace = false }, caller) => {
-      const command = { op: 'write', ops, idempotencyKeys: [] } as const
+    'commit-rows': ({ epoch, ops, freesSpace = false, watermarks }, caller) => {
+      const command = { op: 'write', ops, idempotencyKeys: [], watermarks } as const
       this.#region.write({ epoch, command }, freesSpace, caller)
+    },
+    'load-many': ({ epoch, queries }, caller) =>
+      loadMany(queries, (query, each) => this.#region.read({ epoch, query }, false, each), caller),
+    'load-floors': ({ epoch }, caller) => {
+      const region = this.#region
+      const error = region.check(epoch)
+      if (error !== undefined) return caller.rejectNow(error)
+      caller.replyNow({ watermarks: region.watermarks(), evictedSession: region.evictedSession() })
+    },
+    'get-watermark': (request, caller) => {
+      const { context } = this.#region
+      context.ask(driverActor.ref(context.self.node, SYSTEM), request, ASK_OPTIONS, (result) => {
+        // No snapshot may lack a cursor, and also the acknowledgement of its last message.
+        this.#region.follow(undefined)
+        caller.replyNow(result.ok ? result.value.timeMs : 0)
+      })
     },
     work: ({ busyMs, keys }) => this.#region.addWork(busyMs, keys),
     'move-host': ({ shard }) => {

@@ -23,6 +23,10 @@ export interface Scan {
   onEnd?(): void
 }
 
+/** The lower of two positions. Undefined is the end. */
+export const lower = (a: KeyText | undefined, b: KeyText | undefined): KeyText | undefined =>
+  a === undefined || (b !== undefined && b < a) ? b : a
+
 export function scanPages(
   host: { context: Pick<Context, 'createTimer'>; region: Pick<RegionClient, 'scan'> },
   scan: Scan,

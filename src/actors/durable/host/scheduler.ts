@@ -39,6 +39,8 @@ export class Scheduler {
   /** The number of actors with jobs. */
   #busyActors = 0
   #virtualUs = 0
+  /** When the latest job of the background may start. */
+  #backgroundUs = 0
   #sliceStartUs = 0
   #sliceHandlers = 0
 
@@ -65,13 +67,16 @@ export class Scheduler {
     if (!this.#nextTurn.pending) this.#nextTurn.start(0)
   }
 
-  addJob(actor: ActiveActor, bytes: number): void {
+  addJob(actor: ActiveActor, bytes: number, isBackground = false): void {
     this.jobBytes += bytes
     actor.jobBytes += Math.min(bytes, MAX_JOB_SHARE_BYTES)
     if (actor.jobs++ > 0) return
     this.#busyActors++
+    // These start one after another, so that a call need not wait for all of them.
+    if (isBackground)
+      this.#backgroundUs = Math.max(this.#backgroundUs + MIN_JOB_US, this.#virtualUs)
     // An actor that was idle has saved no time.
-    actor.virtualUs = Math.max(actor.virtualUs, this.#virtualUs)
+    actor.virtualUs = Math.max(actor.virtualUs, isBackground ? this.#backgroundUs : this.#virtualUs)
   }
 
   removeJob(actor: ActiveActor, bytes: number): void {

@@ -3,7 +3,7 @@
  * wake-up index, which is sorted by time, and keeps only its position in memory.
  *
  * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
- * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index.
+ * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index and the backlog.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
@@ -18,15 +18,15 @@ import {
   wakeRow,
 } from '../../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../../core/durable/record.ts'
-import { MAX_WAIT_FACTOR } from '../../../core/durable/tasks.ts'
+import { backlogRows } from '../../../core/durable/tasks.ts'
 import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import type { Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
-import { runBlocked, runWakeUp } from './jobs.ts'
+import { runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
-import { type AddWork, type Scan, scanPages } from './scan.ts'
+import { type AddWork, lower, scanPages } from './scan.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
 const MAX_SLEEP_MS = 5000
@@ -42,7 +42,7 @@ export interface WakeIndexOptions {
   /** The header's value, or 0 if there is no header. */
   readonly indexedVersion: number
   submit(job: Job): void
-  /** Both indexes are complete. */
+  /** All three are complete. */
   onIndexed(): void
 }
 
@@ -55,6 +55,8 @@ export class WakeIndex {
   #isSleeping = false
   /** No entry below this key is left to handle. Undefined if none is left at all. */
   #position: KeyText | undefined
+  /** Where the page that is being handled begins. */
+  #polled: KeyText | undefined
   #pageRows = MIN_PAGE_ROWS
 
   constructor(options: WakeIndexOptions) {
@@ -62,6 +64,11 @@ export class WakeIndex {
     this.indexedVersion = options.indexedVersion
     this.#position = wakeRange(options.region.from).from
     this.#timer = options.context.createTimer(() => this.#next())
+  }
+
+  /** No entry below it is left, or undefined if none is. */
+  get first(): KeyText | undefined {
+    return lower(this.#polled, this.#position)
   }
 
   /** Commits first, so that no write of an earlier host can add an entry after the scan has passed. */
@@ -84,28 +91,8 @@ export class WakeIndex {
   }
 
   #begin(): void {
-    const { region, environment } = this.#options
-    const { nowMs, limits } = environment
-    const untilMs = nowMs + MAX_WAIT_FACTOR * limits.retryMs
     this.#options.onIndexed()
     this.#sleep()
-    this.#resumeBlocked(wakeRow(region.from, nowMs, ''), wakeRow(region.from, untilMs + 1, ''))
-  }
-
-  /** Only the previous host knew which actors wait for a place for an effect. Their entries are all in this range. */
-  #resumeBlocked(from: KeyText, to: KeyText): void {
-    const { environment, submit } = this.#options
-    const run: Job['run'] = (batch, actor) => runBlocked(environment, batch, actor)
-    this.#scan(from, to, ({ rows, next }, addWork) => {
-      for (const row of rows.map(({ key }) => parseRow(key)))
-        if (row.type === 'wake') submit({ actor: row.actor, bytes: 0, run, done: addWork() })
-      return next
-    })
-  }
-
-  #scan(from: KeyText, to: KeyText, visit: Scan['visit'], onEnd = () => {}): void {
-    const limit = this.#options.environment.limits.pageRows
-    scanPages(this.#options, { from, to, limit, retryMs: RETRY_MS, visit, onEnd })
   }
 
   #after(delayMs: number, next: () => void): void {
@@ -128,7 +115,9 @@ export class WakeIndex {
     this.#timer.cancel()
     this.#isSleeping = false
     this.#position = undefined
+    this.#polled = from
     const end = (isComplete: boolean): void => {
+      this.#polled = undefined
       if (!isComplete) this.onAdded(from)
       this.#after(isComplete ? 0 : RETRY_MS, () => this.#sleep())
     }
@@ -159,6 +148,7 @@ export class WakeIndex {
       submit({
         actor,
         bytes: 0,
+        isBackground: true,
         run: (batch, loaded) => runWakeUp(environment, batch, loaded, dueMs),
         done,
       })
@@ -168,8 +158,15 @@ export class WakeIndex {
   }
 
   #rebuild(): void {
-    const { from, to } = this.#options.region
-    this.#scan(from, to, this.#repairPage.bind(this), () => this.#endRebuild())
+    const { region, environment } = this.#options
+    scanPages(this.#options, {
+      from: region.from,
+      to: region.to,
+      limit: environment.limits.pageRows,
+      retryMs: RETRY_MS,
+      visit: (page, addWork) => this.#repairPage(page, addWork),
+      onEnd: () => this.#endRebuild(),
+    })
   }
 
   #repairPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
@@ -192,7 +189,8 @@ export class WakeIndex {
     const row = parseRow(key)
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
-      const entries = isAttended(record) ? [presenceRow(region.from, row.actor)] : []
+      const entries = backlogRows(region.from, row.actor, record)
+      if (isAttended(record)) entries.push(presenceRow(region.from, row.actor))
       if (record.wakeMs !== undefined) entries.push(wakeRow(region.from, record.wakeMs, row.actor))
       for (const entry of entries) writes.set(entry, EMPTY)
       return entries.join('').length

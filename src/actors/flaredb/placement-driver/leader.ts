@@ -27,6 +27,7 @@ import { type DriverRequests, MAX_REGIONS_PER_MESSAGE } from './protocol.ts'
 import { Recovery } from './recovery.ts'
 import { GcSafePoint } from './safe-point.ts'
 import { Scheduler } from './scheduler.ts'
+import { Watermark } from './watermark.ts'
 
 const TICK_INTERVAL_MS = 1000
 /** Operators in progress are advanced more often than new ones are created. */
@@ -42,6 +43,7 @@ interface PendingRequest {
 export class Leader {
   readonly #state: LeaderState
   readonly #safePoint: GcSafePoint
+  readonly #watermark: Watermark
   readonly #merges: Merges
   readonly #scheduler: Scheduler
   readonly #modeChanges: ModeChanges
@@ -62,6 +64,7 @@ export class Leader {
     const scheduleUrgentStep = () => this.#stepTimer.start(URGENT_STEP_DELAY_MS)
     this.#state = state
     this.#safePoint = new GcSafePoint(state)
+    this.#watermark = new Watermark(state)
     this.#merges = new Merges(state, scheduleUrgentStep)
     this.#scheduler = new Scheduler(state, this.#merges)
     this.#modeChanges = new ModeChanges(state)
@@ -78,6 +81,7 @@ export class Leader {
       'recover-regions': (request, caller) => this.#recovery.handle(request, caller),
       'scan-regions': (request, caller) => this.#scanRegions(request, caller),
       'ask-split': (request, caller) => this.#askSplit(request, caller),
+      'get-watermark': (_, caller) => caller.reply({ timeMs: this.#watermark.timeMs }),
     }
     this.#leadershipCheck = new LeadershipCheck(
       context,
@@ -114,6 +118,7 @@ export class Leader {
     this.#namespaces.clearGauges()
     this.#state.stop()
     this.#safePoint.stop()
+    this.#watermark.stop()
     this.#admin.stop()
     this.#recovery.stop()
     for (const { caller } of this.#leadershipCheck.cancel()) rejectNotLeader(caller)
@@ -127,6 +132,7 @@ export class Leader {
       regions: regions.size,
       moves: moves.size,
       merges: merges.size,
+      stalled: this.#watermark.stalled,
     }
   }
 
@@ -145,6 +151,7 @@ export class Leader {
     this.#modeChanges.advance()
     this.#recovery.tick()
     this.#safePoint.tick()
+    this.#watermark.tick()
     const { stores, regions, moves } = this.#state.cluster
     this.#setGauges({ stores: stores.size, regions: regions.size, moves: moves.size })
     this.#namespaces.updateGauges()

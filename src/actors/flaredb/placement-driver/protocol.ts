@@ -187,6 +187,8 @@ export const driverRequests = {
       running: bool,
     }),
   ),
+  /** The low watermark of the reserved namespace, or 0 if it is unknown. From cluster version 23 on. */
+  'get-watermark': driverRequest({}, struct({ timeMs: count })),
 }
 export type DriverRequests = typeof driverRequests
 

@@ -11,7 +11,9 @@ import type {
   RegionEpoch,
   RegionError,
   RegionQuery,
+  Timestamp,
 } from '../../../core/flaredb/region/types.ts'
+import type { Watermarks } from '../../../core/flaredb/region/watermarks.ts'
 import {
   type Caller,
   type Context,
@@ -71,6 +73,10 @@ export interface CoprocessedRegion {
     freesSpace: boolean,
     caller: CommandCaller,
   ): void
+  /** As this peer has applied them. */
+  watermarks(): Watermarks | undefined
+  /** The highest session whose results a restore has left out. */
+  evictedSession(): Timestamp
   /** Undefined unless the peer serves. */
   clock(): RegionClock | undefined
   /** No snapshot will have a later write without the commits so far of the region that has this clock. */

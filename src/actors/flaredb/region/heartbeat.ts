@@ -5,6 +5,7 @@
 
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { LowWatermark } from '../../../core/flaredb/region/watermarks.ts'
 import type { Replica } from './replica.ts'
 
 /** A size change is reported if it exceeds both this fraction and `MIN_SIZE_CHANGE_BYTES`. */
@@ -23,6 +24,7 @@ export class Heartbeat {
   #sentAppliedIndex = 0
   #sentOldestLock: Timestamp | undefined = NO_TS
   #sentLagMs = 0
+  #sentLow: LowWatermark | undefined
   #leaderSeenMs: number
   #orphan = false
 
@@ -46,6 +48,7 @@ export class Heartbeat {
     const { splitUnregistered, mergeUnregistered } = this.#replica
     if (splitUnregistered || mergeUnregistered) return
     const locksChanged = this.#locksMayHaveChanged || this.#locksCleared
+    this.#due ||= this.#lowChanged
     if (this.#due || this.#sizeChanged || this.#hasLoad || locksChanged || this.#lagChanged) {
       this.#send()
     }
@@ -91,6 +94,11 @@ export class Heartbeat {
     return reportedLock && isLeader && state.appliedTerm === term && state.locks.size === 0
   }
 
+  get #lowChanged(): boolean {
+    const { timeMs, reason } = this.#replica.state.watermarks?.low ?? {}
+    return timeMs !== this.#sentLow?.timeMs || reason !== this.#sentLow?.reason
+  }
+
   get #lagChanged(): boolean {
     const lagMs = this.#lagMs
     return lagMs === 0 ? this.#sentLagMs > 0 : lagMs >= INTERVAL_MS && this.#intervalElapsed
@@ -115,6 +123,7 @@ export class Heartbeat {
     this.#sentAppliedIndex = this.#replica.state.appliedIndex
     this.#sentOldestLock = this.#oldestLock
     this.#sentLagMs = this.#lagMs
+    this.#sentLow = this.#replica.state.watermarks?.low
     context.send(store, {
       kind: 'report',
       descriptor,
@@ -128,6 +137,7 @@ export class Heartbeat {
       oldestLock: this.#sentOldestLock,
       orphan: this.#orphan,
       lagMs: this.#sentLagMs,
+      low: this.#sentLow,
     })
     load.writes = 0
     load.reads = 0

@@ -3,11 +3,11 @@
  * stored and replicated.
  *
  *     entry:   format version (1) | kind (1) | body
- *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed | count (4) | rows
+ *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed, watermarks | count (4) | rows
  *     results: count (4) | each: session (8) | sequence (8) | ackedBelow (8) | version (8)
  *     row:     kind (1) | length, key | fields of that kind (see `writeRow`)
  *
- * Other entries are rare and use msgpack. Decoding throws `MalformedMessage`, which means a bug or
+ * Watermarks and other entries are rare, and use msgpack. Decoding throws `MalformedMessage`, which means a bug or
  * disk corruption and is fatal.
  */
 
@@ -24,6 +24,7 @@ import {
 } from '../../../core/flaredb/region/entry.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import { timestamp } from '../../../core/flaredb/region/types.ts'
+import { watermarks } from '../../../core/flaredb/region/watermarks.ts'
 import {
   lockPayloadBytes,
   readLockPayload,
@@ -41,7 +42,8 @@ const HEADER_BYTES = 2
 const HAS_RESULTS = 0x01
 const HAS_SAFE_POINT = 0x02
 const HAS_FREED = 0x04
-const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED
+const HAS_WATERMARKS = 0x08
+const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED | HAS_WATERMARKS
 const DATA_HEADER_BYTES = HEADER_BYTES + 8 + 1 + 4
 const RESULT_BYTES = 32
 const SAFE_POINT_BYTES = 8
@@ -77,10 +79,12 @@ export function decodeRegionEntry(bytes: Bytes): RegionEntry {
 function encodeData(entry: DataEntry): Bytes {
   const { sessionResults, safePoint, freed, writes } = entry
   const hasFreed = freed.rows > 0 || freed.bytes > 0
+  const packed = entry.watermarks && pack(encodeChecked(watermarks, entry.watermarks))
   let length = DATA_HEADER_BYTES
   if (sessionResults.length > 0) length += 4 + sessionResults.length * RESULT_BYTES
   if (safePoint !== undefined) length += SAFE_POINT_BYTES
   if (hasFreed) length += FREED_BYTES
+  if (packed !== undefined) length += 4 + packed.length
   for (const write of writes) length += rowBytes(write)
 
   const writer = new ByteWriter(slab.allocate(length))
@@ -90,7 +94,8 @@ function encodeData(entry: DataEntry): Bytes {
   writer.byte(
     (sessionResults.length === 0 ? 0 : HAS_RESULTS) |
       (safePoint === undefined ? 0 : HAS_SAFE_POINT) |
-      (hasFreed ? HAS_FREED : 0),
+      (hasFreed ? HAS_FREED : 0) |
+      (packed === undefined ? 0 : HAS_WATERMARKS),
   )
   if (sessionResults.length > 0) {
     writer.uint32(sessionResults.length)
@@ -101,6 +106,7 @@ function encodeData(entry: DataEntry): Bytes {
     writer.count(freed.rows)
     writer.count(freed.bytes)
   }
+  if (packed !== undefined) writer.lengthPrefixed(packed)
   writer.uint32(writes.length)
   for (const write of writes) writeRow(writer, write)
   return writer.end()
@@ -116,13 +122,16 @@ function decodeData(reader: ByteReader): DataEntry {
     (flags & HAS_FREED) === 0
       ? { rows: 0, bytes: 0 }
       : { rows: reader.count(), bytes: reader.count() }
+  const added = (flags & HAS_WATERMARKS) !== 0 && {
+    watermarks: watermarks.decode(unpack(reader.lengthPrefixed())),
+  }
   const rows = reader.uint32()
   if (rows * ROW_MIN_BYTES > reader.remaining)
     throw new MalformedMessage('rows', 'a list of the declared length')
   const writes: RegionWrite[] = []
   for (let i = 0; i < rows; i++) writes.push(readRow(reader))
   reader.end()
-  return { type: 'data', version, writes, freed, sessionResults, safePoint }
+  return { type: 'data', version, writes, freed, sessionResults, safePoint, ...added }
 }
 
 function writeResult(writer: ByteWriter, { idempotencyKey, version }: SessionResult): void {

@@ -119,6 +119,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       check: (epoch) => this.#reads.check(epoch),
       read: (request, linearizable, caller) => this.#reads.onRead(request, caller, linearizable),
       write: commands.onLeasedWrite.bind(commands),
+      watermarks: () => replica.state.watermarks,
+      evictedSession: () => replica.state.sessions.evicted,
       clock: () =>
         leadership.evaluator && { maxTs: leadership.maxTs, issuedTs: commands.lease.issuedTs },
       follow: (clock) => commands.lease.follow(clock),

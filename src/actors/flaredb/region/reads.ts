@@ -35,7 +35,7 @@ import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
 
-export type ReadCaller = Caller<QueryResult, RegionError>
+export type ReadCaller = Pick<Caller<QueryResult, RegionError>, 'replyNow' | 'rejectNow'>
 
 type VersionQuery = DataQuery | Extract<RegionQuery, { op: 'changes' }>
 

@@ -12,7 +12,7 @@ import {
   putUint64,
 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { list, optional, type Schema, struct } from '../../../base/schema.ts'
+import { added, list, optional, type Schema, struct } from '../../../base/schema.ts'
 import { timestampOfVersion } from '../../../core/flaredb/eventual/hybrid-clock.ts'
 import { regionMode } from '../../../core/flaredb/eventual/types.ts'
 import {
@@ -34,6 +34,7 @@ import {
   timestamp,
   timestampSchema,
 } from '../../../core/flaredb/region/types.ts'
+import { watermarks } from '../../../core/flaredb/region/watermarks.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import {
   allocateRecord,
@@ -64,7 +65,13 @@ import {
 
 type DescriptorState = Pick<
   ReplicaMeta,
-  'descriptor' | 'announced' | 'mergeTarget' | 'mergedSource' | 'mode' | 'conversionTs'
+  | 'descriptor'
+  | 'announced'
+  | 'mergeTarget'
+  | 'mergedSource'
+  | 'mode'
+  | 'conversionTs'
+  | 'watermarks'
 >
 
 const MAX_ANNOUNCED = 64
@@ -77,6 +84,7 @@ const descriptorStateSchema: Schema<DescriptorState> = struct({
   mergedSource: optional(descriptor),
   mode: regionMode,
   conversionTs: optional(timestampSchema),
+  watermarks: added(watermarks),
 })
 
 /** Encodes one write of a log entry. */

@@ -162,8 +162,8 @@ export class StoreHeartbeat {
   #leaderReport(region: RegionId): Heartbeat['reports'] {
     const report = this.#inventory.get(region)?.report
     if (!report?.leads) return []
-    const { descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock } = report
-    return [{ descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock }]
+    const { descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock, low } = report
+    return [{ descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock, low }]
   }
 
   #measureLoad(): Heartbeat['load'] {

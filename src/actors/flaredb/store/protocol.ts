@@ -2,6 +2,7 @@
 
 import { peerIdSchema as peer } from '../../../base/ids.ts'
 import {
+  added,
   bool,
   count,
   type Infer,
@@ -19,6 +20,7 @@ import {
   region,
   timestampSchema as timestamp,
 } from '../../../core/flaredb/region/types.ts'
+import { lowWatermark } from '../../../core/flaredb/region/watermarks.ts'
 import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
 
 /** The most regions that one store can list. */
@@ -93,6 +95,7 @@ export const storeProtocol = {
       orphan: bool,
       /** Eventual regions: the age of the oldest row that another replica may lack; 0 if none. */
       lagMs: count,
+      low: added(lowWatermark),
     },
     { overflow: 'notify' },
   ),

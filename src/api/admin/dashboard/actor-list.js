@@ -14,8 +14,8 @@ const filter = (changes) => {
 
 /** @param {{ kind: string, view: import('./view.js').View }} props */
 export function ActorList({ kind, view: { key, prefix = '', after = '', dead = '' } }) {
-  const query = { prefix, withDeadLetters: `${dead !== ''}`, ...(after && { after }) }
-  /** @type {() => Promise<{ keys: string[], more: boolean }>} */
+  const query = { prefix, withDeadLetters: `${dead !== ''}`, from: after }
+  /** @type {() => Promise<{ keys: string[], next?: string }>} */
   const read = () => get(['kinds', kind, 'actors'], query)
   // A search for dead letters may scan all actors of the kind.
   const { value, error } = useRead(read, [prefix, after, dead], dead === '')
@@ -24,7 +24,7 @@ export function ActorList({ kind, view: { key, prefix = '', after = '', dead = '
     ...keys.map((each) =>
       link(each, hashWith({ kind, key: each }, { prefix, after, dead }), each === key),
     ),
-    ...pageLinks('after', (value?.more && keys.at(-1)) || ''),
+    ...pageLinks('after', value?.next ?? ''),
   ]
   const open = submitting(({ key = '' }) => location.assign(hashWith({ kind, key }, {})))
   /** @param {{ currentTarget: { key: HTMLInputElement, dead: HTMLInputElement } }} event */
@@ -42,6 +42,6 @@ export function ActorList({ kind, view: { key, prefix = '', after = '', dead = '
     </form>
     <ul id="keys">
       ${links.map((each) => html`<li>${each}</li>`)}
-      ${error ? html`<li class="error">${messageOf(error)}</li>` : value?.keys.length === 0 && html`<li class="muted">None</li>`}
+      ${error ? html`<li class="error">${messageOf(error)}</li>` : value?.keys.length === 0 && !value.next && html`<li class="muted">None</li>`}
     </ul>`
 }

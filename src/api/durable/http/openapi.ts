@@ -62,7 +62,7 @@ const repair = (name: string) => ({
   ...operation(name, 'Whether there was a dead letter with this ID', KIND, KEY, IDEMPOTENCY_KEY),
   requestBody: { required: true, ...content('application/json', NUMBER) },
 })
-const KEYS = inQuery({ prefix: STRING, after: STRING, withDeadLetters: BOOLEAN })
+const KEYS = inQuery({ prefix: STRING, after: STRING, from: STRING, withDeadLetters: BOOLEAN })
 const ROWS = inQuery({ collection: STRING, after: STRING, limit: NUMBER })
 const INDEX = { ...KEY, name: 'index' }
 const ENTRIES = [
@@ -74,7 +74,12 @@ const ENTRIES = [
 const COMMON_PATHS = {
   '/v1/kinds': { get: operation('listKinds', 'The loaded `kinds`') },
   '/v1/kinds/{kind}/actors': {
-    get: operation('listActors', 'A page of `keys`, and whether there are `more`', KIND, ...KEYS),
+    get: operation(
+      'listActors',
+      'A page of `keys`. While there are `more`, pass `next` as `from`',
+      KIND,
+      ...KEYS,
+    ),
   },
   '/v1/kinds/{kind}/indexes/{index}': {
     get: operation(

@@ -136,10 +136,15 @@ function inspectRequest({ parts, headers }: HttpRequest): InspectRequest | Probl
 }
 
 function listRequest({ parts: [kind = ''], headers }: HttpRequest): Requests['list'] | Problem {
-  const { prefix = '', after, withDeadLetters = 'false' } = Object.fromEntries(queryOf(headers))
+  const {
+    prefix = '',
+    after,
+    from,
+    withDeadLetters = 'false',
+  } = Object.fromEntries(queryOf(headers))
   if (!/^(true|false)$/.test(withDeadLetters))
     return invalid('"withDeadLetters" must be true or false')
-  return { kind, prefix, after, withDeadLetters: withDeadLetters === 'true' }
+  return { kind, prefix, after, from, withDeadLetters: withDeadLetters === 'true' }
 }
 
 function searchRequest({ parts, headers }: HttpRequest): SearchRequest | Problem {

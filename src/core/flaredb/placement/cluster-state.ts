@@ -173,9 +173,11 @@ export class ClusterState {
 
   /** Keeps the statistics of the region's last heartbeat. */
   #applyRegion(id: RegionId, descriptor: RegionDescriptor | undefined): void {
-    const known = this.regions.get(id) ?? NO_HEARTBEAT
+    const known = this.regions.get(id)
+    const low =
+      known?.descriptor.epoch.version === descriptor?.epoch.version ? known?.low : undefined
     if (descriptor === undefined) this.regions.delete(id)
-    else this.regions.put({ ...known, descriptor })
+    else this.regions.put({ ...(known ?? NO_HEARTBEAT), descriptor, low })
   }
 }
 

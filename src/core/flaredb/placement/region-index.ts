@@ -10,6 +10,7 @@ import type { NodeName } from '../../../base/ids.ts'
 import { overlaps } from '../region/descriptor.ts'
 import { firstAbove } from '../region/route-cache.ts'
 import type { NamespaceId, RegionDescriptor, RegionId, Timestamp } from '../region/types.ts'
+import type { LowWatermark } from '../region/watermarks.ts'
 
 /** A region's durable descriptor, and its last heartbeat, which is kept in memory only. */
 export interface RegionInfo {
@@ -23,6 +24,8 @@ export interface RegionInfo {
   readonly reads: number
   /** The start timestamp of its oldest lock; undefined if it has none, `NO_TS` if unknown. */
   readonly oldestLock: Timestamp | undefined
+  /** Its coprocessor's, for its present range. */
+  readonly low?: LowWatermark | undefined
   /** Monotonic time of its last heartbeat, if this leader has received one. */
   readonly heartbeatAtMs: number | undefined
   /** When this leader last saw its range change. */

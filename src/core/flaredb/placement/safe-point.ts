@@ -14,7 +14,7 @@ import {
   physicalMs,
   previousTs,
 } from '../region/timestamps.ts'
-import type { NamespaceId, Timestamp } from '../region/types.ts'
+import type { Timestamp } from '../region/types.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { SafePointRecord, ServiceSafePoint } from './records.ts'
 import type { RegionInfo } from './region-index.ts'
@@ -99,8 +99,9 @@ export function lockFloor(view: ClusterView): LockFloor {
   let unknown = 0
   for (const { namespace } of view.cluster.namespaces.values()) {
     if (namespace.mode !== 'strong') continue
-    unknown += countGaps(namespace.id, view)
-    for (const region of view.cluster.regions.inNamespace(namespace.id)) {
+    const regions = view.cluster.regions.inNamespace(namespace.id)
+    unknown += countGaps(regions)
+    for (const region of regions) {
       const lock = oldestLockOf(region, view) ?? MAX_TS
       if (lock === NO_TS) unknown += 1
       oldest = earlierTs(oldest, lock)
@@ -143,10 +144,9 @@ function describeUnknown({ leader }: RegionInfo, view: ClusterView): string {
 }
 
 /** Counts the key ranges that no reported region covers, as happens after a split or merge. */
-function countGaps(namespace: NamespaceId, view: ClusterView): number {
+export function countGaps(regions: readonly RegionInfo[]): number {
   let gaps = 0
   let end: Bytes = EMPTY
-  const regions = view.cluster.regions.inNamespace(namespace)
   for (const { descriptor } of regions) {
     if (!equalBytes(descriptor.from, end)) gaps += 1
     end = descriptor.to

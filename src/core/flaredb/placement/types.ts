@@ -1,7 +1,9 @@
 /** The placement driver's heartbeats, administrative requests and views, as plain data. */
 
 import { nodeNameSchema as node } from '../../../base/ids.ts'
+import type { WithOptional } from '../../../base/schema.ts'
 import {
+  added,
   bool,
   count,
   type Infer,
@@ -21,6 +23,7 @@ import {
   region,
   timestampSchema as timestamp,
 } from '../region/types.ts'
+import { lowWatermark } from '../region/watermarks.ts'
 
 export const MAX_LABELS = 16
 export const description = text(400)
@@ -57,8 +60,8 @@ export const storeLoad = struct({
 })
 
 /** A region heartbeat, sent by the region's leader. */
-export interface RegionReport extends Infer<typeof regionReport> {}
-export const regionReport = struct({
+export type RegionReport = WithOptional<Infer<typeof reportFields>, 'low'>
+const reportFields = struct({
   descriptor,
   term: count,
   /** The approximate size of the region. */
@@ -71,7 +74,9 @@ export const regionReport = struct({
   busyMs: count,
   /** The start of its oldest lock; undefined if it has none, `NO_TS` if not known yet. */
   oldestLock: optional(timestamp),
+  low: added(lowWatermark),
 })
+export const regionReport = reportFields as Schema<RegionReport>
 
 /** 0 means unlimited. */
 export interface NamespaceQuota extends Infer<typeof quota> {}

@@ -17,6 +17,7 @@ import {
   type Timestamp,
   timestampSchema,
 } from './types.ts'
+import type { Watermarks } from './watermarks.ts'
 
 export type RegionEntry = DataEntry | Infer<typeof adminEntry>
 
@@ -30,6 +31,8 @@ export interface DataEntry {
   readonly sessionResults: readonly SessionResult[]
   /** If set, raises the region's safe point. */
   readonly safePoint: Timestamp | undefined
+  /** If set, replaces the region's. */
+  readonly watermarks?: Watermarks | undefined
 }
 
 /** An approximate size on disk. */

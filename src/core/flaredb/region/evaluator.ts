@@ -466,7 +466,7 @@ export class Evaluator {
 
   #propose(task: Task, proposal: Proposal): void {
     const { taskId } = task
-    const { writes, commitTs, sessionResults = [], freed, safePoint } = proposal
+    const { writes, commitTs, sessionResults = [], freed, safePoint, watermarks } = proposal
     task.proposal = proposal
     if (commitTs !== undefined) this.#inFlight.add(taskId, commitTs)
     else if (task.command.op === 'prewrite') this.#pendingPrewrites.add(taskId)
@@ -477,6 +477,7 @@ export class Evaluator {
       freed: freed ?? NOTHING_FREED,
       sessionResults,
       safePoint,
+      ...(watermarks && { watermarks }),
     }
     this.#effects.push({ type: 'propose', taskId, entry })
   }

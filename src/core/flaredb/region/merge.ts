@@ -9,6 +9,7 @@ import { epochAfterMerge, laterRecovery } from './descriptor.ts'
 import type { ReplicaMeta } from './replica-state.ts'
 import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, RegionPeer } from './types.ts'
+import { mergedWatermarks } from './watermarks.ts'
 
 /** Returns why the regions cannot merge, or undefined if they can. */
 export function validateMerge(
@@ -63,6 +64,7 @@ export function mergedMeta(target: ReplicaMeta, source: ReplicaMeta): ReplicaMet
     driverEpoch: Math.max(target.driverEpoch, source.driverEpoch),
     safePoint: laterTs(target.safePoint, source.safePoint),
     maxCommitTs: laterTs(target.maxCommitTs, source.maxCommitTs),
+    watermarks: mergedWatermarks(target.watermarks, source.watermarks),
   }
 }
 

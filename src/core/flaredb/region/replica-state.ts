@@ -7,6 +7,7 @@ import type { ModeEntry, Size } from './entry.ts'
 import type { ModeState } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
 import { type RegionDescriptor, type RegionPeer, type Timestamp, timestampSchema } from './types.ts'
+import type { Watermarks } from './watermarks.ts'
 
 export interface AppliedEntry {
   /**
@@ -68,6 +69,8 @@ export interface ReplicaMeta {
   readonly maxCommitTs: Timestamp
   /** The highest evicted session id. */
   readonly evictedSession: Timestamp
+  /** From cluster version 23 on. */
+  readonly watermarks?: Watermarks | undefined
 }
 
 const MAX_SESSION_RESULTS = 1 << 12
@@ -91,7 +94,7 @@ export interface SessionChanges {
 
 export interface ReplicaChanges {
   readonly meta: ReplicaMeta
-  /** Whether the descriptor, announced peers, mode or merge state changed. */
+  /** Whether the descriptor, announced peers, mode, merge state or watermarks changed. */
   readonly descriptorChanged: boolean
   readonly sessions: SessionChanges
 }

@@ -106,6 +106,10 @@ export class RegionReplica {
     return this.#meta.maxCommitTs
   }
 
+  get watermarks(): ReplicaMeta['watermarks'] {
+    return this.#meta.watermarks
+  }
+
   get mode(): ReplicaMeta['mode'] {
     return this.#meta.mode
   }
@@ -224,6 +228,7 @@ export class RegionReplica {
       meta.safePoint = laterTs(meta.safePoint, entry.safePoint)
       this.#collections += 1
     }
+    if (entry.watermarks !== undefined) this.#updateMeta({ watermarks: entry.watermarks })
     for (const result of entry.sessionResults) this.sessions.add(result)
     return { outcome: 'done', writes: entry.writes, adminResult: undefined }
   }

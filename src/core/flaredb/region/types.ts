@@ -6,6 +6,7 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import { packedList } from '../../../base/packed-list.ts'
+import type { WithOptional } from '../../../base/schema.ts'
 import {
   added,
   bool,
@@ -23,6 +24,7 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
+import { watermarks } from './watermarks.ts'
 
 declare const brand: unique symbol
 
@@ -195,8 +197,8 @@ export const changesRequest = struct({
  * `bypassTxns` lists the start timestamps of live transactions that `check-txn` has pushed above
  * `readTs`. Their locks do not block the read. It is empty without `readTs`.
  */
-export type RegionQuery = Infer<typeof regionQuery>
-export const regionQuery = union('op', {
+export type RegionQuery = WithOptional<Infer<typeof queryFields>, 'maxBytes'>
+const queryFields = union('op', {
   get: struct({ keys, readTs: optional(timestampSchema), bypassTxns }),
   scan: struct({
     from: key,
@@ -208,6 +210,8 @@ export const regionQuery = union('op', {
     keysOnly: bool,
     readTs: optional(timestampSchema),
     bypassTxns,
+    /** The page ends with the row that reaches this size. Only a coprocessor sets it. */
+    maxBytes: added(count),
   }),
   /** Counts and hashes the visible rows. */
   checksum: struct({ from: key, to: key, readTs: optional(timestampSchema), bypassTxns }),
@@ -216,6 +220,7 @@ export const regionQuery = union('op', {
   /** Reads committed changes. A change feed long-polls this query. */
   changes: changesRequest,
 })
+export const regionQuery = queryFields as Schema<RegionQuery>
 
 export interface Lock extends Infer<typeof lock> {}
 const lock = struct({
@@ -370,13 +375,15 @@ export const lockWait = struct({
   waitMs: count,
 })
 
-export type RegionCommand = Infer<typeof regionCommand>
-export const regionCommand = union('op', {
+export type RegionCommand = WithOptional<Infer<typeof commandFields>, 'watermarks'>
+const commandFields = union('op', {
   /** An atomic batch with one commit timestamp. Writes nothing unless all expectations hold. */
   write: struct({
     ops: writeOps,
     /** One for each request in the batch, or empty if the requests are not idempotent. */
     idempotencyKeys: list(idempotencyKey, MAX_ROWS),
+    /** Only a coprocessor sets them. */
+    watermarks: added(watermarks),
   }),
   /** Deletes up to `limit` visible keys of the range. */
   'delete-range': struct({ from: key, to: key, limit: count }),
@@ -416,6 +423,7 @@ export const regionCommand = union('op', {
   /** GC: drops about `limit` versions that are superseded at or below the safe point. */
   collect: struct({ safePoint: timestampSchema, from: key, limit: count }),
 })
+export const regionCommand = commandFields as Schema<RegionCommand>
 
 export type CommandResult = Infer<typeof commandResult>
 export const commandResult = union('op', {

@@ -11,6 +11,7 @@ import { isPutOrDelete, type RegionWrite, type VersionRow, type VersionSpan } fr
 import type { SessionTable } from '../sessions.ts'
 import { MAX_TS, NO_TS } from '../timestamps.ts'
 import { type CommandResult, type RegionError, type Timestamp, timestamp } from '../types.ts'
+import type { Watermarks } from '../watermarks.ts'
 import type { LiveVersion, VersionCache } from './version-cache.ts'
 
 export interface EvalContext {
@@ -50,6 +51,7 @@ export interface Proposal {
   readonly sessionResults?: readonly SessionResult[]
   readonly freed?: Size
   readonly safePoint?: Timestamp
+  readonly watermarks?: Watermarks | undefined
   /** Set if the command does not fit in one entry: it resumes at this key index. */
   readonly resumeIndex?: number
 }

@@ -15,7 +15,7 @@ type Write = Extract<RegionCommand, { op: 'write' }>
 
 /** `keyTexts[i]` is the key of `ops[i]`. */
 export function evaluateWrite(
-  { ops, idempotencyKeys }: Write,
+  { ops, idempotencyKeys, watermarks }: Write,
   keyTexts: readonly KeyText[],
   context: EvalContext,
 ): Decision {
@@ -39,6 +39,7 @@ export function evaluateWrite(
     writes: ops.map((op) => writeRow(op, commitTs)),
     result: { op: 'written', version: commitTs },
     commitTs,
+    watermarks,
     sessionResults: idempotencyKeys.map((idempotencyKey) => ({
       idempotencyKey,
       version: commitTs,

@@ -19,6 +19,8 @@ export interface ScanOptions extends Range {
   readonly keysOnly: boolean
   /** The maximum number of rows. */
   readonly limit: number
+  /** Below `MAX_PAGE_BYTES`. */
+  readonly maxBytes?: number | undefined
 }
 
 /** The initial estimate for sizing reads. Later reads use the observed ratio. */
@@ -155,7 +157,8 @@ export class MvccScan {
   }
 
   #isFull(): boolean {
-    return this.#found >= this.#options.limit || this.#bytes >= MAX_PAGE_BYTES
+    const { limit, maxBytes = MAX_PAGE_BYTES } = this.#options
+    return this.#found >= limit || this.#bytes >= Math.min(maxBytes, MAX_PAGE_BYTES)
   }
 
   #scannedTooMany(): boolean {

@@ -139,8 +139,9 @@ function rangeReader(
   readPoint: ReadPoint,
 ): PageReader {
   if (query.op === 'scan') {
-    const { limit, reverse, keysOnly } = query
-    return new ScanReader(new MvccScan({ ...range, ...readPoint, limit, reverse, keysOnly }), next)
+    const { limit, reverse, keysOnly, maxBytes } = query
+    const options = { ...range, ...readPoint, limit, reverse, keysOnly, maxBytes }
+    return new ScanReader(new MvccScan(options), next)
   }
   const all = { limit: MAX_PAGE_ROWS, reverse: false, keysOnly: false }
   return new ChecksumReader(new MvccScan({ ...range, ...readPoint, ...all }), next)

@@ -226,7 +226,7 @@ export interface ActorFailure {
 
 export interface ListActorsRequest {
   readonly kind: string;
-  /** Lists only greater keys. For the next page, pass the last key. */
+  /** Lists only greater keys. */
   readonly after?:
     | string
     | undefined;
@@ -234,11 +234,15 @@ export interface ListActorsRequest {
   readonly prefix: string;
   /** Lists only actors that have dead letters. */
   readonly withDeadLetters: boolean;
+  /** Empty for the first page, and then the `next` of the last one. With it, a page may be empty although there are more. */
+  readonly from?: string | undefined;
 }
 
 export interface ListActorsResponse {
   readonly keys: readonly string[];
   readonly more: boolean;
+  /** Present if there are more. Before 0.4, pass the last key as `after` instead. */
+  readonly next?: string | undefined;
 }
 
 export interface SearchActorsRequest {
@@ -2125,7 +2129,7 @@ export const ActorFailure: MessageFns<ActorFailure> = {
 };
 
 function createBaseListActorsRequest(): ListActorsRequest {
-  return { kind: "", after: undefined, prefix: "", withDeadLetters: false };
+  return { kind: "", after: undefined, prefix: "", withDeadLetters: false, from: undefined };
 }
 
 export const ListActorsRequest: MessageFns<ListActorsRequest> = {
@@ -2141,6 +2145,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.withDeadLetters !== false) {
       writer.uint32(32).bool(message.withDeadLetters);
+    }
+    if (message.from !== undefined) {
+      writer.uint32(42).string(message.from);
     }
     return writer;
   },
@@ -2190,6 +2197,14 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             message.withDeadLetters = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.from = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2204,7 +2219,7 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
 };
 
 function createBaseListActorsResponse(): ListActorsResponse {
-  return { keys: [], more: false };
+  return { keys: [], more: false, next: undefined };
 }
 
 export const ListActorsResponse: MessageFns<ListActorsResponse> = {
@@ -2214,6 +2229,9 @@ export const ListActorsResponse: MessageFns<ListActorsResponse> = {
     }
     if (message.more !== false) {
       writer.uint32(16).bool(message.more);
+    }
+    if (message.next !== undefined) {
+      writer.uint32(26).string(message.next);
     }
     return writer;
   },
@@ -2245,6 +2263,14 @@ export const ListActorsResponse: MessageFns<ListActorsResponse> = {
             }
 
             message.more = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.next = reader.string();
             continue;
           }
         }

@@ -57,6 +57,8 @@ export interface CheckReport {
   /** The kinds that have data left to check. */
   readonly unfinishedKinds: readonly string[];
   readonly findings: readonly CheckFinding[];
+  /** The workflows among those kinds that may have unfinished runs left. */
+  readonly unfinishedWorkflows: readonly string[];
 }
 
 export interface CheckFinding {
@@ -411,7 +413,7 @@ export const DeployResponse: MessageFns<DeployResponse> = {
 };
 
 function createBaseCheckReport(): CheckReport {
-  return { actors: 0, rows: 0, unfinishedKinds: [], findings: [] };
+  return { actors: 0, rows: 0, unfinishedKinds: [], findings: [], unfinishedWorkflows: [] };
 }
 
 export const CheckReport: MessageFns<CheckReport> = {
@@ -427,6 +429,9 @@ export const CheckReport: MessageFns<CheckReport> = {
     }
     for (const v of message.findings) {
       CheckFinding.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.unfinishedWorkflows) {
+      writer.uint32(42).string(v!);
     }
     return writer;
   },
@@ -474,6 +479,14 @@ export const CheckReport: MessageFns<CheckReport> = {
             }
 
             message.findings.push(CheckFinding.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.unfinishedWorkflows.push(reader.string());
             continue;
           }
         }

@@ -1,0 +1,175 @@
+/**
+ * Counts a region's overdue wake-ups, its backlog and its parked runs, for the gauges of its thread. It reads the indexes
+ * now and then while the region is active, so a commit need not keep counts.
+ */
+
+import { type KeyText, keyText } from '../../../base/bytes.ts'
+import { actorOfEntry, type EntryRows, positionsOf } from '../../../core/durable/indexes.ts'
+import { dueOf, listRange, parseBacklogRow, wakeRow } from '../../../core/durable/keys.ts'
+import type { RowRange } from '../../../core/durable/row-cache.ts'
+import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import { indexesOf } from '../code/index-entries.ts'
+import type { UserCode } from '../code/invoke.ts'
+import type { Backlog } from '../effects/backlog.ts'
+import type { HostEnvironment } from './environment.ts'
+import type { RegionClient } from './region-client.ts'
+import { scanPages } from './scan.ts'
+
+const INTERVAL_MS = 5000
+/** It takes at most one part in this many of the time. */
+const PAUSE_FACTOR = 20
+/** A wake-up is overdue after this long. */
+const GRACE_MS = 1000
+const SIZE = 'plasma_actor_backlog'
+const AGE = 'plasma_actor_backlog_age_seconds'
+const PARKED = 'plasma_workflow_parked_runs'
+
+/** By series, without the label of the shard and the closing brace. */
+type Readings = Map<string, number>
+
+/** Adds up the censuses of a thread's hosts. */
+export class CensusGauges {
+  readonly #context: Pick<Context, 'meter' | 'self'>
+  readonly #byHost = new Map<object, Readings>()
+
+  constructor(context: Pick<Context, 'meter' | 'self'>) {
+    this.#context = context
+  }
+
+  /** Undefined withdraws the host's readings. */
+  set(host: object, readings: Readings | undefined): void {
+    const { meter, self } = this.#context
+    const names = [...(this.#byHost.get(host)?.keys() ?? []), ...(readings?.keys() ?? [])]
+    if (readings === undefined) this.#byHost.delete(host)
+    else this.#byHost.set(host, readings)
+    for (const name of new Set(names)) {
+      const values = [...this.#byHost.values()].map((each) => each.get(name) ?? 0)
+      const total = values.reduce((a, b) => combine(name, a, b), 0)
+      meter.gauge(`${name},shard="${self.key}"}`, total)
+    }
+  }
+}
+
+const combine = (name: string, a: number, b: number): number =>
+  name.startsWith(AGE) ? Math.max(a, b) : a + b
+
+export interface CensusOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly environment: HostEnvironment
+  readonly code: UserCode
+  readonly gauges: CensusGauges
+  readonly backlog: Backlog
+  firstWakeRow(): KeyText | undefined
+  entryRows(): EntryRows
+}
+
+interface Count {
+  readonly range: RowRange
+  /** Adds a row to the readings. */
+  visit(row: ResultRow): void
+}
+
+export class Census {
+  readonly #options: CensusOptions
+  readonly #timer: Timer
+  #readings: Readings = new Map()
+  #isRunning = false
+  /** Something may have changed since the last one began. */
+  #isDue = false
+
+  constructor(options: CensusOptions) {
+    this.#options = options
+    this.#timer = options.context.createTimer(() => this.#begin())
+  }
+
+  schedule(): void {
+    this.#isDue = true
+    if (!this.#isRunning && !this.#timer.pending) this.#timer.start(INTERVAL_MS)
+  }
+
+  close(): void {
+    this.#options.gauges.set(this, undefined)
+  }
+
+  #begin(): void {
+    this.#readings = new Map()
+    this.#isRunning = true
+    this.#isDue = false
+    const counts = [...this.#overdue(), ...this.#blocked(), ...this.#parked()]
+    this.#take(counts, this.#options.context.nowMs)
+  }
+
+  #take([count, ...rest]: readonly Count[], startMs: number): void {
+    if (count === undefined) return this.#end(startMs)
+    scanPages(this.#options, {
+      ...count.range,
+      limit: this.#options.environment.limits.pageRows,
+      retryMs: INTERVAL_MS,
+      visit({ rows, next }) {
+        for (const row of rows) count.visit(row)
+        return next
+      },
+      onEnd: () => this.#take(rest, startMs),
+    })
+  }
+
+  #end(startMs: number): void {
+    const { context, gauges } = this.#options
+    const isAging = [...this.#readings].some(([name, value]) => name.startsWith(AGE) && value > 0)
+    gauges.set(this, this.#readings)
+    this.#isRunning = false
+    if (this.#isDue || isAging)
+      this.#timer.start(Math.max(INTERVAL_MS, PAUSE_FACTOR * (context.nowMs - startMs)))
+  }
+
+  #add(name: string, value: number): void {
+    this.#readings.set(name, combine(name, this.#readings.get(name) ?? 0, value))
+  }
+
+  #addWaiting(effect: string, count: number, ageMs: number): void {
+    this.#add(`${SIZE}{effect="${effect}"`, count)
+    this.#add(`${AGE}{effect="${effect}"`, ageMs / 1000)
+  }
+
+  *#overdue(): Generator<Count> {
+    const { region, environment, firstWakeRow } = this.#options
+    const from = firstWakeRow()
+    const to = wakeRow(region.from, environment.nowMs - GRACE_MS, '')
+    this.#addWaiting('', 0, 0)
+    if (from === undefined) return
+    const visit: Count['visit'] = ({ key }) =>
+      this.#addWaiting('', 1, environment.nowMs - dueOf(region.from, keyText(key)))
+    yield { range: { from, to }, visit }
+  }
+
+  *#blocked(): Generator<Count> {
+    const { backlog, environment } = this.#options
+    for (const { range, effect } of backlog.lines.values()) {
+      const visit: Count['visit'] = ({ key }) =>
+        this.#addWaiting(effect.name, 1, environment.nowMs - parseBacklogRow(keyText(key)).sinceMs)
+      if (range !== undefined) yield { range, visit }
+    }
+  }
+
+  *#parked(): Generator<Count> {
+    const { region, code, entryRows } = this.#options
+    const { prefix } = entryRows()
+    const { from, to } = positionsOf({ equals: 'parked' })
+    for (const definition of code.kinds.values()) {
+      const id = indexesOf(definition).ids.status
+      if (definition.role !== 'workflow' || id === undefined) continue
+      const { from: first, to: last } = listRange(definition.kind, '')
+      if (last <= region.from || (region.to !== '' && first >= region.to)) continue
+      const name = `${PARKED}{kind="${definition.kind}"`
+      // For a while after a split, there are entries of the other part, and marks of removed ones.
+      const visit: Count['visit'] = ({ key, value }) => {
+        const isOwn = region.contains(actorOfEntry(keyText(key).slice(prefix.length)))
+        if (isOwn && value.length === 0) this.#add(name, 1)
+      }
+      this.#add(name, 0)
+      yield { range: { from: prefix + id + from, to: prefix + id + to }, visit }
+    }
+  }
+}

@@ -1,0 +1,214 @@
+/**
+ * Deletes what finished work has left in a region, in one slow pass every `collectMs`: cursors, the records of actors
+ * that do not exist, and their requests. The same pass finds the region's oldest message. See `core/durable/floors.ts`.
+ */
+
+import { type Bytes, equalBytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { type Counters, emptied, isFinished } from '../../../core/durable/floors.ts'
+import { hasEntries } from '../../../core/durable/history.ts'
+import { actorOfRow, historyRow, numberOf, parseRow } from '../../../core/durable/keys.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
+import { sentMsOf } from '../../../core/durable/outbox.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  isFormer,
+  numberRecord,
+  taskRecord,
+} from '../../../core/durable/record.ts'
+import { readTask, replaceTask } from '../../../core/durable/tasks.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { LowWatermark } from '../../../core/flaredb/region/watermarks.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import type { UserCode } from '../code/invoke.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
+import type { HostEnvironment } from './environment.ts'
+import type { RegionClient, ScanPage } from './region-client.ts'
+import { type AddWork, scanPages } from './scan.ts'
+import { skipRows } from './wake-index.ts'
+
+/** A new host first serves its backlog, and the placement driver hears from the regions. In units of `retryMs`. */
+const FIRST_DELAY = 5
+/** Cluster time can jump, so the time of the next pass is checked at least this often. */
+const MAX_SLEEP_MS = 60_000
+/** Even with the longest keys, their deletion takes less space than a handler may. */
+const PAGE_ROWS = 224
+const PAUSE_MS = 5
+const MAX_NAMED_LENGTH = 50
+
+/** The regions of a thread collect one at a time. */
+export interface CollectorTurn {
+  holder: Collector | undefined
+}
+
+export interface CollectorOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly environment: HostEnvironment
+  readonly code: UserCode
+  readonly collectorTurn: CollectorTurn
+  submit(job: Job): void
+  /** Such an actor keeps its record, so that its subscribers keep their positions. */
+  hasAudience(actor: KeyText): boolean
+}
+
+export class Collector {
+  readonly #options: CollectorOptions
+  readonly #timer: Timer
+  /** What the present pass has found so far. */
+  #low: LowWatermark = { timeMs: 0, reason: '' }
+
+  constructor(options: CollectorOptions) {
+    const { context, environment } = options
+    this.#options = options
+    this.#timer = context.createTimer(() => this.#check())
+    this.#timer.start(FIRST_DELAY * environment.limits.retryMs)
+  }
+
+  close(): void {
+    const { collectorTurn } = this.#options
+    if (collectorTurn.holder === this) collectorTurn.holder = undefined
+  }
+
+  #check(): void {
+    const { region, environment, collectorTurn } = this.#options
+    const { nowMs, limits, floors } = environment
+    const waitMs = floors.counters.collectedMs + limits.collectMs - nowMs
+    if (waitMs > 0) this.#timer.start(Math.min(waitMs, MAX_SLEEP_MS))
+    else if (!environment.hasClusterVersion(VERSION_0_4)) this.#timer.start(MAX_SLEEP_MS)
+    else if (collectorTurn.holder !== undefined) this.#timer.start(limits.retryMs)
+    else {
+      collectorTurn.holder = this
+      region.getWatermark((messagesMs) =>
+        this.#commit({ promiseMs: nowMs, messagesMs }, undefined, () => this.#scan(nowMs)),
+      )
+    }
+  }
+
+  #scan(startMs: number): void {
+    const { region, environment } = this.#options
+    const { limits, floors } = environment
+    this.#low = { timeMs: floors.counters.promiseMs, reason: '' }
+    scanPages(this.#options, {
+      from: region.from,
+      to: region.to,
+      limit: Math.min(PAGE_ROWS, limits.pageRows),
+      retryMs: limits.retryMs,
+      pauseMs: PAUSE_MS,
+      visit: (page, addWork) => this.#visit(page, addWork),
+      onEnd: () => this.#commit({ collectedMs: startMs }, this.#low, () => this.#end()),
+    })
+  }
+
+  #end(): void {
+    this.#options.context.mark('durable.collected')
+    this.close()
+    this.#timer.start(this.#options.environment.limits.retryMs)
+  }
+
+  #visit({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
+    const { region, environment, submit } = this.#options
+    const add = (actor: KeyText, run: Job['run']): void =>
+      submit({ actor, bytes: 0, isBackground: true, run, done: addWork() })
+    const cursors = new Map<KeyText, KeyText[]>()
+    for (const row of rows) {
+      const parsed = parseRow(row.key)
+      if ('start' in parsed) continue
+      const { type, actor } = parsed
+      const key = keyText(row.key)
+      if (type === 'record') {
+        const record = actorRecord.decode(row.value)
+        this.#noteOutbox(actor, record)
+        if ((isFinished(record) || this.#isUnstartedRun(actor, record)) && this.#isOld(row))
+          add(actor, (batch, loaded) => this.#empty(batch, loaded, record))
+      } else if (type === 'cursor' && this.#isPassed(row.value)) {
+        cursors.set(actor, cursors.get(actor) ?? [])
+        cursors.get(actor)?.push(key)
+      } else if (type === 'task' && this.#isOld(row) && isEndless(row.value))
+        add(actor, (batch, loaded) => this.#abandon(batch, loaded, numberOf(key)))
+    }
+    for (const [actor, keys] of cursors)
+      add(actor, (batch, loaded) => this.#deleteCursors(batch, loaded, keys))
+    if (cursors.size > 0) environment.mark('durable.cursor-collected')
+    return next && (/\0[ct]/.test(next) ? next : skipRows(next, region.from))
+  }
+
+  #noteOutbox(actor: KeyText, { outbox: [oldest] }: ActorRecord): void {
+    if (oldest === undefined) return
+    const timeMs = sentMsOf(oldest.sequence - 1)
+    if (timeMs >= this.#low.timeMs) return
+    const [from, to] = [actorOfRow(actor), oldest.to].map(({ kind, key }) =>
+      abbreviate(`${kind}/${key}`, MAX_NAMED_LENGTH),
+    )
+    this.#low = { timeMs, reason: `${to} has not taken a message from ${from}` }
+  }
+
+  /** In Plasma 0.3.0, cancelling a run that did not exist made an actor that never expired. */
+  #isUnstartedRun(actor: KeyText, record: ActorRecord): boolean {
+    const hasOnlyState = record.collections.length === 0 && isFinished({ ...record, state: '' })
+    if (!hasOnlyState || this.#options.code.kinds.get(actorOfRow(actor).kind)?.role !== 'workflow')
+      return false
+    return JSON.parse(record.state).status === 'none'
+  }
+
+  #isOld({ version }: ResultRow): boolean {
+    const { nowMs, limits } = this.#options.environment
+    return physicalMs(version) <= nowMs - limits.collectMs
+  }
+
+  #isPassed(cursor: Bytes): boolean {
+    return numberRecord.decode(cursor) <= this.#options.environment.floors.lastMessage
+  }
+
+  /** The batch deletes a record that is empty. */
+  #empty(batch: Batch, actor: ActiveActor, scanned: ActorRecord): void {
+    const { record, row, rows } = actor
+    if (!equalBytes(actorRecord.encode(record), actorRecord.encode(scanned))) return
+    if (this.#options.hasAudience(row)) return
+    const lastEntry = historyRow(row, (record.history?.next ?? 1) - 1)
+    if (hasEntries(record) && (rows.get(lastEntry) !== undefined || rows.hasMissed)) return
+    this.#options.environment.mark('durable.record-collected')
+    batch.setRecord(actor, emptied(record))
+    actor.state = undefined
+  }
+
+  /** A message may have moved one since the scan. */
+  #deleteCursors(batch: Batch, { rows }: ActiveActor, keys: readonly KeyText[]): void {
+    const cursors = keys.map((key) => [key, rows.get(key)] as const)
+    if (rows.hasMissed) return
+    for (const [key, value] of cursors) if (value && this.#isPassed(value)) rows.set(key, undefined)
+    rows.commit(batch.write)
+  }
+
+  /** Before cluster version 23, a deletion did not make its requests time out. */
+  #abandon(batch: Batch, actor: ActiveActor, id: number): void {
+    const { record, rows, ownRows } = actor
+    const task = isFormer(record, id) ? readTask(ownRows, id) : undefined
+    if (task?.type !== 'request') return
+    const dueMs = this.#options.environment.nowMs
+    batch.setRecord(actor, replaceTask(record, ownRows, task, { ...task, dueMs }))
+    rows.commit(batch.write)
+  }
+
+  /** Retries until the floors are committed. */
+  #commit(counters: Partial<Counters>, low: LowWatermark | undefined, next: () => void): void {
+    const { context, environment, submit } = this.#options
+    const retry = () => this.#commit(counters, low, next)
+    submit({
+      bytes: 0,
+      run(batch) {
+        batch.floors = batch.floors?.raise(counters, low)
+      },
+      done: (error) =>
+        error ? context.createTimer(retry).start(environment.limits.retryMs) : next(),
+    })
+  }
+}
+
+function isEndless(task: Bytes): boolean {
+  const { type, dueMs } = taskRecord.decode(task)
+  return type === 'request' && dueMs === undefined
+}

@@ -1,0 +1,53 @@
+/** Runs the queries of one round of loads on a region's thread, a few at a time, until their results fill a reply. */
+
+import type { QueryResult, RegionError, RegionQuery } from '../../../core/flaredb/region/types.ts'
+import type { Caller } from '../../../runtime/index.ts'
+
+/** Each holds up to two megabytes meanwhile. */
+const CONCURRENT_QUERIES = 8
+/** The reply ends with the result that reaches this size. */
+const REPLY_BYTES = 1024 * 1024
+
+type Replier<Reply> = Pick<Caller<Reply, RegionError>, 'replyNow' | 'rejectNow'>
+
+export function loadMany(
+  queries: readonly RegionQuery[],
+  read: (query: RegionQuery, caller: Replier<QueryResult>) => void,
+  caller: Replier<readonly (QueryResult | undefined)[]>,
+): void {
+  const results: (QueryResult | undefined)[] = queries.map(() => undefined)
+  let failure: RegionError | undefined
+  let [next, bytes] = [0, 0]
+  let lanes = Math.min(CONCURRENT_QUERIES, queries.length)
+
+  function proceed(): void {
+    const index = next++
+    const query = queries[index]
+    if (query === undefined || failure !== undefined || bytes >= REPLY_BYTES) return endLane()
+    read(query, {
+      replyNow(result) {
+        if (bytes < REPLY_BYTES) results[index] = result
+        bytes += bytesOf(result)
+        proceed()
+      },
+      rejectNow(error) {
+        failure = error
+        endLane()
+      },
+    })
+  }
+
+  function endLane(): void {
+    if (--lanes > 0) return
+    if (failure === undefined) caller.replyNow(results)
+    else caller.rejectNow(failure)
+  }
+
+  for (let lane = lanes; lane > 0; lane--) proceed()
+}
+
+function bytesOf(result: QueryResult): number {
+  if (result.op === 'scan') return result.rows.parts.reduce((sum, { length }) => sum + length, 0)
+  if (result.op !== 'get') return 0
+  return result.rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+}

@@ -1,0 +1,49 @@
+/** Tells the regions of the reserved namespace the cluster's low watermark, and operators what holds it back. */
+
+import { clusterWatermark } from '../../../core/flaredb/placement/watermark.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
+import type { LeaderState } from './leader-state.ts'
+
+const GAUGE = 'plasma_placement_watermark_age_seconds'
+/** Several passes of every region. */
+const STALLED_MS = 24 * 60 * 60 * 1000
+
+export interface StalledWatermark {
+  readonly ageSeconds: number
+  readonly reason: string
+}
+
+export class Watermark {
+  stalled: StalledWatermark | undefined
+  readonly #state: LeaderState
+  /** The watermark when it was last known, or else when this leader first looked. */
+  #knownMs: number | undefined
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** It is never in the future, so the time of a later recovery is above it. */
+  get timeMs(): number {
+    return Math.min(clusterWatermark(this.#regions).timeMs, this.#state.context.wallMs)
+  }
+
+  tick(): void {
+    const { context, cluster } = this.#state
+    if (cluster.namespaceOf(RESERVED_NAMESPACE.id) === undefined) return
+    const { timeMs, reason } = clusterWatermark(this.#regions)
+    this.#knownMs = timeMs || this.#knownMs || context.wallMs
+    const ageMs = Math.max(0, context.wallMs - this.#knownMs)
+    const ageSeconds = Math.floor(ageMs / 1000)
+    context.meter.gauge(GAUGE, ageSeconds)
+    this.stalled = ageMs < STALLED_MS ? undefined : { ageSeconds, reason }
+  }
+
+  stop(): void {
+    if (this.#knownMs !== undefined) this.#state.context.meter.gauge(GAUGE, 0)
+  }
+
+  get #regions() {
+    return this.#state.cluster.regions.inNamespace(RESERVED_NAMESPACE.id)
+  }
+}

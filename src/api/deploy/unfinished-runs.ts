@@ -1,0 +1,42 @@
+/** Finds the runs that a deployment's check must take first, in the index `status` of the current code. */
+
+import type { KeyText } from '../../base/bytes.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
+import type { IndexEntry, SearchPage } from '../../core/durable/indexes.ts'
+import { inferRole } from '../../core/durable/inferred-role.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import type { ActorOutcome } from '../../core/durable/types.ts'
+import { DurableRouter } from '../durable/router.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+
+const STATUSES = ['parked', 'running']
+const PAGE_RUNS = 1000
+/** An index that is being built must not use up the check's time. */
+const TIMEOUT_MS = 2000
+
+export const isWorkflow = (kind: KindManifest): boolean =>
+  (kind.role ?? inferRole(kind)) === 'workflow'
+
+/** Yields pages of their rows, each sorted. Returns false if it could not read all. */
+export async function* unfinishedRuns(
+  { external, node }: Pick<MembershipDeps, 'external' | 'node'>,
+  workflow: KindManifest,
+): AsyncGenerator<KeyText[], boolean> {
+  const { kind } = workflow
+  const router = DurableRouter.create(external, { node, timeoutMs: TIMEOUT_MS, kinds: [workflow] })
+  for (const equals of STATUSES) {
+    for (let after: IndexEntry | undefined, more = true; more; ) {
+      const options = JSON.stringify({ equals, after })
+      const request = { kind, index: 'status', options, limit: PAGE_RUNS, countOnly: false }
+      const page = await new Promise<ActorOutcome<SearchPage>>((done) =>
+        router.search(request, undefined, done),
+      )
+      if (!page.ok) return false
+      const entries: IndexEntry[] = JSON.parse(page.value.entries)
+      if (entries.length > 0) yield entries.map(({ key }) => actorRow({ kind, key })).sort()
+      after = entries.at(-1)
+      more = page.value.more
+    }
+  }
+  return true
+}

@@ -1,0 +1,133 @@
+/** Lists the keys of a kind's actors in the order of their UTF-8 bytes, one page at a time. */
+
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { checkStoredIam, type KindAccess } from '../../core/durable/iam.ts'
+import {
+  actorOfRow,
+  actorRow,
+  afterActor,
+  checkActorKey,
+  checkKind,
+  listRange,
+  parseRow,
+} from '../../core/durable/keys.ts'
+import { actorRecord, exists } from '../../core/durable/record.ts'
+import type { ActorOutcome, ActorPage, PageOptions } from '../../core/durable/types.ts'
+import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
+import type { ResultRow } from '../../core/flaredb/region/types.ts'
+import { andThen } from '../flaredb/router/outcome.ts'
+import type { Reader, ScanPage } from '../flaredb/router/reader.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { type Done, failWith, problem } from './outcome.ts'
+
+/** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
+export type KeyFilter = (key: string) => boolean | undefined
+
+export interface ListRequest extends PageOptions {
+  readonly filter?: KeyFilter | undefined
+}
+
+interface Source {
+  readonly reader: Pick<Reader, 'scan'>
+  readonly backoff: Pick<TracedBackoff, 'remainingMs'>
+  readonly access: KindAccess | undefined
+}
+
+export const STALE_POLICY = problem('unavailable', "this node's copy of the policy is stale")
+const TOO_FEW = problem(
+  'unavailable',
+  'the list has passed too many other actors; narrow it with a prefix, or page with "from"',
+)
+const SCAN = { limit: 1000, reverse: false, keysOnly: false, readTs: undefined }
+/** Follows a key in the position just after it. */
+const AFTER = '\x01'
+
+/** Returns an error message if the request is malformed. */
+export function checkList(kind: string, { prefix, after, from }: PageOptions): string | undefined {
+  const fromKey = from?.endsWith(AFTER) ? from.slice(0, -1) : from
+  const keys = [prefix || undefined, after, fromKey || undefined].filter((key) => key !== undefined)
+  return checkKind(kind) ?? keys.map(checkActorKey).find(Boolean)
+}
+
+/** The rows that a request selects. `from` may exceed `to`. */
+export function rangeOfList(kind: string, { prefix = '', after, from = '' }: PageOptions) {
+  const range = listRange(kind, prefix, after)
+  const position = actorRow({ kind, key: from })
+  return position > range.from ? { ...range, from: position } : range
+}
+
+/** Reads until it has found a key. After a quarter of its time, it also ends at a position that it may reveal. */
+export function listKeys(
+  source: Source,
+  kind: string,
+  request: ListRequest,
+  done: Done<ActorPage>,
+) {
+  const { reader, backoff } = source
+  const { from: first, to } = rangeOfList(kind, request)
+  const quarterMs = backoff.remainingMs / 4
+
+  function scan(from: KeyText): void {
+    if (from >= to) return done({ ok: true, value: { keys: [], more: false } })
+    reader.scan(
+      { from: keyBytes(from), to: keyBytes(to), ...SCAN },
+      andThen(failWith(done), onPage),
+    )
+  }
+
+  function onPage(page: ScanPage): void {
+    const found = keysIn(source, kind, unpackRows(page.rows), request)
+    if (!found.ok) return done(found)
+    const keys = found.value
+    const rest = page.next && nextActor(keyText(page.next))
+    if (rest === undefined || rest >= to) return done({ ok: true, value: { keys, more: false } })
+    const position = positionOf(rest, request)
+    const last = keys.at(-1)
+    const mayEnd = request.from !== undefined && backoff.remainingMs < 3 * quarterMs
+    if (last !== undefined)
+      done({ ok: true, value: { keys, more: true, next: position ?? last + AFTER } })
+    else if (mayEnd && position !== undefined)
+      done({ ok: true, value: { keys, more: true, next: position } })
+    else if (backoff.remainingMs < quarterMs) done(TOO_FEW)
+    else scan(rest)
+  }
+
+  scan(first)
+}
+
+/** An actor can have very many rows, and a region as many index entries. */
+function nextActor(row: KeyText): KeyText {
+  const [owner = '', rest] = row.split('\0')
+  return rest === undefined ? owner : afterActor(owner)
+}
+
+/** Undefined if it would name a hidden actor, or if a region ends there within a character. */
+function positionOf(row: KeyText, { filter = () => true }: ListRequest): string | undefined {
+  const bytes = Buffer.from(keyBytes(row.slice(row.indexOf('/') + 1)))
+  const position = bytes.toString()
+  const key = position.endsWith(AFTER) ? position.slice(0, -1) : position
+  const isKey = bytes.equals(Buffer.from(position)) && checkActorKey(key) === undefined
+  return isKey && filter(key) ? position : undefined
+}
+
+function keysIn(
+  { access }: Source,
+  kind: string,
+  rows: readonly ResultRow[],
+  { filter = () => true, withDeadLetters }: ListRequest,
+): ActorOutcome<string[]> {
+  const keys: string[] = []
+  for (const { key: rowKey, value } of rows) {
+    const row = parseRow(rowKey)
+    if (row.type !== 'record') continue
+    const record = actorRecord.decode(value)
+    if (withDeadLetters ? record.deadLetters === 0 : !exists(record)) continue
+    const rejection = checkStoredIam(kind, access, record)
+    if (rejection !== undefined) return { ok: false, problem: rejection }
+    const { key } = actorOfRow(row.actor)
+    const isShown = filter(key)
+    if (isShown === undefined) return STALE_POLICY
+    if (isShown) keys.push(key)
+  }
+  return { ok: true, value: keys }
+}

@@ -1,0 +1,111 @@
+/**
+ * What a region remembers in place of the rows that it has deleted.
+ *
+ * A *record* with nothing but counters is deleted in the commit that raises the floors to those counters. An absent
+ * record starts from the floors, so no number is used twice, and no old call runs again.
+ *
+ * A *cursor* is needed while its sender could repeat a message. Numbers follow the cluster's clock, so one time serves
+ * all senders. The invariant of that *watermark*: every message numbered up to it is applied and acknowledged, and no new
+ * one gets such a number. Each region
+ *
+ * 1. commits a *promise*, and numbers its messages above that;
+ * 2. then reads all its outboxes, and reports the promise or the time of its oldest message, whichever is lower;
+ * 3. learns the minimum of all regions' reports from the placement driver, and commits it as its floor of messages;
+ * 4. ignores messages up to that floor, and so can delete the cursors up to it.
+ *
+ * Clocks decide only how soon that happens.
+ */
+
+import { composeTs, laterTs, NO_TS, physicalMs } from '../flaredb/region/timestamps.ts'
+import type { Timestamp } from '../flaredb/region/types.ts'
+import { type LowWatermark, NO_WATERMARKS, type Watermarks } from '../flaredb/region/watermarks.ts'
+import { hasDroppedEntries, hasEntries } from './history.ts'
+import { hasOverflow, SEQUENCES_PER_MS } from './outbox.ts'
+import { type ActorRecord, DELETED, exists, NEW_RECORD } from './record.ts'
+import { evict } from './sessions.ts'
+
+/** In the order in which they are stored. Times are in cluster time. */
+const NAMES = ['promiseMs', 'messagesMs', 'collectedMs', 'sessionMs', 'sequence', 'event'] as const
+
+/**
+ * None ever decreases. `collectedMs` is when the last complete pass began. The last three cover the sessions, the
+ * numbers and the events of all deleted records.
+ */
+export type Counters = Readonly<Record<(typeof NAMES)[number], number>>
+
+/** What a restore or a forced recovery leaves, because it loses the floors or rolls them back. */
+export interface Recovery {
+  readonly recoveredMs?: number | undefined
+  readonly evictedSession: Timestamp
+}
+
+export class Floors {
+  readonly counters: Counters
+  readonly low: LowWatermark
+  /** What an actor without a record starts with. */
+  readonly absent: ActorRecord
+  readonly #recovery: Recovery
+
+  constructor({ low, floors } = NO_WATERMARKS, recovery: Recovery = { evictedSession: NO_TS }) {
+    const stored = Object.fromEntries(NAMES.map((name, i) => [name, floors[i] ?? 0])) as Counters
+    const { recoveredMs = 0, evictedSession } = recovery
+    const lastSequence = Math.max(stored.sequence, recoveredMs * SEQUENCES_PER_MS)
+    this.counters = { ...stored, promiseMs: Math.max(stored.promiseMs, recoveredMs) }
+    this.low = low
+    this.absent = {
+      ...NEW_RECORD,
+      lastSequence,
+      evicted: laterTs(composeTs(stored.sessionMs, 0), evictedSession),
+      formerLife: lastSequence === 0 ? undefined : { lastSequence, overflowTo: 0, lastEvent: 0 },
+      eventFloor: stored.event || undefined,
+    }
+    this.#recovery = recovery
+  }
+
+  get watermarks(): Watermarks {
+    return { low: this.low, floors: NAMES.map((name) => this.counters[name]) }
+  }
+
+  /** No message up to this number is applied. */
+  get lastMessage(): number {
+    return this.counters.messagesMs * SEQUENCES_PER_MS
+  }
+
+  /** Returns itself if nothing changes. */
+  raise(counters: Partial<Counters>, low = this.low): Floors {
+    const floors = NAMES.map((name) => Math.max(this.counters[name], counters[name] ?? 0))
+    if (low === this.low && NAMES.every((name, i) => floors[i] === this.counters[name])) return this
+    return new Floors({ low, floors }, this.#recovery)
+  }
+
+  /** The floors under which this record may be deleted. */
+  covering({ evicted, lastSequence, eventFloor = 0 }: ActorRecord): Floors {
+    const sessionMs = evicted > this.absent.evicted ? physicalMs(evicted) + 1 : 0
+    return this.raise({ sessionMs, sequence: lastSequence, event: eventFloor })
+  }
+}
+
+/** Whether the actor does not exist, and has nothing left to do. */
+export const isFinished = (record: ActorRecord): boolean =>
+  !exists(record) &&
+  record.timers.length + record.queues.length === 0 &&
+  !hasOverflow(record) &&
+  !hasDroppedEntries(record) &&
+  (record.wakeMs ?? record.sweepFrom ?? record.sessionRows) === undefined
+
+/** Whether the floors can take the place of this record. */
+export const isEmpty = (record: ActorRecord): boolean =>
+  isFinished(record) &&
+  record.sessions.length + record.failures.length + record.lastEvent === 0 &&
+  !hasEntries(record)
+
+/** Gives up what a finished actor has kept for its callers, subscribers and operators. */
+export const emptied = (record: ActorRecord): ActorRecord => ({
+  ...record,
+  ...DELETED,
+  ...evict(record, 0),
+  evictMs: undefined,
+  history: undefined,
+  lastEvent: 0,
+  eventFloor: Math.max(record.eventFloor ?? 0, record.lastEvent) || undefined,
+})

@@ -1,0 +1,17 @@
+/**
+ * The cluster's low watermark: the lowest of the reserved namespace's regions. A report stays true for its range, so
+ * it counts however old it is, and the driver stores nothing.
+ */
+
+import type { LowWatermark } from '../region/watermarks.ts'
+import type { RegionInfo } from './region-index.ts'
+import { countGaps } from './safe-point.ts'
+
+/** Its time is 0 unless the regions cover all keys, and each has reported one. Its reason is never empty. */
+export function clusterWatermark(regions: readonly RegionInfo[]): LowWatermark {
+  if (countGaps(regions) > 0) return { timeMs: 0, reason: 'some keys have no region' }
+  const lowest = regions.reduce((a, b) => ((a.low?.timeMs ?? 0) <= (b.low?.timeMs ?? 0) ? a : b))
+  const { timeMs = 0, reason = '' } = lowest.low ?? {}
+  const silence = lowest.leader === undefined ? 'it has no leader' : 'it has not finished a pass'
+  return { timeMs, reason: `region ${lowest.descriptor.id}: ${reason || silence}` }
+}
