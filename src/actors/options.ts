@@ -77,9 +77,11 @@ export interface NodeActorDeps {
   deploy?(step: DeployStep, token: number): void
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
-  /** Why a handler, timer or effect must not run for now. Default: all may. */
   /** For how long earlier processes of this shard have had the same code. */
   readonly codeAgeMs?: number
+  /** While it is, the thread keeps no idle actor in memory. Default: never. */
+  readonly isMemoryShort?: () => boolean
+  /** Why a handler, timer or effect must not run for now. Default: all may. */
   readonly suspensionOf?: UserCode['suspensionOf']
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string

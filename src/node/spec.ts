@@ -25,11 +25,12 @@ import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
+import { heapSizesOf } from '../runtime/threads/heap.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { clusterSettings } from './cluster/membership.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
-import { layoutOf, type NodeConfig } from './config/schema.ts'
+import { actorMemoryOf, layoutOf, type NodeConfig } from './config/schema.ts'
 import { SIZING } from './config/sizing.ts'
 import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
@@ -199,11 +200,26 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
   }
 }
 
-const durableLimits = ({ debug, users }: NodeConfig): DurableLimits => ({
-  ...DURABLE_LIMITS,
-  keepsHistory: debug.history,
-  ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
-})
+/** The default caches and queues of an actor process are meant for a heap of this size. */
+const AMPLE_HEAP_BYTES = 512 * 1024 * 1024
+
+function durableLimits(config: NodeConfig): DurableLimits {
+  const { debug, users } = config
+  const scale = Math.min(1, heapSizesOf(actorMemoryOf(config)).oldBytes / AMPLE_HEAP_BYTES)
+  const scaled = (name: `${'cache' | 'rowCache' | 'queue' | 'attachment'}Bytes`) =>
+    Math.floor(scale * DURABLE_LIMITS[name])
+  const retentionMs = 1000 * debug.retentionSeconds
+  return {
+    ...DURABLE_LIMITS,
+    cacheBytes: scaled('cacheBytes'),
+    rowCacheBytes: scaled('rowCacheBytes'),
+    queueBytes: scaled('queueBytes'),
+    attachmentBytes: scaled('attachmentBytes'),
+    keepsHistory: debug.history,
+    ...(retentionMs > 0 && { resultsMs: retentionMs, collectMs: retentionMs }),
+    ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
+  }
+}
 
 function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed'] {
   const status = { running: actors.length === 0 ? -1 : 0, hasFailed: false }
@@ -220,7 +236,7 @@ function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
 }
 
-export function flareOptions({ flare, limits }: NodeConfig): FlareOptions | undefined {
+export function flareOptions({ flare, limits, debug }: NodeConfig): FlareOptions | undefined {
   if (!flare.enabled) return undefined
   const labels = flare.labels.map((label) => {
     const [name = '', value = ''] = label.split('=')
@@ -237,6 +253,10 @@ export function flareOptions({ flare, limits }: NodeConfig): FlareOptions | unde
   // A store still accepts writes after it has received the largest region.
   const minFreeBytes = limits.minFreeBytes + scaled.maxBytes
   const placement = { ...defaults, replicas, deadMs, silentMs, merge, minFreeBytes }
+  if (debug.retentionSeconds > 0) {
+    placement.keepVersionsMs = 1000 * debug.retentionSeconds
+    merge.cooldownMs = placement.keepVersionsMs
+  }
   return { ...FLARE_OPTIONS, labels, placement, region: scaled }
 }
 

@@ -12,6 +12,7 @@ import type { UserShardDeps } from '../../runtime/threads/user-shard.ts'
 import { packageFile } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
 import { actorMemoryOf, type NodeConfig } from '../config/schema.ts'
+import { SIZING } from '../config/sizing.ts'
 import type { DeployedCode } from '../deploy/bundles.ts'
 import type { CheckTask } from '../deploy/check.ts'
 import { withDirectoryErrors } from '../disk/data-directory.ts'
@@ -56,6 +57,16 @@ export class ActorProcesses implements UserShardDeps {
 
   get hasDeployedCode(): boolean {
     return this.#deployed !== undefined
+  }
+
+  /** False while retired processes take the memory that another deployment needs. */
+  get hasSpace(): boolean {
+    const { config } = this.#deps
+    const { retiredProcesses = 0, userBytes = 0 } = this.#node?.shards ?? {}
+    return (
+      retiredProcesses === 0 ||
+      SIZING.fitsBeside(userBytes, config.userThreads, actorMemoryOf(config))
+    )
   }
 
   /** Returns the kinds in the config's files. Call it before the node touches its data. Throws `ConfigError` or `NodeError`. */

@@ -12,6 +12,7 @@ import { FRAMES, PLAIN_FRAMES } from '../../net/frame.ts'
 import { askAsync } from '../../runtime/index.ts'
 import { ActivityFile } from '../../runtime/threads/activity-file.ts'
 import type { ReadyShard, ShardDeps } from '../../runtime/threads/deps.ts'
+import { watchHeap } from '../../runtime/threads/heap.ts'
 import { PROCESS_FDS } from '../../runtime/threads/protocol.ts'
 import { FINISH, HAND_OVER } from '../../runtime/threads/user-shard.ts'
 import { runUserThread } from '../../runtime/threads/user-thread.ts'
@@ -72,6 +73,7 @@ async function createDeps(
     runUserCode: guard.run,
     codeAgeMs: config.codeAgeMs,
     suspensionOf: guard.suspensionOf,
+    isMemoryShort: watchHeap(),
     stackOf,
     telemetry: { userLog, tracer },
     startAttempt: attemptStarter({

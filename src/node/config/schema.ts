@@ -242,6 +242,11 @@ const debug = z.strictObject({
     .describe(
       'Keep a history for the kinds of actors without a `history` option, as `plasma dev` does',
     ),
+  retentionSeconds: integer(0, 86_400)
+    .default(0)
+    .describe(
+      'For tests: how long old versions and the remains of actors are kept, and merges wait. 0 for the defaults',
+    ),
   groups: integer(0, 1000)
     .default(0)
     .describe('Number of extra Raft groups (g1 to gN) with the same voters, for tests'),

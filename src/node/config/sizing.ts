@@ -49,6 +49,11 @@ export class Sizing {
     return PROCESSES_PER_USER_THREAD * userThreads * bytes <= this.#halfBytes
   }
 
+  /** Whether new processes that each reach `bytes` fit beside those that use `usedBytes`. */
+  fitsBeside(usedBytes: number, userThreads: number, bytes: number): boolean {
+    return usedBytes + userThreads * bytes <= this.#halfBytes
+  }
+
   /** The heap limit of each worker, or undefined for V8's default. That would give every thread the whole half. */
   workerHeapMb(shards: number): number | undefined {
     if (this.#halfBytes === Number.POSITIVE_INFINITY) return undefined

@@ -41,6 +41,9 @@ const WARM_MS = 1_800_000
 /** Of one user shard. Each still runs effects of an earlier deployment. */
 const MAX_RETIRED_PROCESSES = 16
 
+const NO_SPACE =
+  'effects of earlier deployments still run, and their processes take the memory that this one needs; try again later'
+
 export interface FollowerDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
@@ -129,7 +132,8 @@ export class DeploymentFollower {
     let seen: { readonly record: Deployments; readonly atMs: number } | undefined
     for (; !this.#isClosed; await pause(CHECK_MS, undefined, { ref: false })) {
       if (performance.now() > (this.#staged?.untilMs ?? Infinity)) this.#discardStaged()
-      if (performance.now() > this.#warmUntilMs) discard(this.#warm.splice(0))
+      if (performance.now() > this.#warmUntilMs || !this.#deps.processes.hasSpace)
+        discard(this.#warm.splice(0))
       // The node's own replica may be far behind at the start. Later reads leave an idle group asleep.
       const record = await store.read(seen !== undefined)
       if (!record.ok) continue
@@ -146,10 +150,12 @@ export class DeploymentFollower {
 
   async #stage(hash: string): Promise<string> {
     this.#discardStaged()
-    if (this.#deps.shards.retiredProcesses >= MAX_RETIRED_PROCESSES)
+    const { shards, processes } = this.#deps
+    if (shards.retiredProcesses >= MAX_RETIRED_PROCESSES)
       throw new Error(
         `effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`,
       )
+    if (!processes.hasSpace) throw new Error(NO_SPACE)
     const record = unwrap(await this.#deps.store.read())
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1

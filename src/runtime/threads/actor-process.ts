@@ -10,6 +10,7 @@ import { getPriority, setPriority } from 'node:os'
 import type { Log } from '../../base/ports.ts'
 import { ActivityFile } from './activity-file.ts'
 import { type CpuWaits, longestWaitMs, readCpuWaits } from './cpu-waits.ts'
+import { heapSizesOf } from './heap.ts'
 import type { WorkerModule } from './pool.ts'
 import { logOutput } from './process-output.ts'
 import {
@@ -60,6 +61,8 @@ export class ActorProcess {
   readonly ended: Promise<Death>
   /** Gets all messages but responses, heartbeats and lines of the log. An exception kills the process. */
   onMessage: (message: ToMain) => void = () => {}
+  /** At its last heartbeat. */
+  residentBytes = 0
   readonly #options: ActorProcessOptions
   readonly #child: ChildProcess
   readonly #port: SocketPort<ToMain, ToWorker>
@@ -75,12 +78,17 @@ export class ActorProcess {
     const { main, module, memoryBytes, environment: env, log } = options
     this.#options = options
     this.#file = ActivityFile.create(options.directory)
-    const child = spawn(process.execPath, [main, JSON.stringify({ module, memoryBytes })], {
-      env,
-      stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', this.#file.fd],
-      // Its own process group can be killed as a whole, and gets no Ctrl-C.
-      detached: true,
-    }).on('error', () => {})
+    const youngHeap = `--max-semi-space-size=${heapSizesOf(memoryBytes).semiSpaceMb}`
+    const child = spawn(
+      process.execPath,
+      [youngHeap, main, JSON.stringify({ module, memoryBytes })],
+      {
+        env,
+        stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', this.#file.fd],
+        // Its own process group can be killed as a whole, and gets no Ctrl-C.
+        detached: true,
+      },
+    ).on('error', () => {})
     if (child.pid === undefined) {
       this.#file.close()
       throw new Error('cannot start an actor process; check the limits of processes and open files')
@@ -143,7 +151,8 @@ export class ActorProcess {
   #dispatch(message: ToMain): void {
     try {
       if (message.type === 'response') this.#control.onResponse(message)
-      else if (message.type === 'heartbeat') this.#silentMs = 0
+      else if (message.type === 'heartbeat')
+        [this.#silentMs, this.residentBytes] = [0, message.residentBytes]
       else if (message.type === 'log')
         this.#options.log[message.level](message.fields, message.text)
       else if (message.type === 'fatal') this.kill(message.reason)

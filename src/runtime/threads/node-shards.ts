@@ -130,6 +130,11 @@ export class NodeShards implements LinkEvents {
     return Math.max(0, ...[...this.#users.values()].map((user) => user.retiredProcesses))
   }
 
+  /** The resident memory of the user shards' processes, including the retired ones. */
+  get userBytes(): number {
+    return [...this.#users.values()].reduce((sum, user) => sum + user.residentBytes, 0)
+  }
+
   /** Moves the user shards to these processes, or else to new ones. See `UserShard.replace`. */
   async replaceUserThreads(processes: readonly ActorProcess[]): Promise<void> {
     const replace = (shard: number, index: number): Promise<void> => {

@@ -6,6 +6,7 @@
 import { writeFileSync, writeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { ActivityFile } from './activity-file.ts'
+import { heapSizesOf, ownResidentBytes } from './heap.ts'
 import { closeInheritedFiles } from './inherited-files.ts'
 import { startPool, type WorkerModule } from './pool.ts'
 import { LEAKED, PROCESS_FDS } from './protocol.ts'
@@ -25,18 +26,19 @@ function end(reason: string): void {
 }
 
 /** What runs when the limit is reached may be innocent, so it counts as the cause only if it has added much. */
-function watchMemory(): void {
-  const file = new ActivityFile(PROCESS_FDS.activity)
-  let last = { activity: '', bytes: 0 }
-  let startBytes = 0
-  setInterval(() => {
-    const now = { activity: file.read(), bytes: process.memoryUsage.rss() }
-    if (now.activity === '' || now.activity !== last.activity) startBytes = last.bytes
-    last = now
-    if (now.bytes <= memoryBytes) return
-    const isSudden = now.bytes - startBytes > SUDDEN_SHARE * memoryBytes
-    end(isSudden ? `it used over ${Math.round(memoryBytes / MIB)} MiB of memory` : LEAKED)
-  }, MEMORY_CHECK_MS)
+function checkMemory(isHeapFull = false): void {
+  const activity = activityFile.read()
+  if (activity === '' || activity !== last.activity) startBytes = last.bytes
+  last = { activity, bytes: isHeapFull ? heap.fullBytes : ownResidentBytes() }
+  if (!isHeapFull && last.bytes <= memoryBytes) return
+  const isSudden = last.bytes - startBytes > SUDDEN_SHARE * memoryBytes
+  end(isSudden ? `it used over ${Math.round(memoryBytes / MIB)} MiB of memory` : LEAKED)
+}
+
+/** Users' code can throw anything. */
+function onFailure(error: unknown): void {
+  if (Object(error).code === 'ERR_WORKER_OUT_OF_MEMORY') checkMemory(true)
+  else end(error instanceof Error ? error.message : 'it threw a value that is no Error')
 }
 
 closeInheritedFiles()
@@ -57,13 +59,16 @@ try {
 } catch {
   // Only Linux can be told to kill this process before the node.
 }
-watchMemory()
+const heap = heapSizesOf(memoryBytes)
+const activityFile = new ActivityFile(PROCESS_FDS.activity)
+let last = { activity: '', bytes: 0 }
+/** The memory when the present activity began. */
+let startBytes = 0
+setInterval(checkMemory, MEMORY_CHECK_MS)
 
-const resourceLimits = { maxOldGenerationSizeMb: Math.round(memoryBytes / MIB) }
+const resourceLimits = {
+  maxOldGenerationSizeMb: Math.round(heap.oldBytes / MIB),
+}
 startPool({ ...module, resourceLimits })
   .pool.run(undefined)
-  .then(
-    () => end('it has stopped'),
-    // Users' code can throw anything.
-    (error) => end(error instanceof Error ? error.message : 'it threw a value that is no Error'),
-  )
+  .then(() => end('it has stopped'), onFailure)

@@ -76,7 +76,7 @@ export type ToWorker =
 export type ToMain =
   | Batch
   | { readonly type: 'ready' }
-  | { readonly type: 'heartbeat' }
+  | { readonly type: 'heartbeat'; readonly residentBytes: number }
   /** Only from a user thread. */
   | {
       readonly type: 'log'
@@ -190,4 +190,4 @@ export function serveCrash(control: ControlServer): void {
 
 /** Why an actor process has ended, if no single activity is to blame. */
 export const LEAKED =
-  'its memory grew gradually to the limit; look for a module variable, timer or listener that keeps data'
+  'its memory grew gradually to the limit, although its caches were emptied; look for a module variable, timer or listener that keeps data'

@@ -55,6 +55,12 @@ export class UserShard {
     return this.#retired.size
   }
 
+  /** Of all its processes. */
+  get residentBytes(): number {
+    const all = [...this.#retired, this.#process]
+    return all.reduce((sum, process) => sum + (process?.residentBytes ?? 0), 0)
+  }
+
   send(message: ToWorker): void {
     this.#process?.send(message)
   }

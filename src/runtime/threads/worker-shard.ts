@@ -72,7 +72,8 @@ class WorkerShard {
     this.#control.serve('stop', () => this.#stop(runner))
     for (const { shard, port } of this.#task.mesh) mesh.connect(shard, port)
     this.#main.on('message', (message: ToWorker) => this.#onMessage(message))
-    const beat = (): void => this.#send({ type: 'heartbeat' })
+    const beat = (): void =>
+      this.#send({ type: 'heartbeat', residentBytes: process.memoryUsage.rss() })
     const heartbeat = setInterval(beat, this.#task.heartbeatMs)
     beat()
     runner.start()

@@ -138,7 +138,7 @@ class HostActor implements Actor<HostProtocol> {
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
-      cache: new ActorCache(context, limits, kinds.keys()),
+      cache: new ActorCache(context, limits, kinds.keys(), deps.isMemoryShort),
       usage: new UserUsage(context, limits),
       gauges: new CensusGauges(context),
       collectorTurn: { holder: undefined },

@@ -27,16 +27,24 @@ export class ActorCache {
   /** The number of actors of each kind that this node has loaded. */
   readonly #active: Map<string, number>
   readonly #timer: Timer
+  readonly #isMemoryShort: () => boolean
 
-  constructor(context: Context, limits: DurableLimits, kinds: Iterable<string>) {
+  constructor(
+    context: Context,
+    limits: DurableLimits,
+    kinds: Iterable<string>,
+    isMemoryShort = () => false,
+  ) {
+    this.#isMemoryShort = isMemoryShort
     this.#context = context
     this.#limits = limits
     this.#active = new Map(Array.from(kinds, (kind) => [kind, 0]))
     this.#timer = context.createTimer(() => this.evict())
   }
 
+  /** Its size is only an estimate, and users' code shares the heap. */
   get isFull(): boolean {
-    return this.bytes > this.#limits.cacheBytes
+    return this.bytes > this.#limits.cacheBytes || this.#isMemoryShort()
   }
 
   /** Call it after an actor was used or has changed its size. */
