@@ -19,6 +19,7 @@ import { withLeaseAttacks } from './flaredb/generate-leases.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
+import { generateLifetimeSchedule, runLifetime } from './lifetime/suite.ts'
 import {
   createRealtimeSuite,
   generateMixedSchedule,
@@ -41,6 +42,7 @@ export const SUITES = [
   'calls',
   'workflows',
   'expiry',
+  'lifetime',
   'maintenance',
 ] as const
 export type Suite = (typeof SUITES)[number]
@@ -60,6 +62,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   calls: generateCallsSchedule,
   workflows: (seed, operations = 40) => generateMixedSchedule('workflows', seed, operations),
   expiry: generateExpirySchedule,
+  lifetime: generateLifetimeSchedule,
   maintenance: generateMaintenanceSchedule,
 }
 
@@ -77,6 +80,7 @@ export const runSchedule: RunSchedule = (schedule, options) => {
     return runSuite((sim) => new CallsSuite(sim), withActors(schedule), options)
   if (schedule.workload.expiry)
     return runSuite((sim) => new ExpirySuite(sim), withActors(schedule), options)
+  if (schedule.workload.lifetime) return runLifetime(withActors(schedule), options)
   if (schedule.workload.actors) {
     return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
   }

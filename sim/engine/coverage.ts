@@ -4,6 +4,7 @@
  */
 
 import type { MarkTrigger } from './faults/schedule.ts'
+import type { SimMark } from './marks.ts'
 import { EXPIRY_MARKS, WORKFLOWS_MARKS } from './marks.ts'
 
 const MEMBERSHIP_MARKS = [
@@ -129,6 +130,16 @@ const REALTIME_MARKS = [
   'region.split',
 ] as const
 
+const LIFETIME_MARKS: readonly SimMark[] = [
+  'durable.cursor-collected',
+  'durable.record-collected',
+  'durable.duplicate-message',
+  'durable.index-rebuilt',
+  'lifetime.old-call-refused',
+  'lifetime.record-deleted',
+  'lifetime.restored',
+]
+
 const CALLS_MARKS = [
   'durable.call-held',
   'durable.call-passed',
@@ -146,6 +157,7 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'calls') return CALLS_MARKS
   if (suite === 'expiry')
     return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']
+  if (suite === 'lifetime') return LIFETIME_MARKS
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.

@@ -7,6 +7,7 @@ import { DURABLE, EXPIRY } from './durable.ts'
 import { EVENTUAL, MODE } from './eventual.ts'
 import { FLARE } from './flare.ts'
 import { IAM } from './iam.ts'
+import { LIFETIME } from './lifetime.ts'
 import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
@@ -35,4 +36,5 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('calls', CALLS),
   ...inSuite('workflows', WORKFLOWS),
   ...inSuite('expiry', EXPIRY),
+  ...inSuite('lifetime', LIFETIME),
 ]

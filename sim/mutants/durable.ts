@@ -290,6 +290,11 @@ export const DURABLE = [
     'a search finds the actors of the right part of a split before its index is built',
     edit('core/durable/index-state.ts', '...previous.rows.filter(isInherited)', ''),
   ),
+  mutant(
+    'actor-backlog-not-read',
+    'a new host finds the actors that wait for a place',
+    edit('actors/durable/host/host.ts', '    this.#backlog.start()\n', ''),
+  ),
 ]
 
 export const EXPIRY = [

@@ -17,7 +17,12 @@ import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-key
 import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type { OwnCollection } from '../../src/core/durable/own-collections.ts'
-import { type ActorRecord, actorRecord, rowRecord } from '../../src/core/durable/record.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  NEW_RECORD,
+  rowRecord,
+} from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
@@ -214,7 +219,7 @@ export class CommittedStates {
       const hasChanged =
         row.type === 'row'
           ? this.#setRow(actor, keyText(key), commitTs, value)
-          : value && this.#setRecord(actor, actorRecord.decode(value), commitTs, value)
+          : this.#setRecord(actor, value ? actorRecord.decode(value) : NEW_RECORD, commitTs, value)
       if (hasChanged) changed.add(nameOf(actor))
     }
     if (changed.size > 0) this.#listener.onChange([...changed])

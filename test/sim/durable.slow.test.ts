@@ -23,6 +23,10 @@ it('actors keep their guarantees with tiny limits, where effects lose their leas
   assert.deepEqual(missed, [])
 })
 
+it('actors that come and go leave nothing, also across a restore', async () => {
+  assert.deepEqual(await missedBy('lifetime', 6), [])
+})
+
 it('what expires is looked for before, while and after it does', async () => {
   assert.deepEqual(await missedBy('expiry', 10), [])
 })

@@ -32,6 +32,7 @@ import {
 } from '../../src/core/durable/record.ts'
 import { addDeadLetter, addTask, NEW_TASK, type TaskRows } from '../../src/core/durable/tasks.ts'
 import { ExportWriter } from '../../src/formats/actor-export.ts'
+import { sentAt } from '../support/send-clock.ts'
 
 const TIME_MS = Date.UTC(2031, 4, 6, 7)
 const HOUR_MS = 3_600_000
@@ -102,7 +103,7 @@ const paying =
     enqueue(
       record,
       amounts.map((coins) => newSend(id(to), 'add', `${coins}`)),
-      TIME_MS,
+      sentAt(TIME_MS),
     )
 const withTimer: Build = (record) => ({
   ...record,
@@ -169,13 +170,14 @@ it('fails only the requests that an actor outside the export has received', asyn
     (before, rows) => {
       const request = task(1, { type: 'request', handler: 'answered', peer: id(peer) })
       const sends = isSent ? [] : [newSend(id(peer), 'ask', '', 1)]
-      return enqueue(addTask(before, rows, request), sends, TIME_MS)
+      return enqueue(addTask(before, rows, request), sends, sentAt(TIME_MS))
     }
   const from = exportOf({
     a: asking('outside', true),
     b: asking('outside', false),
     c: asking('d', true),
-    d: (record) => enqueue(record, [newSend(id('c'), '', '{"ok":true,"value":7}', 1)], TIME_MS),
+    d: (record) =>
+      enqueue(record, [newSend(id('c'), '', '{"ok":true,"value":7}', 1)], sentAt(TIME_MS)),
   })
   await scenario({ actors, from }, async ({ sleep, states }) => {
     await sleep(0)

@@ -145,6 +145,8 @@ export interface WorkloadSpec {
   readonly workflows?: boolean
   /** Likewise, of the `expiry` suite. */
   readonly expiry?: boolean
+  /** Likewise, of the `lifetime` suite. */
+  readonly lifetime?: boolean
   /** The call of `simulate` that saved the schedule. */
   readonly test?: string
   /** The kinds of faults that may strike a user's calls, messages, timers and effects. */

@@ -189,6 +189,7 @@ const workload = mapping<WorkloadSpec>({
   calls: optional('calls', flag, 'With custom: the simulation is the calls suite'),
   workflows: optional('workflows', flag, 'With custom: the simulation is the workflows suite'),
   expiry: optional('expiry', flag, 'With custom: the simulation is the expiry suite'),
+  lifetime: optional('lifetime', flag, 'With custom: the simulation is the lifetime suite'),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
   faults: optional(
     'faults',

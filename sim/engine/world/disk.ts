@@ -201,6 +201,11 @@ export class SimDisk {
     return this.#stalled
   }
 
+  /** Adds rows while no process has it open, and unseen by the checkers. */
+  preload(ops: readonly StoreOp[]): void {
+    this.#rows.apply(ops)
+  }
+
   /** Erases all data. */
   wipe(): void {
     this.#rows = new OrderedRows()

@@ -17,6 +17,7 @@ import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/bas
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { StoreLimits } from '../../../src/storage/shard-store.ts'
+import type { StoreOp } from '../../../src/storage/store.ts'
 import { unfencedWrite } from '../checkers/fencing.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
 import { LeadershipChecker } from '../checkers/leadership.ts'
@@ -125,6 +126,7 @@ export class World {
   readonly #events: WorldEvents
   readonly #log: Log
   readonly #options: FlareOptions | undefined
+  #isRestored = false
 
   /**
    * @param options Runs FlareDB next to Chainfire's group although the schedule does not configure
@@ -265,6 +267,14 @@ export class World {
     return node.shards.find((shard) => shard?.inspectActor(groupActor, this.group) !== undefined)
   }
 
+  /** Puts a restored store on the disk of a node that has not started. The checkers of logs cannot follow it from there. */
+  restore({ setup: { disk } }: SimNode, ops: readonly StoreOp[]): void {
+    this.#isRestored = true
+    disk.preload(ops)
+    disk.onBatchDurable = () => {}
+    disk.onLogDurable = () => {}
+  }
+
   /** Crashes the node and erases its disk. */
   wipe(node: SimNode): void {
     const { name } = node
@@ -354,6 +364,7 @@ export class World {
   }
 
   #checkInvariants(node: SimNode, shard: Shard): void {
+    if (this.#isRestored) return
     const { nowUs } = this.scheduler
     this.groups.check(node, shard, GROUPS, nowUs)
     this.flare?.check(node, shard, nowUs)

@@ -57,7 +57,7 @@ export class BackupWorkload {
     else
       this.#read(
         reader,
-        { timestamp: 0n, namespaces: [], defects: [] },
+        { timestamp: 0n, records: [], namespaces: [], defects: [] },
         this.#random.pick(MAX_PAUSES_US),
       )
   }
@@ -101,6 +101,7 @@ export class BackupWorkload {
 }
 
 function add(backup: Backup, record: FlareRecord): void {
+  backup.records?.push(record)
   if (record.type === 'flare') backup.timestamp = record.timestamp
   else if (record.type === 'namespace') backup.namespaces.push({ name: record.name, rows: [] })
   else if (record.type === 'defect') {

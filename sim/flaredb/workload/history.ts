@@ -5,6 +5,7 @@
 
 import type { Problem } from '../../../src/api/flaredb/router/async-router.ts'
 import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
+import type { FlareRecord } from '../../../src/formats/backup/records.ts'
 import type { ServedCall } from '../../engine/suite.ts'
 
 interface BaseCall {
@@ -83,6 +84,8 @@ export interface Backup {
   /** When its timestamp was known. */
   chosenUs?: number
   timestamp: bigint
+  /** As they were read. */
+  readonly records?: FlareRecord[]
   readonly namespaces: { readonly name: string; readonly rows: ObservedRow[] }[]
   /** An empty `namespace` is all of them, and an empty `to` is unbounded. */
   readonly defects: { readonly namespace: string; readonly from: string; readonly to: string }[]

@@ -74,6 +74,7 @@ import {
 } from '../../core/flaredb/region/types.ts'
 import { watermarks } from '../../core/flaredb/region/watermarks.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
+import { watermarkReply } from '../flaredb/placement-driver/protocol.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
 
 const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool }))
@@ -257,8 +258,8 @@ export const linkProtocol = {
     { epoch, queries: list(regionQuery, MAX_LOADED_RANGES + 1) },
     { reply: list(optional(queryResult), MAX_LOADED_RANGES + 1), error: regionError },
   ),
-  /** Asks the placement driver. The reply is 0 if that does not know. */
-  'get-watermark': request({}, { reply: count, error: regionError }),
+  /** Asks the placement driver. */
+  'get-watermark': request({}, { reply: watermarkReply, error: regionError }),
 }
 export type LinkProtocol = typeof linkProtocol
 

@@ -141,7 +141,8 @@ export class Batch {
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
-      if (this.floors !== undefined && isEmpty(actor.record)) this.#remove(actor, this.floors)
+      if (this.floors !== undefined && isEmpty(actor.record, nowMs))
+        this.#remove(actor, this.floors)
       else this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes

@@ -20,7 +20,7 @@ import { composeTs, laterTs, NO_TS, physicalMs } from '../flaredb/region/timesta
 import type { Timestamp } from '../flaredb/region/types.ts'
 import { type LowWatermark, NO_WATERMARKS, type Watermarks } from '../flaredb/region/watermarks.ts'
 import { hasDroppedEntries, hasEntries } from './history.ts'
-import { hasOverflow, SEQUENCES_PER_MS } from './outbox.ts'
+import { hasOverflow, SEQUENCES_PER_MS, sentMsOf } from './outbox.ts'
 import { type ActorRecord, DELETED, exists, NEW_RECORD } from './record.ts'
 import { evict } from './sessions.ts'
 
@@ -93,11 +93,12 @@ export const isFinished = (record: ActorRecord): boolean =>
   !hasDroppedEntries(record) &&
   (record.wakeMs ?? record.sweepFrom ?? record.sessionRows) === undefined
 
-/** Whether the floors can take the place of this record. */
-export const isEmpty = (record: ActorRecord): boolean =>
+/** Whether the floors can take the place of this record. Counters from a clock that was ahead must not spread to other actors. */
+export const isEmpty = (record: ActorRecord, nowMs: number): boolean =>
   isFinished(record) &&
   record.sessions.length + record.failures.length + record.lastEvent === 0 &&
-  !hasEntries(record)
+  !hasEntries(record) &&
+  Math.max(sentMsOf(record.lastSequence), physicalMs(record.evicted)) <= nowMs
 
 /** Gives up what a finished actor has kept for its callers, subscribers and operators. */
 export const emptied = (record: ActorRecord): ActorRecord => ({

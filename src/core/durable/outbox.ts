@@ -16,6 +16,7 @@ import {
   utf8Length,
 } from './limits.ts'
 import { type ActorRecord, type OutboxMessage, type Send, sumBytes } from './record.ts'
+import type { RowEnvironment } from './row-environment.ts'
 import type { TaskRows } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
@@ -28,6 +29,8 @@ export interface Delivery {
     'sequence' | 'handler' | 'input' | 'task' | 'trace'
   >[]
 }
+
+type SendClock = Pick<RowEnvironment, 'nowMs' | 'promiseMs'>
 
 const MESSAGE_OVERHEAD_BYTES = 56
 /** More than one actor can send for long. The numbers stay below 2^53 for two thousand years. */
@@ -116,19 +119,19 @@ export function refill(
   actor: KeyText,
   record: ActorRecord,
   sends: readonly Send[],
-  sendMs: number,
+  clock: SendClock,
 ): ActorRecord {
   const overflowBytes = record.overflowBytes - overflowRowBytes(sends)
   const after = { ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }
   if (record.overflowFrom >= (record.formerLife?.overflowTo ?? 0))
-    return enqueue(after, sends, sendMs)
+    return enqueue(after, sends, clock)
   // They get numbers of the new life, so those to the actor itself become replies, which nothing awaits.
   const harmless = sends.map((send) =>
     actorRow(send.to) === actor
       ? { ...newSend(send.to, '', '{}', send.task), stored: send.stored }
       : send,
   )
-  return enqueue(after, harmless, sendMs)
+  return enqueue(after, harmless, clock)
 }
 
 /**
@@ -141,9 +144,13 @@ export const nextSequence = ({ lastSequence }: ActorRecord, nowMs: number): numb
 /** About when the message with this number entered its outbox. */
 export const sentMsOf = (sequence: number): number => Math.floor(sequence / SEQUENCES_PER_MS)
 
-export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
+export function enqueue(
+  record: ActorRecord,
+  sends: readonly Send[],
+  { nowMs: sentMs, promiseMs }: SendClock,
+): ActorRecord {
   if (sends.length === 0) return record
-  let lastSequence = nextSequence(record, sentMs) - 1
+  let lastSequence = nextSequence(record, Math.max(sentMs, promiseMs)) - 1
   const added = sends.map((send) => ({ ...send, sequence: ++lastSequence, sentMs }))
   return { ...record, outbox: [...record.outbox, ...added], lastSequence }
 }

@@ -10,8 +10,8 @@ import type { CallAnswer } from './types.ts'
 export interface RowEnvironment {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
-  /** The time by which a message is numbered: that, but never below the region's promise. */
-  readonly sendMs: number
+  /** Messages are numbered as if it were at least this late. See `floors.ts`. */
+  readonly promiseMs: number
   readonly limits: DurableLimits
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
   readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed' | 'takeMisses' | 'forceMiss'>

@@ -228,8 +228,7 @@ export function run(
   }
   if (place === 'overflow') environment.mark('durable.outbox-overflow')
   record = storeInputs(record, sends, placed, environment)
-  record =
-    place === 'outbox' ? enqueue(record, placed, environment.sendMs) : addOverflow(record, placed)
+  record = place === 'outbox' ? enqueue(record, placed, environment) : addOverflow(record, placed)
   if (result.type === 'returned' && record.stateVersion === 0) record = endLife(record, environment)
   return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: placed }
 }

@@ -75,7 +75,7 @@ export function runOwnTask(before: ActorRecord, task: Task, environment: RowEnvi
 }
 
 function notifyPeer(record: ActorRecord, task: Task, environment: RowEnvironment): ActorRecord {
-  const { rows, sendMs } = environment
+  const { rows } = environment
   const peer = must(task.peer, 'a request has two ends')
   const sends = [
     task.handler === WITHDRAW
@@ -83,7 +83,7 @@ function notifyPeer(record: ActorRecord, task: Task, environment: RowEnvironment
       : newSend(peer, '', WITHDRAWN_OUTCOME, Number(task.input)),
   ]
   if (placeSends(record, sends, false, environment) === 'outbox')
-    return enqueue(removeTask(record, rows, task), sends, sendMs)
+    return enqueue(removeTask(record, rows, task), sends, environment)
   const dueMs = waitUntilMs(task.createdMs, environment)
   return replaceTask(record, rows, task, { ...task, dueMs })
 }

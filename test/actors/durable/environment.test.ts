@@ -25,6 +25,7 @@ import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
 import { OWN_VERSION } from '../../../src/core/durable/own-collections.ts'
 import { type ActorRecord, NEW_RECORD, rowRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
+import { sentAt } from '../../support/send-clock.ts'
 import { unused } from '../../support/unused.ts'
 import { KIB, recordingTracer, TimedContext, times } from './scripted-host.ts'
 
@@ -381,7 +382,7 @@ test('a sweep deletes 224 rows per commit, and waits while the outbox has no spa
   actor.rows.load(range.from + deferredKey(requester), value)
   times(300, (n) => actor.rows.load(`${range.from}z${n}`, EMPTY))
   actor.rows.markComplete(range)
-  actor.record = enqueue(record, [newSend(requester, 'h', '', 0)], 0)
+  actor.record = enqueue(record, [newSend(requester, 'h', '', 0)], sentAt(0))
   assert.equal(step(actor), 0)
   actor.record = record
   assert.deepEqual([step(actor), actor.record.outbox.length], [224, 1])

@@ -167,6 +167,7 @@ export class MemoryRegion {
   watermarks: Watermarks | undefined
   /** What the placement driver answers. */
   clusterWatermarkMs = 0
+  driverMs = Number.MAX_SAFE_INTEGER
   #version = 0n
 
   constructor(context: TimedContext) {
@@ -196,7 +197,7 @@ export class MemoryRegion {
     if (isMessage(message, linkProtocol, 'load-floors'))
       return serve('get', () => ({ watermarks: this.watermarks, evictedSession: NO_TS }))
     if (isMessage(message, linkProtocol, 'get-watermark'))
-      return serve('get', () => this.clusterWatermarkMs)
+      return serve('get', () => ({ timeMs: this.clusterWatermarkMs, nowMs: this.driverMs }))
     if (isMessage(message, linkProtocol, 'load-many')) {
       const access = message.queries.some(({ op }) => op === 'scan') ? 'scan' : 'get'
       return serve(access, () => message.queries.map((query) => this.#read(query)))

@@ -8,6 +8,7 @@ import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { Environment, InvocationResult } from '../../../src/core/durable/run.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { sentAt } from '../../support/send-clock.ts'
 
 const actor = { kind: 'a', key: 'k' }
 
@@ -27,7 +28,7 @@ beforeEach(takeInputs)
 /** The handler's name selects what else happens. */
 const environment: Environment & Authorizer = {
   nowMs: 100,
-  sendMs: 100,
+  promiseMs: 0,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
   codeAgeMs: () => 0,
@@ -118,7 +119,7 @@ test('a delivery skips applied messages, sets failed ones aside, and stops at on
 
 test('a sender whose record was lost in a recovery can still send new messages', () => {
   const sendAt = (record: ActorRecord, nowMs: number) =>
-    enqueue(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], nowMs)
+    enqueue(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], sentAt(nowMs))
   const cursor = sendAt(sendAt(NEW_RECORD, 1000), 1000).lastSequence
   const delivery = { from: actor, to: actor, messages: sendAt(NEW_RECORD, 2000).outbox }
   applyMessages(NEW_RECORD, cursor, delivery, environment)
@@ -135,7 +136,7 @@ test('an outbox that is full for calls still has space for the handlers of messa
 
 test('a stalled outbox overflows for messages, and nothing overtakes the overflow', () => {
   const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
-  const stalled = enqueue(NEW_RECORD, sends, environment.nowMs - 3 * DURABLE_LIMITS.retryMs)
+  const stalled = enqueue(NEW_RECORD, sends, sentAt(environment.nowMs - 3 * DURABLE_LIMITS.retryMs))
   assert.equal(call(stalled, 'send', 1).outcome.type, 'rejected')
   const { record, cursor, overflow } = deliver(stalled, 0, ['send', 'send'])
   assert.deepEqual([cursor, overflow], [1, [newSend(actor, 'add', '1')]])
@@ -147,7 +148,7 @@ test('a stalled outbox overflows for messages, and nothing overtakes the overflo
 test('with full overflow rows, a message waits for a minute and is then set aside', () => {
   const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
   const fullFor = (ms: number) =>
-    deliver(enqueue(NEW_RECORD, sends, environment.nowMs - ms), 0, ['send'])
+    deliver(enqueue(NEW_RECORD, sends, sentAt(environment.nowMs - ms)), 0, ['send'])
   const waiting = fullFor(59_999).record
   assert.deepEqual(deliver(waiting, 0, ['send']), { record: waiting, cursor: 0 })
   takeInputs()
@@ -156,7 +157,7 @@ test('with full overflow rows, a message waits for a minute and is then set asid
   assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
   assert.equal(record.deadLetters, 1)
   assert.match(lastError, /1000 bytes, and a\/k does not accept add/)
-  assert.equal(refill('a/k', record, full.overflow ?? [], 0).overflowBytes, 0)
+  assert.equal(refill('a/k', record, full.overflow ?? [], sentAt(0)).overflowBytes, 0)
 })
 
 test('due timers run earliest first, unless they are cancelled or unknown', () => {

@@ -21,6 +21,7 @@ import {
   MAX_VALUE_BYTES,
 } from '../../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { sentAt } from '../../support/send-clock.ts'
 
 const NOW = 2 ** 41
 const fill = <T>(length: number, item: (index: number) => T): T[] =>
@@ -69,7 +70,7 @@ function largestRecord(): ActorRecord {
   record = enqueue(
     record,
     fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)),
-    NOW,
+    sentAt(NOW),
   )
   for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
@@ -220,7 +221,8 @@ test('a batch writes only the changes of the presence index and of the entries',
 test('an actor is woken for its earliest work, and retries slow down as that gets older', () => {
   const sentAgo = (...ages: number[]) =>
     ages.reduce(
-      (record, ms) => enqueue(record, [newSend({ kind: 'a', key: 'b' }, 'h', '')], NOW - ms),
+      (record, ms) =>
+        enqueue(record, [newSend({ kind: 'a', key: 'b' }, 'h', '')], sentAt(NOW - ms)),
       NEW_RECORD,
     )
   const timers = (dueMs: number) => [{ name: 't', id: '', dueMs, repeat: '', attempts: 0 }]

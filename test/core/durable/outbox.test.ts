@@ -14,12 +14,14 @@ import {
   sentMsOf,
 } from '../../../src/core/durable/outbox.ts'
 import type { ActorRecord, Send } from '../../../src/core/durable/record.ts'
+import { sentAt } from '../../support/send-clock.ts'
 import { ACTOR, assertHas, LIVE, NOW, OTHER, ROW, TestHost } from './test-host.ts'
 
 const limits = { ...DURABLE_LIMITS, outboxMessages: 2, overflowBytes: 2000 }
 const sends = (...sizes: number[]): Send[] =>
   sizes.map((bytes) => ({ ...newSend(OTHER, 'h', ''), bytes }))
-const holding = (sizes: number[], waitedMs = 0) => enqueue(LIVE, sends(...sizes), NOW - waitedMs)
+const holding = (sizes: number[], waitedMs = 0) =>
+  enqueue(LIVE, sends(...sizes), sentAt(NOW - waitedMs))
 
 test('the size of a message covers all its text in UTF-8', () => {
   assert.equal(newSend({ kind: 'ab', key: 'é' }, 'abc', '€€').bytes, 13 + 56)
@@ -64,7 +66,7 @@ test('the overflow rows of a former life run no handler of the new one', () => {
   const row = [newSend(ACTOR, 'own', '1', 7), newSend(OTHER, 'other', '2')]
   const formerLife = { lastSequence: 0, overflowTo: 1, lastEvent: 0 }
   const full = addOverflow(addOverflow({ ...LIVE, formerLife }, row), row)
-  const record = refill(ROW, refill(ROW, full, row, NOW), row, NOW)
+  const record = refill(ROW, refill(ROW, full, row, sentAt(NOW)), row, sentAt(NOW))
   assert.deepEqual(
     record.outbox.map(({ handler, task }) => [handler, task]),
     [
@@ -75,18 +77,18 @@ test('the overflow rows of a former life run no handler of the new one', () => {
     ],
   )
   assertHas(record, { overflowFrom: 2, overflowTo: 2, overflowBytes: 0 })
-  assert.equal(refill(ROW, addOverflow(LIVE, row), row, NOW).outbox[0]?.handler, 'own')
+  assert.equal(refill(ROW, addOverflow(LIVE, row), row, sentAt(NOW)).outbox[0]?.handler, 'own')
 })
 
 test('numbers are consecutive, tell the time, and never go back with the clock', () => {
   const first = nextSequence(LIVE, NOW)
-  const record = enqueue(holding([1, 1]), sends(1), NOW - 5)
+  const record = enqueue(holding([1, 1]), sends(1), sentAt(NOW - 5))
   assert.deepEqual(
     [...record.outbox.map(({ sequence }) => sequence - first), record.lastSequence - first],
     [0, 1, 2, 2],
   )
   assert.equal(sentMsOf(first), NOW)
-  assert.equal(enqueue(LIVE, [], NOW), LIVE)
+  assert.equal(enqueue(LIVE, [], sentAt(NOW)), LIVE)
 })
 
 test("an acknowledgement removes only its receiver's messages up to its number", () => {
@@ -94,7 +96,7 @@ test("an acknowledgement removes only its receiver's messages up to its number",
   const record = enqueue(
     LIVE,
     receivers.map((to) => newSend(to, 'h', '')),
-    0,
+    sentAt(0),
   )
   const { rows } = new TestHost()
   assert.deepEqual(

@@ -9,11 +9,12 @@ import {
   snapshotOf,
 } from '../../../src/core/durable/record.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { sentAt } from '../../support/send-clock.ts'
 import { OTHER } from './test-host.ts'
 
 const failure = { handler: 'h', input: '', message: '', stack: '', atMs: 0 }
 const timer = { name: 't', id: 'ab', dueMs: 1, repeat: '1000', attempts: 0 }
-const { outbox } = enqueue(NEW_RECORD, [{ ...newSend(OTHER, 'h', ''), bytes: 1000 }], 0)
+const { outbox } = enqueue(NEW_RECORD, [{ ...newSend(OTHER, 'h', ''), bytes: 1000 }], sentAt(0))
 
 test('every part that can grow counts towards the size of a record', () => {
   const results = [{ sequence: 1, result: undefined, bytes: 1000 }]

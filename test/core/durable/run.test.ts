@@ -17,6 +17,7 @@ import {
 } from '../../../src/core/durable/run.ts'
 import { addTask } from '../../../src/core/durable/tasks.ts'
 import { MAX_TRACED, tracedRecord, tracedSends } from '../../../src/core/durable/traces.ts'
+import { sentAt } from '../../support/send-clock.ts'
 import {
   ACTOR,
   assertHas,
@@ -160,7 +161,7 @@ test('a probe tells without code whether the life that made a task still lasts',
 })
 
 test('only what another actor waits to deliver may use the second half of the outbox', () => {
-  const full = enqueue(LIVE, [SEND], NOW)
+  const full = enqueue(LIVE, [SEND], sentAt(NOW))
   const outcomes = [CALL, MESSAGE, { ...MESSAGE, task: 1 }, REQUEST].map((invocation) => {
     const deferred = invocation === REQUEST ? REQUESTER : undefined
     const host = hostOf(returned(full, { sends: [SEND], deferred }), {
@@ -178,7 +179,7 @@ test('only what another actor waits to deliver may use the second half of the ou
 
 test('in a deadlock a request gets an error, until those replies have used up their own space', () => {
   const host = hostOf(returned(LIVE), { outboxMessages: 1, overflowBytes: 100 })
-  const stalled = enqueue(LIVE, [SEND, SEND], NOW - 60_000)
+  const stalled = enqueue(LIVE, [SEND, SEND], sentAt(NOW - 60_000))
   const { record, overflow } = run({ ...stalled, overflowBytes: 2099 }, REQUEST, host)
   assertHas(overflow?.[0], { to: OTHER, handler: '', task: 7 })
   assert.match(overflow?.[0]?.input ?? '', /"ok":false.*b\/k does not accept take/)

@@ -65,9 +65,7 @@ const emptyCache = () => Object.assign(new RowCache(), { actor: ROW })
 
 export class TestHost implements Environment, Authorizer {
   nowMs = NOW
-  get sendMs(): number {
-    return this.nowMs
-  }
+  promiseMs = 0
   limits: DurableLimits
   clusterVersion = VERSIONS.max
   hasBudget = true

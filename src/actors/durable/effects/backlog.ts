@@ -122,7 +122,7 @@ export class Line implements WaitingLine {
 
   add(entry: KeyText): void {
     const isWhole = (this.#rest ?? this.#reading) === undefined
-    if (isWhole && this.#head.size < HEAD_ROWS) this.#head.add(entry)
+    if (isWhole && this.#head.size < this.#headRows) this.#head.add(entry)
     else this.#rest = lower(this.#rest, entry)
     this.#advance()
   }
@@ -155,6 +155,10 @@ export class Line implements WaitingLine {
     this.#options.effects.stopWaiting(this.effect, this)
   }
 
+  get #headRows(): number {
+    return Math.min(HEAD_ROWS, this.#options.environment().limits.pageRows)
+  }
+
   #takeTurn(entry: KeyText, batch: Batch, actor: ActiveActor): void {
     const { environment, region } = this.#options
     const { row, record } = actor
@@ -178,11 +182,11 @@ export class Line implements WaitingLine {
   }
 
   #read(): void {
-    const { context, region, environment } = this.#options
+    const { context, region } = this.#options
     const from = this.#rest
-    if (from === undefined || this.#reading !== undefined || this.#head.size > HEAD_ROWS / 2) return
+    if (from === undefined || this.#reading !== undefined || this.#head.size > this.#headRows / 2)
+      return
     const { to } = lineRange(region.from, this.#name)
-    const limit = Math.min(HEAD_ROWS, environment().limits.pageRows)
     const end = (rest: KeyText | undefined): void => {
       this.#reading = undefined
       this.#rest = lower(this.#rest, rest)
@@ -190,7 +194,7 @@ export class Line implements WaitingLine {
     }
     this.#reading = from
     this.#rest = undefined
-    region.scan({ from, to, limit, reverse: false }, (page) => {
+    region.scan({ from, to, limit: this.#headRows, reverse: false }, (page) => {
       if (!page.ok) return context.createTimer(() => end(from)).start(RETRY_MS)
       for (const { key } of page.value.rows) this.#head.add(keyText(key))
       end(page.value.next)

@@ -45,7 +45,7 @@ export class Chores {
   }
 
   #step(batch: Batch, actor: ActiveActor): void {
-    const { limits, sendMs } = this.#environment
+    const { limits } = this.#environment
     const { record, rows } = actor
     if (canRefill(record, limits)) {
       const row = overflowRow(actor.row, record.overflowFrom)
@@ -53,7 +53,10 @@ export class Chores {
       // It is not loaded yet, or a newer host has moved it.
       if (value === undefined) return
       rows.set(row, undefined)
-      batch.setRecord(actor, refill(actor.row, record, overflowRecord.decode(value), sendMs))
+      batch.setRecord(
+        actor,
+        refill(actor.row, record, overflowRecord.decode(value), this.#environment),
+      )
     } else if (hasDroppedEntries(record)) {
       batch.setRecord(actor, sweepHistory(record, SWEEP_ROWS, this.#environment))
     } else {
@@ -67,7 +70,7 @@ export class Chores {
         return
       }
       this.#environment.mark('durable.rows-swept')
-      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, sendMs))
+      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, this.#environment))
     }
     rows.commit(batch.write)
   }

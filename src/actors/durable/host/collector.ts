@@ -23,6 +23,7 @@ import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { LowWatermark } from '../../../core/flaredb/region/watermarks.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
+import type { WatermarkReply } from '../../flaredb/placement-driver/protocol.ts'
 import type { UserCode } from '../code/invoke.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
@@ -73,25 +74,37 @@ export class Collector {
     if (collectorTurn.holder === this) collectorTurn.holder = undefined
   }
 
+  get #sleepMs(): number {
+    return Math.min(this.#options.environment.limits.collectMs, MAX_SLEEP_MS)
+  }
+
   #check(): void {
     const { region, environment, collectorTurn } = this.#options
     const { nowMs, limits, floors } = environment
     const waitMs = floors.counters.collectedMs + limits.collectMs - nowMs
-    if (waitMs > 0) this.#timer.start(Math.min(waitMs, MAX_SLEEP_MS))
-    else if (!environment.hasClusterVersion(VERSION_0_4)) this.#timer.start(MAX_SLEEP_MS)
+    if (waitMs > 0) this.#timer.start(Math.min(waitMs, this.#sleepMs))
+    else if (!environment.hasClusterVersion(VERSION_0_4)) this.#timer.start(this.#sleepMs)
     else if (collectorTurn.holder !== undefined) this.#timer.start(limits.retryMs)
     else {
       collectorTurn.holder = this
-      region.getWatermark((messagesMs) =>
-        this.#commit({ promiseMs: nowMs, messagesMs }, undefined, () => this.#scan(nowMs)),
-      )
+      region.getWatermark((reply) => (reply ? this.#begin(reply) : this.#end(limits.retryMs)))
     }
+  }
+
+  /** One clock that is ahead would otherwise put off the next pass, and the cursors of all later messages. */
+  #begin({ timeMs: messagesMs, nowMs: driverMs }: WatermarkReply): void {
+    const startMs = Math.min(this.#options.environment.nowMs, driverMs)
+    this.#commit({ promiseMs: startMs, messagesMs }, undefined, () => this.#scan(startMs))
   }
 
   #scan(startMs: number): void {
     const { region, environment } = this.#options
     const { limits, floors } = environment
     this.#low = { timeMs: floors.counters.promiseMs, reason: '' }
+    const onCommitted = (): void => {
+      environment.mark('durable.collected')
+      this.#end(this.#sleepMs)
+    }
     scanPages(this.#options, {
       from: region.from,
       to: region.to,
@@ -99,14 +112,13 @@ export class Collector {
       retryMs: limits.retryMs,
       pauseMs: PAUSE_MS,
       visit: (page, addWork) => this.#visit(page, addWork),
-      onEnd: () => this.#commit({ collectedMs: startMs }, this.#low, () => this.#end()),
+      onEnd: () => this.#commit({ collectedMs: startMs }, this.#low, onCommitted),
     })
   }
 
-  #end(): void {
-    this.#options.context.mark('durable.collected')
+  #end(pauseMs: number): void {
     this.close()
-    this.#timer.start(this.#options.environment.limits.retryMs)
+    this.#timer.start(pauseMs)
   }
 
   #visit({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {

@@ -143,8 +143,8 @@ export class HostEnvironment implements Environment, Authorizer {
     return this.#context.wallMs
   }
 
-  get sendMs(): number {
-    return Math.max(this.nowMs, this.floors.counters.promiseMs)
+  get promiseMs(): number {
+    return this.floors.counters.promiseMs
   }
 
   get hasBudget(): boolean {

@@ -18,6 +18,7 @@ import type {
 } from '../../../core/flaredb/region/types.ts'
 import type { Watermarks } from '../../../core/flaredb/region/watermarks.ts'
 import type { ActorRef, AskOptions, AskResult, Context } from '../../../runtime/index.ts'
+import type { WatermarkReply } from '../../flaredb/placement-driver/protocol.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
 type RegionResult<T> = Result<T, RegionWriteError>
@@ -148,10 +149,9 @@ export class RegionClient {
     })
   }
 
-  /** The cluster's watermark, or 0 if it is unknown. */
-  getWatermark(done: (timeMs: number) => void): void {
+  getWatermark(done: (reply: WatermarkReply | undefined) => void): void {
     this.#context.ask(this.#region, { kind: 'get-watermark' }, this.#options, (result) =>
-      done(result.ok ? result.value : 0),
+      done(result.ok ? result.value : undefined),
     )
   }
 

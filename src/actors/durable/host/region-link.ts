@@ -139,7 +139,8 @@ class RegionLink implements AttachedCoprocessor {
       context.ask(driverActor.ref(context.self.node, SYSTEM), request, ASK_OPTIONS, (result) => {
         // No snapshot may lack a cursor, and also the acknowledgement of its last message.
         this.#region.follow(undefined)
-        caller.replyNow(result.ok ? result.value.timeMs : 0)
+        if (result.ok) caller.replyNow(result.value)
+        else caller.rejectNow({ reason: 'not-ready' })
       })
     },
     work: ({ busyMs, keys }) => this.#region.addWork(busyMs, keys),

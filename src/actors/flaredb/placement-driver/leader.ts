@@ -81,7 +81,7 @@ export class Leader {
       'recover-regions': (request, caller) => this.#recovery.handle(request, caller),
       'scan-regions': (request, caller) => this.#scanRegions(request, caller),
       'ask-split': (request, caller) => this.#askSplit(request, caller),
-      'get-watermark': (_, caller) => caller.reply({ timeMs: this.#watermark.timeMs }),
+      'get-watermark': (_, caller) => caller.reply(this.#watermark.read()),
     }
     this.#leadershipCheck = new LeadershipCheck(
       context,

@@ -84,6 +84,10 @@ const namespaceList = struct({ namespaces: list(namespaceView, MAX_NAMESPACES) }
 
 const namedRange = { namespace: namespaceId, name, from: key, to: key }
 
+/** The low watermark of the reserved namespace, or 0 if it is unknown, and the driver's cluster time. */
+export type WatermarkReply = Infer<typeof watermarkReply>
+export const watermarkReply = struct({ timeMs: count, nowMs: count })
+
 export const driverRequests = {
   /** Sent by every store once a second. It carries the heartbeats of the regions that it leads. */
   'store-heartbeat': driverRequest(
@@ -187,8 +191,8 @@ export const driverRequests = {
       running: bool,
     }),
   ),
-  /** The low watermark of the reserved namespace, or 0 if it is unknown. From cluster version 23 on. */
-  'get-watermark': driverRequest({}, struct({ timeMs: count })),
+  /** From cluster version 23 on. */
+  'get-watermark': driverRequest({}, watermarkReply),
 }
 export type DriverRequests = typeof driverRequests
 

@@ -3,6 +3,7 @@
 import { clusterWatermark } from '../../../core/flaredb/placement/watermark.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type { LeaderState } from './leader-state.ts'
+import type { WatermarkReply } from './protocol.ts'
 
 const GAUGE = 'plasma_placement_watermark_age_seconds'
 /** Several passes of every region. */
@@ -24,8 +25,9 @@ export class Watermark {
   }
 
   /** It is never in the future, so the time of a later recovery is above it. */
-  get timeMs(): number {
-    return Math.min(clusterWatermark(this.#regions).timeMs, this.#state.context.wallMs)
+  read(): WatermarkReply {
+    const nowMs = this.#state.context.wallMs
+    return { timeMs: Math.min(clusterWatermark(this.#regions).timeMs, nowMs), nowMs }
   }
 
   tick(): void {

@@ -1,0 +1,71 @@
+/** The faults that aim at a collection, and are too slow or too rare among the engine's. They strike at each host. */
+
+import type { HostProtocol } from '../../src/actors/durable/protocol.ts'
+import { hostActor } from '../../src/actors/durable/protocol.ts'
+import {
+  type ActorDefinition,
+  type Context,
+  type Handlers,
+  ScopedContext,
+} from '../../src/runtime/index.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+
+/** Long enough for several rounds of the collection. */
+const LATE_MS = [2500, 4000, 6000]
+const BEHIND_MS = 30_000
+const IGNORED = { reply() {}, replyNow() {}, reject() {}, rejectNow() {} }
+
+type Deliver = Handlers<HostProtocol>['deliver-messages']
+
+export class HostFaults {
+  /** While it is set, the hosts' clocks are behind, as no cluster time should be. */
+  isBehind = false
+  isActive = true
+  readonly #random: RandomStream
+  readonly #nowMs: () => number
+  /** By sender: what happens to its deliveries, and until when. */
+  readonly #held = new Map<
+    string,
+    { readonly loses: 'request' | 'reply'; readonly untilMs: number }
+  >()
+
+  constructor(random: RandomStream, nowMs: () => number) {
+    this.#random = random
+    this.#nowMs = nowMs
+  }
+
+  /** For some seconds, the messages of this actor do not arrive, or are applied but not acknowledged. */
+  hold(sender: string): void {
+    const loses = this.#random.pick(['request', 'reply'] as const)
+    this.#held.set(sender, { loses, untilMs: this.#nowMs() + this.#random.pick(LATE_MS) })
+  }
+
+  wrap(definition: ActorDefinition): ActorDefinition {
+    if (definition.kind !== hostActor.kind) return definition
+    return {
+      ...definition,
+      create: (parent) => {
+        const get = () => parent.wallMs - (this.isActive && this.isBehind ? BEHIND_MS : 0)
+        const context = Object.defineProperty(new ScopedContext(parent), 'wallMs', { get })
+        const host = definition.create(context)
+        const handlers = host.handlers as unknown as Handlers<HostProtocol>
+        const deliver = this.#wrapDelivery(context, handlers['deliver-messages'])
+        Object.assign(handlers, { 'deliver-messages': deliver })
+        return host
+      },
+    }
+  }
+
+  #wrapDelivery(context: Context, deliver: Deliver): Deliver {
+    return (request, caller) => {
+      const held = request.deliveries.map(({ from }) => this.#held.get(from.key))
+      const { loses } = held.find((each) => each && each.untilMs > this.#nowMs()) ?? {}
+      const again = () => deliver(request, { ...caller, ...IGNORED })
+      if (this.isActive && this.#random.below(4) === 0)
+        context.createTimer(again).start(this.#random.pick(LATE_MS))
+      if (!this.isActive || loses === undefined) return deliver(request, caller)
+      if (loses === 'reply') again()
+      caller.replyNow(request.deliveries.map(() => undefined))
+    }
+  }
+}

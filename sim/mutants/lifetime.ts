@@ -1,0 +1,96 @@
+/** Mutants of the collection of actors' remains: one or more for each step in `core/durable/floors.ts`. */
+
+import { edit, mutant } from './mutant.ts'
+
+const FLOORS = 'core/durable/floors.ts'
+const COLLECTOR = 'actors/durable/host/collector.ts'
+const WATERMARKS = 'core/flaredb/region/watermarks.ts'
+
+export const LIFETIME = [
+  mutant(
+    'collection-promise-broken',
+    'no new message is numbered below the watermark',
+    edit('core/durable/outbox.ts', 'Math.max(sentMs, promiseMs)', 'sentMs'),
+  ),
+  mutant(
+    'collection-ignores-outboxes',
+    'a message that is not acknowledged holds the watermark back',
+    edit(COLLECTOR, '        this.#noteOutbox(actor, record)\n', ''),
+  ),
+  mutant(
+    'collection-takes-highest-report',
+    "the cluster's watermark is that of its lowest region",
+    edit('core/flaredb/placement/watermark.ts', '?? 0) <= (b.low', '?? 0) >= (b.low'),
+  ),
+  mutant(
+    'collection-floor-not-stored',
+    'a floor is committed before its cursors are deleted',
+    edit(
+      'actors/durable/host/executor.ts',
+      'floors === environment.floors ? undefined : floors.watermarks',
+      'floors === environment.floors ? undefined : { low: floors.low, floors: [] }',
+    ),
+  ),
+  mutant(
+    'collection-split-drops-floors',
+    'both parts of a split keep the floors',
+    edit(
+      'core/flaredb/region/replica.ts',
+      '      mergedSource: undefined,\n',
+      '      mergedSource: undefined,\n      watermarks: undefined,\n',
+    ),
+  ),
+  mutant(
+    'collection-merge-lowers-floors',
+    'a merge keeps the higher of each floor',
+    edit(WATERMARKS, 'Math.max(a.floors[i]', 'Math.min(a.floors[i]'),
+  ),
+  mutant(
+    'collection-merge-raises-watermark',
+    'a merge keeps the lower watermark',
+    edit(WATERMARKS, 'a.low.timeMs <= b.low.timeMs', 'a.low.timeMs >= b.low.timeMs'),
+  ),
+  mutant(
+    'collection-receiver-ignores-floor',
+    'a late message is not applied again after its cursor was deleted',
+    edit('actors/durable/host/jobs.ts', 'environment.floors.lastMessage', '0'),
+  ),
+  mutant(
+    'collection-deletes-any-cursor',
+    'only cursors up to the floor are deleted',
+    edit(
+      COLLECTOR,
+      'numberRecord.decode(cursor) <= this.#options.environment.floors.lastMessage',
+      'numberRecord.decode(cursor) > 0',
+    ),
+  ),
+  mutant(
+    'collection-keeps-records',
+    'the record of an actor that never had a state is collected',
+    edit(COLLECTOR, '    batch.setRecord(actor, emptied(record))\n', ''),
+  ),
+  mutant(
+    'collection-forgets-sessions',
+    'an old call is refused after its record was deleted',
+    edit(FLOORS, 'laterTs(composeTs(stored.sessionMs, 0), evictedSession)', 'evictedSession'),
+  ),
+  mutant(
+    'collection-reuses-events',
+    'the events of a key are never numbered alike',
+    edit(FLOORS, 'eventFloor: stored.event || undefined', 'eventFloor: undefined'),
+  ),
+  mutant(
+    'collection-reuses-tasks',
+    'the tasks of a key are never numbered alike',
+    edit(FLOORS, 'sequence: lastSequence, ', ''),
+  ),
+  mutant(
+    'collection-restore-forgets-sessions',
+    'an old call is refused after a restore, which has no floors',
+    edit(
+      FLOORS,
+      'laterTs(composeTs(stored.sessionMs, 0), evictedSession)',
+      'composeTs(stored.sessionMs, 0)',
+    ),
+  ),
+]
