@@ -173,8 +173,8 @@ export const DURABLE = [
     'a thread keeps to the concurrency of an effect',
     edit(
       'actors/durable/effects/effect-runner.ts',
-      'pool.used + ahead >= effect.concurrency',
-      'pool.used + ahead > effect.concurrency',
+      ': pool.resumed) >= effect.concurrency',
+      ': pool.resumed) > effect.concurrency',
     ),
   ),
   mutant(

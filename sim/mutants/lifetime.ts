@@ -46,11 +46,6 @@ export const LIFETIME = [
     edit(WATERMARKS, 'Math.max(a.floors[i]', 'Math.min(a.floors[i]'),
   ),
   mutant(
-    'collection-merge-raises-watermark',
-    'a merge keeps the lower watermark',
-    edit(WATERMARKS, 'a.low.timeMs <= b.low.timeMs', 'a.low.timeMs >= b.low.timeMs'),
-  ),
-  mutant(
     'collection-receiver-ignores-floor',
     'a late message is not applied again after its cursor was deleted',
     edit('actors/durable/host/jobs.ts', 'environment.floors.lastMessage', '0'),
