@@ -18,6 +18,7 @@ import { IDLE_VOTER_ROW } from './rows/idle-voter.ts'
 import { KUBERNETES_ROW } from './rows/kubernetes.ts'
 import { LARGE_ROWS } from './rows/large.ts'
 import { LEADERBOARD_ROWS } from './rows/leaderboard.ts'
+import { LIFETIME_ROW } from './rows/lifetime.ts'
 import { MILLION_ACTORS_ROW } from './rows/million-actors.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
 import { type Row, runsOn } from './rows/row.ts'
@@ -50,6 +51,7 @@ export const OPTIONAL_ROWS: readonly Row[] = [
   ...IDLE_REGION_ROWS,
   ...ACTOR_ROWS,
   MILLION_ACTORS_ROW,
+  LIFETIME_ROW,
   ...BACKUP_ROWS,
   ...FLAREDB_GROWTH_ROWS,
 ]

@@ -263,11 +263,12 @@ function headline({ metric, measurement, error }: Result): string {
     memory: `${format(measurement.growthBytes / MB)} MB`,
     cpu: `${format(100 * measurement.coresPerNode)} % of a core`,
   }[metric]
-  const { bytesPerClient, lostShare } = measurement
+  const { bytesPerClient, lostShare, notes = [] } = measurement
   return [
     figure,
     ...(bytesPerClient === undefined ? [] : [`${format(bytesPerClient / 1000)} kB each`]),
     ...(lostShare === undefined ? [] : [`${format(100 * lostShare)} % lost`]),
+    ...notes,
     ...(error === undefined ? [] : ['FAILED']),
   ].join(', ')
 }

@@ -45,6 +45,8 @@ export interface Extras {
   readonly bytesPerClient?: number
   /** The share of deliveries that did not take place, where that is allowed. */
   readonly lostShare?: number
+  /** Further figures, as text. `verify` may add some. */
+  readonly notes?: readonly string[]
 }
 
 export interface Outcome extends Extras {

@@ -64,6 +64,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     | 'overflowBytes'
     | 'inlineSessionBytes'
     | 'resultsMs'
+    | 'retentionMs'
     | 'waitGraceMs'
     | 'attachmentBytes'
     | 'keepsHistory'

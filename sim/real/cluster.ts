@@ -8,6 +8,8 @@ import { settingsOf } from './differences.ts'
 import { type LogRecord, RealNode } from './node.ts'
 
 export interface ClusterEvents {
+  /** Further config overrides. */
+  readonly sets?: readonly string[] | undefined
   readonly onLine: ((node: string, line: string) => void) | undefined
   onLeader(node: string, term: number): void
   onFailure(message: string): void
@@ -28,7 +30,7 @@ export class RealCluster {
     const { onFailure, onLine } = events
     const deps = {
       cluster: local,
-      sets: settingsOf(schedule),
+      sets: [...settingsOf(schedule), ...(events.sets ?? [])],
       onLog: this.#onLog,
       onFailure,
       onLine,

@@ -36,6 +36,8 @@ export interface Playing {
 
 /** What a soak test adds to a run. */
 interface Soak {
+  /** Config overrides. */
+  readonly sets: readonly string[]
   onLine(node: string, line: string): void
   /** Must be safe to repeat. */
   setUp(cluster: RealCluster): Promise<void>
@@ -77,6 +79,7 @@ class RealRun {
 
   async run(): Promise<number> {
     const cluster = await RealCluster.create(this.#schedule, {
+      sets: this.#soak?.sets,
       onLine: this.#soak?.onLine,
       onLeader: (node, term) => {
         if (this.#clock?.hasEnded === false) this.#leaderChangesUs.push(this.#clock.nowUs)

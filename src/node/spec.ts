@@ -216,7 +216,7 @@ function durableLimits(config: NodeConfig): DurableLimits {
     queueBytes: scaled('queueBytes'),
     attachmentBytes: scaled('attachmentBytes'),
     keepsHistory: debug.history,
-    ...(retentionMs > 0 && { resultsMs: retentionMs, collectMs: retentionMs }),
+    ...(retentionMs > 0 && { resultsMs: retentionMs, collectMs: retentionMs, retentionMs }),
     ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
   }
 }

@@ -40,12 +40,13 @@ const next = defineEffect({ name: 'next', input: z.int(), output: z.int(), run: 
 export const job = defineWorkflow({
   kind: 'job', input: z.int(), signals: { finish: z.int() }, effects: [next], keepMs: 2000,
   *run(id, flow) {
-    yield* flow.send('input', copy, flow.key).add(id)
+    const [name] = flow.key.split(':')
+    yield* flow.send('input', copy, name).add(id)
     const output = yield* flow.run('next', next, id)
-    yield* flow.request('output', copy, flow.key).add(output)
+    yield* flow.request('output', copy, name).add(output)
     yield* flow.sleep(2000)
     const signal = yield* flow.signal('finish')
-    yield* flow.request('signal', copy, flow.key).add(signal)
+    yield* flow.request('signal', copy, name).add(signal)
   },
 })
 

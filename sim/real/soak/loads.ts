@@ -1,10 +1,11 @@
 /**
  * The workflows, connections and searches of a soak test. Their calls are retried until the faults have passed, so
- * each load knows what the cluster must contain. They reuse keys, because a deleted actor leaves its counters behind.
+ * each load knows what the cluster must contain.
  */
 
 import { isDeepStrictEqual } from 'node:util'
 import { retryFor } from '../../../src/cli/smoke/check.ts'
+import type { ActorError } from '../../../src/client/actors/error.ts'
 import {
   type ActorConnection,
   type BrowserClient,
@@ -32,29 +33,49 @@ function expect(what: string, actual: unknown, expected: unknown): void {
     throw new Error(`${what} is ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`)
 }
 
-/** Runs one job after another under a key. Each reports three steps to an actor, ends, and is deleted. */
-export function jobs({ actors }: PlasmaClient, key: string): Load {
+/** Repeats a call that is safe to repeat. With short retentions, its session may expire during a fault. */
+async function call(
+  { actors }: PlasmaClient,
+  ...args: [string, string, string, unknown?]
+): Promise<void> {
+  for (let attempts = 3; ; attempts--) {
+    try {
+      return void (await actors.call(...args))
+    } catch (error) {
+      if (attempts === 1 || (error as ActorError).code !== 'undetermined') throw error
+    }
+  }
+}
+
+/** Runs one job after another, each under a new key. Each reports three steps to a shared actor, ends, and expires. */
+export function jobs(client: PlasmaClient, name: string): Load {
+  const { actors } = client
   let steps = 0
   async function finish(): Promise<void> {
+    const key = `${name}:${steps - 3}`
     await retryFor(DEADLINE_MS, async () => {
       const { status } = (await actors.call('job', key, 'status')) as { status: string }
       expect(`the status of ${key}`, status, 'none')
     })
-    const { count, ids } = (await actors.call('copy', key, 'read')) as {
+    const { count, ids } = (await actors.call('copy', name, 'read')) as {
       count: number
       ids: number[]
     }
-    expect(`the number of steps of ${key}`, count, steps)
+    expect(`the number of steps of ${name}`, count, steps)
     const inOrder = ids.map((_, i) => steps - ids.length + i)
-    expect(`the list of steps of ${key}`, ids, inOrder)
+    expect(`the list of steps of ${name}`, ids, inOrder)
   }
   async function step(): Promise<void> {
     await finish()
-    await actors.call('job', key, 'start', steps)
-    await actors.call('job', key, 'finish', steps + 2)
+    const key = `${name}:${steps}`
+    await call(client, 'job', key, 'start', steps)
+    // A repeated signal finds that the run has ended, or has expired.
+    await call(client, 'job', key, 'finish', steps + 2).catch((error: ActorError) => {
+      if (error.thrown?.code !== 'not-started') throw error
+    })
     steps += 3
   }
-  return { invariant: 'actors.workflows', periodUs: 12_000_000, step, finish }
+  return { invariant: 'actors.workflows', periodUs: 6_000_000, step, finish }
 }
 
 /** Browsers join a room, each on its own socket, and the oldest leaves. */
@@ -105,7 +126,8 @@ export function room(endpoints: readonly string[], key: string): Load {
 }
 
 /** Sets and deletes items, and compares their states, histories and indexes with what was written. */
-export function items({ actors }: PlasmaClient): Load {
+export function items(client: PlasmaClient): Load {
+  const { actors } = client
   const values = new Map<string, number>()
   let steps = 0
   async function checkSearch(digit?: number): Promise<void> {
@@ -127,10 +149,10 @@ export function items({ actors }: PlasmaClient): Load {
     const key = String(++steps % ITEMS)
     await checkState(key)
     if (steps % 7 === 0) {
-      await actors.call('item', key, 'remove')
+      await call(client, 'item', key, 'remove')
       values.delete(key)
     } else {
-      await actors.call('item', key, 'set', steps)
+      await call(client, 'item', key, 'set', steps)
       values.set(key, steps)
       let latest: unknown
       for await (const entry of actors.history('item', key)) latest = Reflect.get(entry, 'input')

@@ -16,6 +16,7 @@ import { backUp, compact, crashActors, expireLease, killActors } from './chores.
 import { Journal } from './journals.ts'
 import { formatLevel } from './level.ts'
 import { DEADLINE_MS, items, jobs, type Load, room } from './loads.ts'
+import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
 import { LASTING_NODE, soakSchedule } from './schedule.ts'
 
@@ -27,6 +28,10 @@ const JOURNAL_US = 500_000
 const JOBS = 8
 /** Stored replies and their old versions accumulate for 30 minutes, which must end within the middle third. */
 const JUDGED_US = 3_600_000_000
+
+/** Short enough that remains are collected many times within a run. */
+const retentionSecondsOf = (durationUs: number): number =>
+  Math.ceil(Math.min(120, Math.max(3, durationUs / 30e6)))
 
 /** `for` is in microseconds. Returns the exit code. */
 export async function runSoak(
@@ -43,6 +48,7 @@ export async function runSoak(
   rmSync(log, { force: true })
   output.message(`${schedule.name}: drawing ${join(out, 'soak.svg')}`)
   const code = await runReal(schedule, output, {
+    sets: [`debug.retentionSeconds=${retentionSecondsOf(durationUs)}`],
     onLine: (node, line) => appendFileSync(log, `${node} ${line}\n`),
     setUp: (cluster) => deployActors(cluster.node('n1').client, cluster.local.directory, 0),
     play: (playing) => play(playing, durationUs, out, output),
@@ -142,6 +148,10 @@ async function play(playing: Playing, durationUs: number, out: string, output: O
   // In a short run, every attempt of a chore may have met a fault. Without one, it must work.
   for (const [kind, chore] of Object.entries(chores))
     if (!injector.faults.has(kind)) await injector.perform(kind, chore)
+  output.message('deleting all actors, and waiting until their remains are collected')
+  await awaitEmpty(patient, 1000 * retentionSecondsOf(durationUs)).catch(({ message }: Error) =>
+    fail('actors.remains', message),
+  )
   client.close()
   patient.close()
   const steps = schedule.timeline.map(({ fault }) => fault.kind)

@@ -23,6 +23,8 @@ export class Subscription {
   /** A new host has fewer events than the client. */
   #mayBeAhead = false
   #hasPage = false
+  /** The record has told where its events begin, which the position 0 stands for. */
+  #knowsFirst = false
   /** It follows the size of the events, because a page takes only as many as fit. */
   #eventsPerRead = Infinity
   #status: 'idle' | 'reading' | 'closed' = 'idle'
@@ -56,6 +58,7 @@ export class Subscription {
     const { after = readable } = this.#request
     if (position === undefined && after === readable) this.#send({ events: [], last: after })
     else if (position === undefined || this.#mayBeAhead) this.#checkPosition()
+    else if (position === 0 && readable > 0 && !this.#knowsFirst) this.#checkPosition()
     else if (position < readable) this.#read(position, readable)
     else if (!this.#hasPage) this.#send({ events: [], last: position })
   }
@@ -82,6 +85,9 @@ export class Subscription {
         known === undefined
           ? firstPosition(record, this.#request)
           : ({ ok: true, value: known } as const)
+      this.#knowsFirst = known === 0 || record.lastEvent > 0
+      if (start.ok && start.value === 0 && record.lastEvent > 0)
+        return { ok: true, value: record.eventFloor ?? 0 }
       if (!start.ok || start.value <= record.lastEvent) return start
       const last = `the actor's last event is ${record.lastEvent}, not ${start.value}`
       return fellBehind(`${last}, as after a deletion, a restore or a forced recovery`)

@@ -1,6 +1,7 @@
 /**
- * The numbers of an actor's events. They are consecutive, except that they jump after a restore, a forced recovery, or the collection of a record.
- * The lost events had numbers too, and a subscriber that has one of those must not continue in another history.
+ * The numbers of an actor's events. They are consecutive, except that they jump after a restore or a forced recovery.
+ * The lost events had numbers too, and a subscriber that has one of those must not continue in another history. For the same
+ * reason, the first event of a record is above those of the records that were collected.
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
@@ -43,9 +44,10 @@ export function writeEvents(
   const { actor } = environment.rows
   const floor = floorOf(record, environment.recoveredMs)
   let lastEvent = Math.max(record.lastEvent, floor)
-  if (lastEvent > record.lastEvent) {
+  const beforeJump = record.lastEvent || (record.eventFloor ?? 0)
+  if (lastEvent > beforeJump) {
     const jump = eventRecord.encode({ name: JUMP, data: `${lastEvent}` })
-    environment.write(eventRow(actor, record.lastEvent + 1), jump)
+    environment.write(eventRow(actor, beforeJump + 1), jump)
   }
   for (const event of events) {
     const oldest = ++lastEvent - environment.limits.keptEvents

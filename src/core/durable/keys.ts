@@ -121,12 +121,12 @@ export const parseQueueRow = (row: KeyText) => ({
 })
 
 /** When FlareDB deletes an event, the result of a call or a split row. 0 for the other rows. */
-export function ttlMsOf(row: KeyText): number {
+export function ttlMsOf(row: KeyText, retentionMs = RETENTION_MS): number {
   const end = row.indexOf('\0')
   if (end < 0) return 0
   if (row[end + 1] === 'j') return SPLIT_ROW_MS
-  if (row.startsWith('k$', end + 1)) return LARGE_REPLY_MS
-  return row[end + 1] === 'e' || row[end + 1] === 'k' ? RETENTION_MS : 0
+  if (row.startsWith('k$', end + 1)) return Math.min(LARGE_REPLY_MS, retentionMs)
+  return row[end + 1] === 'e' || row[end + 1] === 'k' ? retentionMs : 0
 }
 
 /** The rows of one collection. Their keys continue `from`. */

@@ -114,6 +114,8 @@ export interface DurableLimits {
   readonly resultsMs: number
   /** The interval of a region's collection, and for how long a record must be unchanged before that deletes it. */
   readonly collectMs: number
+  /** Replaces `RETENTION_MS` as the lifetime of rows. */
+  readonly retentionMs?: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
   /** The overflow rows of one actor. */

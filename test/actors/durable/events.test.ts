@@ -139,6 +139,27 @@ test('only subscriptions that have begun before a deletion get the events up to 
   )
 })
 
+test('no number is used again after a record was collected, and nobody gets an event of that one', async () => {
+  const { world, routerOf, subscribe, advance } = setUp({
+    durable: { collectMs: 1000, resultsMs: 500, idleMs: 200 },
+  })
+  const router = routerOf()
+  for (const key of 'ab') await world.call(`room/${key}`, 'say', key === 'a' ? 3 : 1)
+  const [attached, waiting] = [subscribe(router, 'b', 0), subscribe(router, 'c')]
+  await advance(100)
+  for (const key of 'ab') await world.call(`room/${key}`, 'close')
+  await advance(10_000)
+  const early = subscribe(router, 'a', 2)
+  await advance(100)
+  for (const key of 'abc') await world.call(`room/${key}`, 'count')
+  const late = [0, 1, 3].map((after) => subscribe(router, 'a', after))
+  await advance(1000)
+  assert.deepEqual(
+    [attached, waiting, early, ...late].map(({ numbers, problem }) => problem || numbers),
+    [[1, 2], [4], 'fell-behind', [4], 'fell-behind', [4]],
+  )
+})
+
 test('no number is used again after a forced recovery', async () => {
   const placement = { ...FLARE_OPTIONS.placement, silentMs: 3000, warmUpMs: 3_600_000 }
   const { world, routerOf, subscribe, advance } = setUp({

@@ -11,20 +11,32 @@ import { defineDurableActor, defineEffect, handler, z } from '../../../src/actor
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { VERSION_0_3, VERSIONS } from '../../../src/base/versions.ts'
+import { Floors } from '../../../src/core/durable/floors.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
-import { headerRow, parseRow, presenceRow, wakeRow } from '../../../src/core/durable/keys.ts'
+import {
+  headerRow,
+  numberOf,
+  parseRow,
+  presenceRow,
+  taskRow,
+  wakeRow,
+} from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../../src/core/durable/limits.ts'
+import { enqueue, newSend, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   actorRecord,
   NEW_RECORD,
   numberRecord,
+  taskRecord,
 } from '../../../src/core/durable/record.ts'
+import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { initialRoster } from '../../../src/core/membership/roster.ts'
 import type { Actor } from '../../../src/runtime/index.ts'
 import { UNUSED_DEPS } from '../../support/node-deps.ts'
+import { sentAt } from '../../support/send-clock.ts'
 import { unused } from '../../support/unused.ts'
 import {
   callOf,
@@ -42,18 +54,18 @@ const pay = defineEffect({ name: 'pay', input: z.null(), output: z.string(), run
 
 type Indexes = Record<string, (state: { readonly n: number }) => number>
 
-const define = (indexes?: Indexes): DurableActor =>
+const define = (indexes?: Indexes, effect = pay): DurableActor =>
   defineDurableActor({
     kind: 'k',
     state: z.object({ n: z.number().default(0) }),
     ...(indexes && { indexes }),
-    results: { paid: { of: pay, run() {} } },
+    results: { paid: { of: effect, run() {} } },
     timers: { ring: (state) => void state.n++ },
     handlers: {
       add: handler(z.any(), (state) => ++state.n),
       arm: handler(z.number(), (_, ms, { setTimer }) => setTimer('ring', ms)),
       large: handler(z.void(), () => 'x'.repeat(MIB - 2)),
-      buy: handler(z.void(), (_, __, { run }) => void run(pay, null, { onResult: 'paid' })),
+      buy: handler(z.void(), (_, __, { run }) => void run(effect, null, { onResult: 'paid' })),
     },
   })
 const PLAIN = define()
@@ -450,4 +462,195 @@ test('after a split, the left part shares its entries for a while, and then swee
   const { length } = region.commits
   context.advance(5000)
   assert.equal(region.commits.length, length)
+})
+
+test('what Plasma 0.3.0 has left is collected, once the cluster is finalized', () => {
+  const run = defineDurableActor({ kind: 'run', role: 'workflow', state: z.any(), handlers: {} })
+  const formerLife = { lastSequence: 9, overflowTo: 0, lastEvent: 0 }
+  const request = {
+    ...NEW_TASK,
+    id: 9,
+    type: 'request',
+    handler: 'paid',
+    createdMs: 0,
+    dueMs: undefined,
+  } as const
+  for (const clusterVersion of [VERSION_0_3, VERSIONS.max]) {
+    const { context, region, open, seed } = setUp({
+      clusterVersion,
+      durableActors: [PLAIN, run],
+      limits: { collectMs: 1000 },
+    })
+    seed('k/deleted', 0, { state: '', stateVersion: 0, lastSequence: 9, formerLife })
+    region.put(
+      taskRow('k/deleted', 9),
+      taskRecord.encode({ ...request, peer: { kind: 'k', key: 'a' } }),
+    )
+    seed('k/live', 1)
+    for (const n of [1, 2])
+      region.put(`k/live\0ck/${n}`, numberRecord.encode(n * 1000 * SEQUENCES_PER_MS))
+    for (const status of ['none', 'completed'])
+      seed(`run/${status}`, 0, { state: JSON.stringify({ status }) })
+    const before = region.keys()
+    region.clusterWatermarkMs = 1000
+    open()
+    context.advance(5500)
+    const withdrawal = context.requests.some(({ message }) => message.kind === 'scan-regions')
+    const left = region.keys().filter((key) => !key.startsWith('\0'))
+    if (clusterVersion === VERSION_0_3) assert.deepEqual([left, withdrawal], [before, false])
+    else
+      assert.deepEqual(
+        [left, withdrawal],
+        [['k/deleted', 'k/live', 'k/live\0ck/2', 'run/completed'], true],
+      )
+  }
+})
+
+test('a pass follows the earlier of two clocks, and reports the oldest message', () => {
+  const { context, region, open, seed } = setUp({ limits: { collectMs: 1000 } })
+  const floors = () => new Floors(region.watermarks)
+  region.driverMs = 900_000
+  open()
+  context.advance(5500)
+  assert.deepEqual(
+    [floors().counters.promiseMs, floors().low],
+    [900_000, { timeMs: 900_000, reason: '' }],
+  )
+  const { outbox } = enqueue(
+    NEW_RECORD,
+    [newSend({ kind: 'k', key: 'to' }, 'add', '')],
+    sentAt(5000),
+  )
+  seed('k/from', 0, { outbox })
+  context.advance(1500)
+  assert.deepEqual(floors().low, {
+    timeMs: 5000,
+    reason: 'k/to has not taken a message from k/from',
+  })
+})
+
+test('actors that wait for a place are not written, and take their turns in order under any host', () => {
+  const limits = { pageRows: 4, leaseMs: 10_000_000 }
+  const slow = defineEffect({
+    name: 'pay',
+    input: z.null(),
+    output: z.string(),
+    concurrency: 1,
+    timeoutMs: 10_000_000,
+    run: unused,
+  })
+  const durableActors = [define(undefined, slow)]
+  const first = setUp({ limits, durableActors })
+  first.open()
+  for (let n = 19; n >= 0; n--) {
+    first.call(`k/${n}`, 'buy')
+    first.context.advance(10)
+  }
+  first.context.advance(30_000)
+  const { length } = first.region.commits
+  first.context.advance(300_000)
+  assert.equal(first.region.commits.length, length)
+  const gauge = (name: string) => first.context.metrics[`${name}{effect="pay",shard="2"}`]?.at(-1)
+  assert.equal(gauge('plasma_actor_backlog'), 19)
+  assert.equal(Math.round((gauge('plasma_actor_backlog_age_seconds') ?? 0) / 10), 33)
+  first.handlers.close({ kind: 'close', region: first.id }, first.context.self)
+  assert.deepEqual(
+    [gauge('plasma_actor_backlog'), gauge('plasma_actor_backlog_age_seconds')],
+    [0, 0],
+  )
+
+  const started: string[] = []
+  const tokens: number[] = []
+  const startAttempt: NodeActorDeps['startAttempt'] = ({ actor }, _, token) => {
+    started.push(actor.key)
+    tokens.push(token)
+    return () => {}
+  }
+  for (const row of first.region.keys('\0b')) if (row.endsWith('k/7')) first.region.rows.delete(row)
+  const second = setUp({ limits, durableActors, after: first.region, startAttempt })
+  second.context.skip(1000)
+  // Another epoch has the backlog rebuilt.
+  second.open(descriptorOf(1, '', '', 2))
+  for (let n = 18; n >= 0; n--) {
+    const [{ id: task } = assert.fail()] = second.region
+      .keys(`k/${n}\0t`)
+      .map((row) => ({ id: numberOf(row) }))
+    second.handlers['attempt-ended'](
+      {
+        kind: 'attempt-ended',
+        token: tokens.at(-1) ?? 0,
+        result: { type: 'returned', reply: '""' },
+      },
+      second.context.self,
+    )
+    const reports = [
+      {
+        actor: { kind: 'k', key: `${n}` },
+        task,
+        attempt: 1,
+        afterMs: undefined,
+        text: '{"ok":true,"value":""}',
+      },
+    ]
+    second.ask((caller) =>
+      second.handlers['report-attempts'](
+        { kind: 'report-attempts', region: second.id, reports },
+        caller,
+      ),
+    )
+  }
+  assert.deepEqual(
+    started,
+    times(19, (n) => `${18 - n}`),
+  )
+  assert.deepEqual(second.region.keys('\0b'), [])
+})
+
+test('a call passes the wake-ups that are overdue, which a gauge counts', () => {
+  const first = setUp()
+  first.open()
+  for (let n = 0; n < 600; n++) first.call(`k/${n}`, 'arm', '10')
+  const order: string[] = []
+  const runUserCode: NodeActorDeps['runUserCode'] = ({ handler }, run) => {
+    if (order.push(handler) === 1) second.region.faults.commit = 'held'
+    // The call comes when a large page of wake-ups has begun.
+    if (order.length === 260)
+      calls.push(() =>
+        second.handlers['call-actors'](
+          { kind: 'call-actors', region: second.id, calls: [callOf('k/z', 'add')] },
+          recordingCaller(),
+        ),
+      )
+    return run()
+  }
+  const calls: (() => void)[] = []
+  const second = setUp({ after: first.region, runUserCode, limits: { sliceHandlers: 8 } })
+  const { context, region } = second
+  const { serve } = context
+  context.serve = () => {
+    calls.pop()?.()
+    return serve()
+  }
+  context.skip(60_000)
+  second.open()
+  context.advance(6000)
+  const gauge = (name: string) => context.metrics[`${name}{effect="",shard="2"}`]?.at(-1)
+  assert.ok((gauge('plasma_actor_backlog') ?? 0) > 580)
+  assert.equal(Math.floor(gauge('plasma_actor_backlog_age_seconds') ?? 0), 64)
+  region.faults = {}
+  context.advance(11_000)
+  assert.equal(order.filter((name) => name === 'ring').length, 600)
+  assert.ok(order.indexOf('add') < 300, `the call came after ${order.indexOf('add')} timers`)
+  assert.equal(gauge('plasma_actor_backlog'), 0)
+})
+
+test('a delivery that is sent again while it waits shares its job', () => {
+  const { context, region, actor, open, deliver } = setUp()
+  open()
+  region.faults.get = 'held'
+  const answers = times(3, () => deliver('add'))
+  assert.equal(Object(actor.inspect?.()).regions[1].queuedJobs, 1)
+  region.faults = {}
+  context.advance()
+  assert.deepEqual(answers.at(-1), [[1]])
 })

@@ -10,6 +10,7 @@ import {
 import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { HostRequest, type Item } from '../../../src/actors/durable/host/host-request.ts'
+import { loadMany } from '../../../src/actors/durable/host/load-many.ts'
 import { loadRows } from '../../../src/actors/durable/host/loader.ts'
 import {
   BUSY,
@@ -270,16 +271,14 @@ test('a job that has lost its rows waits until it is the oldest, and its runs co
   const { region, submit, settle } = setUp({ rowCacheBytes: 0 })
   const [a, b] = [...'ab'].map((key) => {
     const queued = submit(key, (_, { rows }) =>
-      times(3, (n) => rows.hasMissed || rows.get(`k/${key}\0t${n}`)),
+      [...'cst'].map((type) => rows.hasMissed || rows.get(`k/${key}\0${type}`)),
     )
     queued.replay = { nowMs: 0, random: [], runs: 9 }
     return queued.replay
   })
   assert.deepEqual([settle(), a?.runs, b?.runs], [['a', 'b'], 9, 0])
-  const loads = region.queries.map((query) =>
-    query.op === 'get' ? query.keys.map((key) => keyText(key)[2]).join('') : '',
-  )
-  assert.deepEqual(loads, ['ab', 'ab', 'a', 'a', 'b', 'b', 'b'])
+  const keys = region.queries.flatMap((query) => (query.op === 'get' ? query.keys : query.from))
+  assert.equal(keys.map((key) => keyText(key)[2]).join(''), 'ababaabbb')
 })
 
 test('while the cache is full, no record is loaded if 16 actors are ready to run', () => {
@@ -460,4 +459,65 @@ test('the replies to a request end at 2 MiB, not counting short ones or those of
   )
   size.add(next, 'x'.repeat(2 * KIB))
   assert.ok(!size.hasSpaceFor({}))
+})
+
+test('a job runs again only once all its rows are there, and a small actor is read whole', () => {
+  const context = new TimedContext()
+  const region = new MemoryRegion(context)
+  const client = new RegionClient(context, descriptorOf(), 1000)
+  const environment = { limits: { ...DURABLE_LIMITS, pageRows: 2 }, floors: new Floors() }
+  const round = (queued: QueuedJob) => {
+    loadRows(client, environment, { actors: [], jobs: [queued] }, ignore)
+    context.advance()
+    return region.queries.splice(0).map((query) => query.op)
+  }
+  for (const n of [1, 2, 3]) region.put(`k/a\0r${n}`, new Uint8Array(1))
+  const scanning = missing([], [{ from: 'k/a\0r', to: 'k/a\0s', reverse: false, limit: 3 }])
+  round(scanning)
+  assert.equal(scanning.misses?.scans[0]?.limit, 1)
+  round(scanning)
+  assert.equal(scanning.misses, undefined)
+
+  environment.limits.pageRows = 100
+  const cold = missing(['k/a\0t1'], [])
+  cold.actor.load({ ...NEW_RECORD, tasks: 1 })
+  assert.deepEqual([round(cold), cold.misses], [['scan'], undefined])
+  assert.deepEqual([cold.actor.rows.get('k/a\0r2')?.length, cold.actor.rows.hasMissed], [1, false])
+
+  // The keys after one that is missed again are then known to be free.
+  const counting = missing(['k/a\0c7'], [], 2)
+  round(counting)
+  assert.deepEqual(
+    [counting.actor.rows.get('k/a\0c8'), counting.actor.rows.hasMissed],
+    [undefined, false],
+  )
+})
+
+test('the reply to a round of loads ends at a megabyte, and fails as a whole', () => {
+  const run = (failing: number) => {
+    const caller = recordingCaller()
+    const pending: (() => void)[] = []
+    const query = { op: 'get', keys: [], readTs: undefined, bypassTxns: [] } as const
+    const page = {
+      op: 'scan',
+      rows: { count: 1, parts: [new Uint8Array(400 * 1024)] },
+      next: undefined,
+    } as const
+    let reads = 0
+    loadMany(
+      times(100, () => query),
+      (_, each) => {
+        const isFailing = reads++ === failing
+        pending.push(() =>
+          isFailing ? each.rejectNow({ reason: 'not-ready' }) : each.replyNow(page),
+        )
+      },
+      caller,
+    )
+    for (const answer of pending) answer()
+    return { reads, answers: caller.answers }
+  }
+  const { reads, answers } = run(-1)
+  assert.deepEqual([reads, (answers[0] as unknown[]).filter(Boolean).length], [10, 3])
+  assert.deepEqual(run(0), { reads: 8, answers: [{ reason: 'not-ready' }] })
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
+import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
@@ -12,7 +12,7 @@ import {
   applyQueue,
   applyReport,
 } from '../../../src/core/durable/run-tasks.ts'
-import { addTask, outcomeOf } from '../../../src/core/durable/tasks.ts'
+import { addTask, BLOCKED, outcomeOf } from '../../../src/core/durable/tasks.ts'
 import {
   ACTOR,
   assertHas,
@@ -86,7 +86,7 @@ test('a new effect starts at once, unless an earlier one is due or no place is f
   }
   assert.deepEqual(start(NOW + 1, 'claimed'), [1, LEASE_END, NOW + 1])
   assert.deepEqual(start(NOW, 'claimed'), [0, NOW, NOW])
-  assert.deepEqual(start(NOW + 1, 'blocked'), [0, NOW, NOW + 1000])
+  assert.deepEqual(start(NOW + 1, 'blocked'), [0, NOW, BLOCKED])
 })
 
 test('a queue runs its due tasks in order, and then waits for the next', () => {
@@ -150,6 +150,8 @@ test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 
   ] as const) {
     const effect = new Actor([taskOf(1, { dueMs: NOW - waitedMs })])
     effect.claim = () => 'blocked'
+    assertHas(effect.advance(), { wakeMs: BLOCKED, firstMs: NOW - waitedMs })
+    effect.clusterVersion = VERSION_0_3
     assertHas(effect.advance(), { wakeMs: NOW + delayMs, firstMs: NOW - waitedMs })
     const message = new Actor([taskOf(1, { type: 'message', createdMs: NOW - waitedMs })])
     message.code = () => ({ type: 'rejected', code: 'overloaded', text: '' })

@@ -50,3 +50,11 @@ test('the heaps and the actor processes of a deployment fit any limit from 1 GiB
   }
   assert.ok(!new Sizing({ cores: 1, memoryBytes: 512 * MIB }).fitsActors(1, 256 * MIB))
 })
+
+test('retired processes take from the half of the memory that is for actors', () => {
+  const sizing = new Sizing({ cores: 2, memoryBytes: GIB })
+  assert.deepEqual(
+    [256, 257].map((mib) => sizing.fitsBeside(mib * MIB, 1, 256 * MIB)),
+    [true, false],
+  )
+})

@@ -308,7 +308,8 @@ export class Executor implements Runnable {
         this.#finish(queries, used, undefined)
       }
     }
-    region.write({ writes, fence, freesSpace, ttlsMs, watermarks }, onWritten)
+    const { retentionMs } = environment.limits
+    region.write({ writes, fence, freesSpace, ttlsMs, retentionMs, watermarks }, onWritten)
   }
 
   #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {

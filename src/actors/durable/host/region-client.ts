@@ -52,6 +52,7 @@ export interface Commit {
   readonly fence: { readonly row: KeyText; readonly version: Timestamp }
   readonly freesSpace: boolean
   readonly ttlsMs?: ReadonlyMap<KeyText, number>
+  readonly retentionMs?: number | undefined
   readonly watermarks?: Watermarks | undefined
 }
 
@@ -115,13 +116,13 @@ export class RegionClient {
    * the new version, or undefined if the row has another one.
    */
   write(
-    { writes, fence, freesSpace, ttlsMs, watermarks }: Commit,
+    { writes, fence, freesSpace, ttlsMs, retentionMs, watermarks }: Commit,
     done: (result: RegionResult<Timestamp | undefined>) => void,
   ): void {
     const ops: WriteOp[] = []
     for (const [row, value] of writes) {
       const expect = row === fence.row ? fence.version : undefined
-      ops.push(writeOp(row, value, expect, ttlsMs?.get(row) ?? ttlMsOf(row)))
+      ops.push(writeOp(row, value, expect, ttlsMs?.get(row) ?? ttlMsOf(row, retentionMs)))
     }
     const { epoch } = this.descriptor
     const request = {

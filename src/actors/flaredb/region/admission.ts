@@ -1,8 +1,7 @@
 /** Admission control for client writes to a region: disk pressure and the namespace's quota. */
 
-import type { Size } from '../../../core/flaredb/region/entry.ts'
 import { checkQuota, type Quota } from '../../../core/flaredb/region/limits.ts'
-import type { RegionError } from '../../../core/flaredb/region/types.ts'
+import type { RegionError, Size } from '../../../core/flaredb/region/types.ts'
 import type { DiskAdmission } from '../../raft-peer/admission.ts'
 
 const BUSY_RETRY_MS = 200

@@ -2,11 +2,14 @@
  * MVCC garbage collection, on the leader. When the safe point advances, the collector walks the
  * region, one page per tick, unless the last pass showed that there is nothing to drop yet. A large region
  * also waits until enough was written, so that the work grows with the writes and not with the data.
+ *
+ * A split only estimates the sizes of its parts. A pass that no write has disturbed corrects that, or a region that has
+ * emptied might never merge.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { earlierTs, MAX_TS, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
-import type { CommandResult, Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { CommandResult, Size, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
@@ -27,6 +30,8 @@ interface Pass {
   /** The collector's `#settledRows` when the pass began. */
   readonly settledRows: number
   dueTs: Timestamp
+  /** Undefined unless it has counted all versions so far. */
+  kept: Size | undefined
 }
 
 export class GarbageCollector {
@@ -68,7 +73,14 @@ export class GarbageCollector {
     if (changeCount === this.#collectedCount && safePoint < this.#dueTs) return
     if (!this.#isWorthwhile(safePoint)) return
     const counts = { changeCount, settledRows: this.#settledRows }
-    this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, ...counts, dueTs: MAX_TS }
+    this.#pass ??= {
+      safePoint,
+      from: descriptor.from,
+      inFlight: false,
+      ...counts,
+      dueTs: MAX_TS,
+      kept: { rows: 0, bytes: 0 },
+    }
   }
 
   #isWorthwhile(safePoint: Timestamp): boolean {
@@ -119,6 +131,8 @@ export class GarbageCollector {
       return
     }
     pass.dueTs = earlierTs(pass.dueTs, result.dueTs)
+    const { kept } = result
+    pass.kept &&= kept && { rows: pass.kept.rows + kept.rows, bytes: pass.kept.bytes + kept.bytes }
     if (result.next !== undefined) {
       pass.from = result.next
       return
@@ -127,5 +141,21 @@ export class GarbageCollector {
     this.#collectedCount = pass.changeCount
     this.#dueTs = pass.dueTs
     this.#lastPass = { settledRows: pass.settledRows, endMs: this.#replica.context.nowMs }
+    this.#correctSize(pass)
+  }
+
+  #correctSize({ kept, changeCount, safePoint }: Pass): void {
+    const { state, descriptor } = this.#replica
+    if (kept === undefined || changeCount !== state.changeCount) return
+    const rows = Math.max(0, state.size.rows - kept.rows)
+    const bytes = Math.max(0, state.size.bytes - kept.bytes)
+    if (rows + bytes === 0) return
+    this.#commands.submitInternal({
+      op: 'collect',
+      safePoint,
+      from: descriptor.from,
+      limit: 1,
+      excess: { rows, bytes },
+    })
   }
 }

@@ -9,7 +9,7 @@ import {
   peerOf,
   pickByRegion,
 } from '../../../core/flaredb/region/descriptor.ts'
-import type { RegionEntry, Size } from '../../../core/flaredb/region/entry.ts'
+import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
 import type { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import type {
@@ -19,6 +19,7 @@ import type {
   RegionError,
   RegionId,
   RegionPeer,
+  Size,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'

@@ -3,8 +3,7 @@
  * due to split or to collect garbage at once.
  */
 
-import type { Size } from '../../../core/flaredb/region/entry.ts'
-import type { RegionId } from '../../../core/flaredb/region/types.ts'
+import type { RegionId, Size } from '../../../core/flaredb/region/types.ts'
 
 /** A slot that is not used for this long is free again. */
 const IDLE_MS = 500

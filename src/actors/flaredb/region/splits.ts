@@ -6,13 +6,13 @@
 
 import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
-import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
+import type { SplitEntry } from '../../../core/flaredb/region/entry.ts'
 import {
   type SplitPoints,
   SplitSampler,
   validateSplit,
 } from '../../../core/flaredb/region/split.ts'
-import type { OperatorStep, SplitIds } from '../../../core/flaredb/region/types.ts'
+import type { OperatorStep, Size, SplitIds } from '../../../core/flaredb/region/types.ts'
 import { scanRanges } from '../../raft-peer/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
 import { versionOf } from '../rows/keyspace.ts'

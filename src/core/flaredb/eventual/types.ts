@@ -19,7 +19,6 @@ import {
   union,
   type WithOptional,
 } from '../../../base/schema.ts'
-import { size } from '../region/entry.ts'
 import {
   key,
   MAX_PEERS,
@@ -27,6 +26,7 @@ import {
   mode,
   type Namespace,
   type QueryResult,
+  size,
   value,
 } from '../region/types.ts'
 

@@ -5,6 +5,7 @@
 
 import { count, type Infer, list, oneOf, struct, union } from '../../../base/schema.ts'
 import type { RegionWrite } from './rows.ts'
+import type { Size } from './types.ts'
 import {
   descriptor,
   epoch,
@@ -13,6 +14,7 @@ import {
   MAX_SPLIT_PARTS,
   mode,
   regionPeer,
+  size,
   splitIds,
   type Timestamp,
   timestampSchema,
@@ -34,10 +36,6 @@ export interface DataEntry {
   /** If set, replaces the region's. */
   readonly watermarks?: Watermarks | undefined
 }
-
-/** An approximate size on disk. */
-export interface Size extends Infer<typeof size> {}
-export const size = struct({ rows: count, bytes: count })
 
 /** The result of a successful idempotent write. Failed writes need no record. */
 export interface SessionResult {

@@ -1,7 +1,7 @@
 /** The fixed limits of a region, and namespace quotas. */
 
 import { count, type Infer, struct, text } from '../../../base/schema.ts'
-import type { Size } from './entry.ts'
+import type { Size } from './types.ts'
 import { MAX_NAME_LENGTH, namespace, type RegionCommand, type RegionError } from './types.ts'
 
 /** The API rejects longer keys and values. */

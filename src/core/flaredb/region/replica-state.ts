@@ -3,9 +3,10 @@
 import { count, type Infer, list, pair, struct } from '../../../base/schema.ts'
 import type { Configuration } from '../../raft/types.ts'
 import type { RegionMode } from '../eventual/types.ts'
-import type { ModeEntry, Size } from './entry.ts'
+import type { ModeEntry } from './entry.ts'
 import type { ModeState } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
+import type { Size } from './types.ts'
 import { type RegionDescriptor, type RegionPeer, type Timestamp, timestampSchema } from './types.ts'
 import type { Watermarks } from './watermarks.ts'
 

@@ -15,14 +15,7 @@ import {
   epochAfterSeal,
   sameEpoch,
 } from './descriptor.ts'
-import type {
-  CommitMergeEntry,
-  DataEntry,
-  ModeEntry,
-  RegionEntry,
-  Size,
-  SplitEntry,
-} from './entry.ts'
+import type { CommitMergeEntry, DataEntry, ModeEntry, RegionEntry, SplitEntry } from './entry.ts'
 import { LockTable } from './lock-table.ts'
 import { mergedMeta, validateMerge } from './merge.ts'
 import { modeAfter } from './mode.ts'
@@ -38,7 +31,7 @@ import { type LockRow, type RegionWrite, versionBytes } from './rows.ts'
 import { SessionTable } from './sessions.ts'
 import { INITIAL_LOG_INDEX, sizeAfterSplit, splitDescriptors, validateSplit } from './split.ts'
 import { laterTs } from './timestamps.ts'
-import type { RegionDescriptor, Timestamp } from './types.ts'
+import type { RegionDescriptor, Size, Timestamp } from './types.ts'
 
 interface EntryId {
   readonly index: number

@@ -6,8 +6,8 @@
 import { must } from '../../../base/assert.ts'
 import { type Bytes, compareBytes, equalBytes } from '../../../base/bytes.ts'
 import { containsKey, epochAfterSplit } from './descriptor.ts'
-import type { Size, SplitEntry } from './entry.ts'
-import type { RegionDescriptor, SplitIds } from './types.ts'
+import type { SplitEntry } from './entry.ts'
+import type { RegionDescriptor, Size, SplitIds } from './types.ts'
 
 /**
  * The initial log index and term of a split child (TiKV's `RAFT_INIT_LOG_INDEX`). An uninitialized

@@ -72,6 +72,10 @@ const bypassTxns = list(timestampSchema, MAX_BYPASSED_TXNS)
 export interface RegionEpoch extends Infer<typeof epoch> {}
 export const epoch = struct({ version: count, confVer: count })
 
+/** An approximate size on disk. */
+export interface Size extends Infer<typeof size> {}
+export const size = struct({ rows: count, bytes: count })
+
 /** No commit of a region is above `maxTs`, and the oracle has passed `issuedTs`. */
 export interface RegionClock extends Infer<typeof regionClock> {}
 export const regionClock = struct({ maxTs: timestampSchema, issuedTs: timestampSchema })
@@ -375,7 +379,7 @@ export const lockWait = struct({
   waitMs: count,
 })
 
-export type RegionCommand = WithOptional<Infer<typeof commandFields>, 'watermarks'>
+export type RegionCommand = WithOptional<Infer<typeof commandFields>, 'watermarks' | 'excess'>
 const commandFields = union('op', {
   /** An atomic batch with one commit timestamp. Writes nothing unless all expectations hold. */
   write: struct({
@@ -421,7 +425,13 @@ const commandFields = union('op', {
   /** Succeeds once the transaction has no lock on the key. */
   'await-unlock': struct({ key, startTs: timestampSchema }),
   /** GC: drops about `limit` versions that are superseded at or below the safe point. */
-  collect: struct({ safePoint: timestampSchema, from: key, limit: count }),
+  collect: struct({
+    safePoint: timestampSchema,
+    from: key,
+    limit: count,
+    /** By how much the region's size is too high. */
+    excess: added(size),
+  }),
 })
 export const regionCommand = commandFields as Schema<RegionCommand>
 
@@ -442,7 +452,12 @@ export const commandResult = union('op', {
   committed: struct({}),
   'rolled-back': struct({}),
   /** `dueTs`: the lowest safe point at which more of the scanned versions may be dropped. */
-  collected: struct({ rows: count, next: optional(key), dueTs: timestampSchema }),
+  collected: struct({
+    rows: count,
+    next: optional(key),
+    dueTs: timestampSchema,
+    kept: added(size),
+  }),
   'txn-status': struct({
     status: oneOf('alive', 'committed', 'rolled-back'),
     commitTs: optional(timestampSchema),

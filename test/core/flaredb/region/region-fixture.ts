@@ -78,6 +78,7 @@ export const metaOf = (descriptor: RegionDescriptor): ReplicaMeta => ({
   mergeTarget: undefined,
   mergedSource: undefined,
   conversionTs: undefined,
+  watermarks: undefined,
   appliedIndex: 5,
   appliedTerm: 5,
   size: { rows: 0, bytes: 0 },

@@ -26,9 +26,8 @@ import {
   UNSYNCED_STATE,
 } from '../../../../core/flaredb/eventual/types.ts'
 import type { DigestSum } from '../../../../core/flaredb/region/digest.ts'
-import type { Size } from '../../../../core/flaredb/region/entry.ts'
 import { physicalMs } from '../../../../core/flaredb/region/timestamps.ts'
-import type { RegionError, Timestamp } from '../../../../core/flaredb/region/types.ts'
+import type { RegionError, Size, Timestamp } from '../../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
 import type { GroupKeys } from '../../../../storage/keyspace.ts'
 import { CorruptRecord } from '../../../../storage/record.ts'

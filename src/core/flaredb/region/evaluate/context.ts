@@ -5,11 +5,12 @@
 
 import { type Bytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
 import { keyAfter } from '../descriptor.ts'
-import type { SessionResult, Size } from '../entry.ts'
+import type { SessionResult } from '../entry.ts'
 import type { LockTable } from '../lock-table.ts'
 import { isPutOrDelete, type RegionWrite, type VersionRow, type VersionSpan } from '../rows.ts'
 import type { SessionTable } from '../sessions.ts'
 import { MAX_TS, NO_TS } from '../timestamps.ts'
+import type { Size } from '../types.ts'
 import { type CommandResult, type RegionError, type Timestamp, timestamp } from '../types.ts'
 import type { Watermarks } from '../watermarks.ts'
 import type { LiveVersion, VersionCache } from './version-cache.ts'

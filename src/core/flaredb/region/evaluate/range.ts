@@ -17,7 +17,7 @@ import {
   type VersionSpan,
 } from '../rows.ts'
 import { MAX_TS, NO_TS, physicalMs } from '../timestamps.ts'
-import type { Lock, RegionCommand, Timestamp } from '../types.ts'
+import type { Lock, RegionCommand, Size, Timestamp } from '../types.ts'
 import { type Decision, type EvalContext, NEEDS_TIMESTAMP, reply } from './context.ts'
 
 export type RangeCommand = Extract<RegionCommand, { op: 'delete-range' | 'collect' }>
@@ -43,8 +43,8 @@ export function createRangeScan(
   if (range === undefined) return undefined
   const limit = Math.min(command.limit, MAX_PAGE_ROWS)
   if (command.op === 'delete-range') return new DeleteRangeScan(range, limit, ts)
-  const { safePoint } = command
-  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, appliedSafePoint)
+  const { safePoint, excess = { rows: 0, bytes: 0 } } = command
+  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, appliedSafePoint, excess)
 }
 
 /**
@@ -110,8 +110,10 @@ class GcRangeScan implements RangeScan {
   readonly #scan: GcScan
   readonly #safePoint: Timestamp
   readonly #appliedSafePoint: Timestamp
+  readonly #excess: Size
 
-  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp) {
+  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp, excess: Size) {
+    this.#excess = excess
     this.#scan = scan
     this.#safePoint = safePoint
     this.#appliedSafePoint = appliedSafePoint
@@ -135,9 +137,14 @@ class GcRangeScan implements RangeScan {
   }
 
   evaluate(): Decision {
-    const { drops, stripped, freed, next, dueTs } = this.#scan
-    const result = { op: 'collected', rows: freed.rows, next, dueTs } as const
-    if (freed.rows === 0 && this.#safePoint <= this.#appliedSafePoint) return reply(result)
+    const { drops, stripped, freed: dropped, next, dueTs, kept } = this.#scan
+    const result = { op: 'collected', rows: dropped.rows, next, dueTs, kept } as const
+    const freed = {
+      rows: dropped.rows + this.#excess.rows,
+      bytes: dropped.bytes + this.#excess.bytes,
+    }
+    if (freed.rows + freed.bytes === 0 && this.#safePoint <= this.#appliedSafePoint)
+      return reply(result)
     const writes = drops.map(({ key, commitTs }): RegionWrite => ({ row: 'drop', key, commitTs }))
     for (const row of stripped) writes.push({ row: 'version', version: commitRecordOnly(row) })
     return { type: 'propose', writes, result, freed, safePoint: this.#safePoint }

@@ -7,10 +7,10 @@
 
 import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
 import { keyAfter, type Range } from '../descriptor.ts'
-import type { Size } from '../entry.ts'
 import { COMMIT_RECORD_RETENTION_MS, MAX_PAGE_VERSIONS } from '../limits.ts'
 import { type Position, type VersionRow, type VersionSpan, versionBytes } from '../rows.ts'
 import { composeTs, earlierTs, MAX_TS, physicalMs, previousTs } from '../timestamps.ts'
+import type { Size } from '../types.ts'
 import { type Timestamp, timestamp } from '../types.ts'
 import { isVisible } from './mvcc-scan.ts'
 
@@ -35,6 +35,8 @@ export class GcScan {
   #versions = 0
   #keyBytes = 0
   #freedBytes = 0
+  /** Of the versions that it has visited. Undefined once it has skipped one, or must visit one again. */
+  #seen: { rows: number; bytes: number } | undefined = { rows: 0, bytes: 0 }
   #done = false
   /** The key to resume at, or undefined if the range is complete. */
   next: Bytes | undefined
@@ -70,6 +72,12 @@ export class GcScan {
     return { rows: this.#removedCount, bytes: this.#freedBytes }
   }
 
+  /** What stays of the keys below `next`, if it knows. */
+  get kept(): Size | undefined {
+    const seen = this.#stripped.length === 0 ? this.#seen : undefined
+    return seen && { rows: seen.rows - this.#drops.length, bytes: seen.bytes - this.#freedBytes }
+  }
+
   span(): VersionSpan {
     return { from: this.#from, to: this.#to, reverse: false, rows: SPAN_ROWS }
   }
@@ -87,7 +95,10 @@ export class GcScan {
       return
     }
     // A busy key has many versions above the safe point, which every scan would read again.
-    if (last.commitTs > this.#safePoint) this.#keepUntil(timestamp(this.#safePoint + 1n))
+    if (last.commitTs > this.#safePoint) {
+      this.#keepUntil(timestamp(this.#safePoint + 1n))
+      this.#seen = undefined
+    }
     this.#from = { key: last.key, commitTs: earlierTs(previousTs(last.commitTs), this.#safePoint) }
   }
 
@@ -101,10 +112,16 @@ export class GcScan {
       }
       this.#key = row.key
     }
+    if (this.#seen !== undefined) {
+      this.#seen.rows++
+      this.#seen.bytes += versionBytes(row)
+    }
     if (row.commitTs <= this.#safePoint) this.#visitOld(row)
     else this.#keepUntil(row.commitTs)
     // Stop inside the key. The next scan restarts it with fewer versions left.
-    if (this.#fill >= 2) this.#end(row.key)
+    if (this.#fill < 2) return
+    this.#seen = undefined
+    this.#end(row.key)
   }
 
   #visitOld(row: VersionRow): void {
