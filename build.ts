@@ -90,7 +90,8 @@ export async function buildProgram(directory: string): Promise<void> {
 export async function buildLibraries(directory = import.meta.dirname): Promise<void> {
   await build({
     ...COMMON,
-    entryPoints: LIBRARIES,
+    // The benchmark deploys the last one, as a user would.
+    entryPoints: [...LIBRARIES, 'bench/orders.ts'],
     external: [manifest.name, ...DEPENDENCIES],
     chunkNames: 'libraries/[name]-[hash]',
     outdir: join(directory, 'dist'),

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
@@ -66,7 +65,10 @@ before(async () => {
   cluster = await TestCluster.create({ nodes: 1, sets: ['userThreads=1', ...limits] })
   await cluster.startNode(0)
   mkdirSync(join(cluster.directory, 'node_modules'))
-  symlinkSync(PACKAGE_ROOT, join(cluster.directory, 'node_modules/plasma-cluster'))
+  symlinkSync(
+    join(import.meta.dirname, '../..'),
+    join(cluster.directory, 'node_modules/plasma-cluster'),
+  )
   client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
   const { code, stderr } = await deploy(false)
   assert.equal(code, 0, stderr)

@@ -3,7 +3,14 @@
 import { setImmediate } from 'node:timers/promises'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 import { inferRole } from '../../core/durable/inferred-role.ts'
-import type { DeploymentStore } from '../deploy/store.ts'
+import type { Outcome } from '../../core/iam/outcome.ts'
+
+/** The kinds of the current deployment, or undefined if it still has the number `known`. */
+interface ManifestSource {
+  manifest(
+    known: number,
+  ): Promise<Outcome<{ number: number; kinds: readonly KindManifest[] } | undefined>>
+}
 
 /** Never changes, so that a request is authorized and served by the same definitions. */
 export interface KnownKinds<Kind = KindManifest> {
@@ -18,13 +25,13 @@ export class Catalog {
   isLoaded: boolean
   onChange: (before: KnownKinds) => void = () => {}
   readonly #configured: ReadonlyMap<string, KindManifest>
-  readonly #store: Pick<DeploymentStore, 'manifest'> | undefined
+  readonly #store: ManifestSource | undefined
   #number = 0
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<boolean> | undefined
 
   /** Without a store, nothing is ever deployed. */
-  constructor(configured: readonly KindManifest[], store?: Pick<DeploymentStore, 'manifest'>) {
+  constructor(configured: readonly KindManifest[], store?: ManifestSource) {
     this.#configured = new Map(configured.map((each) => [each.kind, each]))
     this.#store = store
     this.current = this.#with([], 0)

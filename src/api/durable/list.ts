@@ -68,31 +68,37 @@ export function listKeys(
   const quarterMs = backoff.remainingMs / 4
 
   function scan(from: KeyText): void {
-    if (from >= to) return done({ ok: true, value: { keys: [], more: false } })
-    reader.scan(
-      { from: keyBytes(from), to: keyBytes(to), ...SCAN },
-      andThen(failWith(done), onPage),
-    )
+    const range = { from: keyBytes(from), to: keyBytes(to) }
+    reader.scan({ ...range, ...SCAN }, andThen(failWith(done), onPage))
   }
 
   function onPage(page: ScanPage): void {
     const found = keysIn(source, kind, unpackRows(page.rows), request)
-    if (!found.ok) return done(found)
-    const keys = found.value
     const rest = page.next && nextActor(keyText(page.next))
-    if (rest === undefined || rest >= to) return done({ ok: true, value: { keys, more: false } })
-    const position = positionOf(rest, request)
+    if (!found.ok) done(found)
+    else if (rest === undefined || rest >= to) end(found.value, undefined)
+    else proceed(found.value, rest)
+  }
+
+  function proceed(keys: string[], rest: KeyText): void {
     const last = keys.at(-1)
+    const position = positionOf(rest, request)
     const mayEnd = request.from !== undefined && backoff.remainingMs < 3 * quarterMs
-    if (last !== undefined)
-      done({ ok: true, value: { keys, more: true, next: position ?? last + AFTER } })
-    else if (mayEnd && position !== undefined)
-      done({ ok: true, value: { keys, more: true, next: position } })
+    if (last !== undefined) end(keys, position ?? last + AFTER)
+    else if (mayEnd && position !== undefined) end(keys, position)
     else if (backoff.remainingMs < quarterMs) done(TOO_FEW)
     else scan(rest)
   }
 
-  scan(first)
+  function end(keys: string[], next: string | undefined): void {
+    done({
+      ok: true,
+      value: next === undefined ? { keys, more: false } : { keys, more: true, next },
+    })
+  }
+
+  if (first < to) scan(first)
+  else end([], undefined)
 }
 
 /** An actor can have very many rows, and a region as many index entries. */

@@ -284,18 +284,14 @@ export class ActorService {
     const { prefix = '', after, from, withDeadLetters } = options
     const hasIam = kinds().get(kind)?.iam !== undefined
     const filter = hasIam ? this.#filterFor(kind, origin) : undefined
-    this.#router(origin, done)?.list(
-      kind,
-      { prefix, after, from, withDeadLetters, filter },
-      (page) => {
-        // The actors of a deleted project can still be listed.
-        const isEmpty =
-          page.ok && page.value.keys.length === 0 && !page.value.more && !(after ?? from)
-        if (!(projects && hasIam && isEmpty)) return done(page)
-        const missing = { ok: false, problem: missingProject(prefix) } as const
-        void projects.lacksProject(prefix).then((isMissing) => done(isMissing ? missing : page))
-      },
-    )
+    const request = { prefix, after, from, withDeadLetters, filter }
+    this.#router(origin, done)?.list(kind, request, (page) => {
+      // The actors of a deleted project can still be listed.
+      const isEmpty = page.ok && page.value.keys.length === 0 && !page.value.more
+      if (!(projects && hasIam && isEmpty) || after !== undefined || from) return done(page)
+      const missing = { ok: false, problem: missingProject(prefix) } as const
+      void projects.lacksProject(prefix).then((isMissing) => done(isMissing ? missing : page))
+    })
   }
 
   #listKinds(): LoadedKind[] {

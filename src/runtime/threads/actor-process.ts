@@ -151,9 +151,10 @@ export class ActorProcess {
   #dispatch(message: ToMain): void {
     try {
       if (message.type === 'response') this.#control.onResponse(message)
-      else if (message.type === 'heartbeat')
-        [this.#silentMs, this.residentBytes] = [0, message.residentBytes]
-      else if (message.type === 'log')
+      else if (message.type === 'heartbeat') {
+        this.#silentMs = 0
+        this.residentBytes = message.residentBytes
+      } else if (message.type === 'log')
         this.#options.log[message.level](message.fields, message.text)
       else if (message.type === 'fatal') this.kill(message.reason)
       else this.onMessage(message)

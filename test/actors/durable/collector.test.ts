@@ -132,7 +132,7 @@ test('a forced recovery that brings back an outbox applies nothing twice, and lo
   await world.call('sender/first', 'once')
   await world.splitAt('tally/')
   const [senders, tallies] = (await world.regions(2)).map(({ descriptor }) => descriptor)
-  const [survivor, ...lost] = senders?.peers.map(({ store }) => store) as [
+  const [survivor, ...lost] = (senders ?? assert.fail()).peers.map(({ store }) => store) as [
     NodeName,
     NodeName,
     NodeName,

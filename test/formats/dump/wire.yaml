@@ -1039,7 +1039,7 @@
       leader: { (optional): text 64 }
   (request get-watermark):
     (body): {}
-    (reply): { timeMs: count }
+    (reply): { timeMs: count, nowMs: count }
     (error):
       reason:
         (one of):
@@ -4106,7 +4106,12 @@
         prewritten: { (tag): 3, committed: { (optional): id }, minCommitTs: id }
         committed: { (tag): 4 }
         rolled-back: { (tag): 5 }
-        collected: { (tag): 6, rows: count, next: { (optional): bytes 16384 }, dueTs: id }
+        collected:
+          (tag): 6
+          rows: count
+          next: { (optional): bytes 16384 }
+          dueTs: id
+          kept: { (added): { rows: count, bytes: count } }
         txn-status:
           (tag): 7
           status: { (one of): { alive: 0, committed: 1, rolled-back: 2 } }
@@ -4745,7 +4750,7 @@
         future-version: { (tag): 11 }
   (request get-watermark):
     (body): {}
-    (reply): count
+    (reply): { timeMs: count, nowMs: count }
     (error):
       (union):
         not-leader: { (tag): 0, leader: { (optional): text 64 } }
@@ -5820,7 +5825,12 @@
           reserve: { (tag): 7, owner: id, keys: { (list 65536): bytes 16384 }, holdMs: count }
           release: { (tag): 8, owner: id, keys: { (list 65536): bytes 16384 } }
           await-unlock: { (tag): 9, key: bytes 16384, startTs: id }
-          collect: { (tag): 10, safePoint: id, from: bytes 16384, limit: count }
+          collect:
+            (tag): 10
+            safePoint: id
+            from: bytes 16384
+            limit: count
+            excess: { (added): { rows: count, bytes: count } }
       timestamp: { (optional): id }
       wait: { (optional): { priority: { (optional): id }, waitMs: count } }
     (reply):
@@ -5831,7 +5841,12 @@
         prewritten: { (tag): 3, committed: { (optional): id }, minCommitTs: id }
         committed: { (tag): 4 }
         rolled-back: { (tag): 5 }
-        collected: { (tag): 6, rows: count, next: { (optional): bytes 16384 }, dueTs: id }
+        collected:
+          (tag): 6
+          rows: count
+          next: { (optional): bytes 16384 }
+          dueTs: id
+          kept: { (added): { rows: count, bytes: count } }
         txn-status:
           (tag): 7
           status: { (one of): { alive: 0, committed: 1, rolled-back: 2 } }

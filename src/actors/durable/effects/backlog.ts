@@ -23,6 +23,7 @@ import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import type { RegionClient } from '../host/region-client.ts'
 import { lower, scanPages } from '../host/scan.ts'
+import type { WaitingQueues } from './claims.ts'
 import type { EffectRunner, WaitingLine } from './effect-runner.ts'
 
 const HEAD_ROWS = 256
@@ -39,7 +40,7 @@ export interface BacklogOptions {
   submit(job: Job): unknown
 }
 
-export class Backlog {
+export class Backlog implements WaitingQueues {
   /** By name. One that has become empty stays, but their number is that of the code's effects. */
   readonly lines = new Map<string, Line>()
   readonly #options: BacklogOptions
@@ -64,14 +65,12 @@ export class Backlog {
     })
   }
 
-  /** Call it once it is committed that the queue has found no place. */
   add(actor: KeyText, queue: string, sinceMs: number): void {
     this.#line(lineOf(actor, queue)).add(
       backlogRow(this.#options.region.from, actor, queue, sinceMs),
     )
   }
 
-  /** Whether it is the turn of this queue. */
   isResumed(actor: KeyText, queue: string): boolean {
     return this.lines.get(lineOf(actor, queue))?.turn === actor
   }

@@ -1,23 +1,30 @@
 /** The attempts of effects that one host's batch has claimed. They start only if it commits. */
 
+import type { KeyText } from '../../../base/bytes.ts'
 import type { LoadedActor } from '../../../core/durable/batch.ts'
 import { findQueue } from '../../../core/durable/tasks.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
 import type { Claim } from './attempt.ts'
-import type { Backlog } from './backlog.ts'
 import type { EffectRunner } from './effect-runner.ts'
 
 /** An attempt that is lost with its process does not count, but it may be what ends the processes. */
 const MAX_LOST_ATTEMPTS = 20
 
+export interface WaitingQueues {
+  /** Call it once it is committed that the queue has found no place. */
+  add(actor: KeyText, queue: string, sinceMs: number): void
+  /** Whether it is the turn of this queue. */
+  isResumed(actor: KeyText, queue: string): boolean
+}
+
 export class Claims {
   readonly #runner: EffectRunner
-  readonly #backlog: Pick<Backlog, 'add' | 'isResumed'>
+  readonly #backlog: WaitingQueues
   readonly #claims: Claim[] = []
   /** The queues that found no place. If one waited after a failed commit, it would be resumed at once, and fail again. */
   readonly #blocked: { readonly actor: LoadedActor; readonly name: string }[] = []
 
-  constructor(runner: EffectRunner, backlog: Pick<Backlog, 'add' | 'isResumed'>) {
+  constructor(runner: EffectRunner, backlog: WaitingQueues) {
     this.#runner = runner
     this.#backlog = backlog
   }

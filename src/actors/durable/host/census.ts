@@ -102,7 +102,10 @@ export class Census {
   }
 
   #take([count, ...rest]: readonly Count[], startMs: number): void {
-    if (count === undefined) return this.#end(startMs)
+    if (count === undefined) {
+      this.#end(startMs)
+      return
+    }
     scanPages(this.#options, {
       ...count.range,
       limit: this.#options.environment.limits.pageRows,

@@ -23,7 +23,10 @@ export function loadMany(
   function proceed(): void {
     const index = next++
     const query = queries[index]
-    if (query === undefined || failure !== undefined || bytes >= REPLY_BYTES) return endLane()
+    if (query === undefined || failure !== undefined || bytes >= REPLY_BYTES) {
+      endLane()
+      return
+    }
     read(query, {
       replyNow(result) {
         if (bytes < REPLY_BYTES) results[index] = result

@@ -5,7 +5,7 @@
 
 import { count, type Infer, list, struct, text } from '../../../base/schema.ts'
 
-export const MAX_REASON_LENGTH = 400
+const MAX_REASON_LENGTH = 400
 const MAX_FLOORS = 16
 
 /** The coprocessor has finished all its work in the range up to `timeMs`. `reason` names what is left, if anything. */
