@@ -55,8 +55,8 @@ const RULES: readonly Rule[] = [
   (config) => {
     const { client, http, links, debug } = config
     const listeners = [client, http, links, usersListenerOf(config) ?? []].flat()
-    // The debug endpoints are unauthenticated.
-    const debugKey = debug.faults ? 'faults' : debug.groups > 0 ? 'groups' : undefined
+    // The debug endpoints are unauthenticated, and a short retention breaks guarantees.
+    const debugKey = (['faults', 'groups', 'retentionSeconds'] as const).find((key) => debug[key])
     if (debugKey === undefined || listeners.every(({ host }) => isLoopback(host))) return undefined
     const message = 'requires all listeners to be on loopback'
     return { path: ['debug', debugKey], message, fix: 'listen on 127.0.0.1, or turn it off' }
