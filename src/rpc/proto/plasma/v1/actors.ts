@@ -2870,7 +2870,7 @@ export const ActorsDefinition = {
   name: "Actors",
   fullName: "plasma.v1.Actors",
   methods: {
-    /** Opens a session, which identifies calls. It is valid on every node, for the same principal. */
+    /** Opens a session, which identifies calls. It is valid on every node, for the same principal. Replace it every five minutes. */
     openSession: {
       name: "OpenSession",
       requestType: OpenActorSessionRequest as typeof OpenActorSessionRequest,
