@@ -10,7 +10,7 @@
  *     z | shard (2) | g              the ranges with deleted rows whose space is not free yet
  *     z | shard (2) | s              the range of records in the shard's segments
  *
- * State machines define further sections and prefixes; docs/internals/storage.md lists all of them. Numbers
+ * State machines define further sections and prefixes; docs/internals/storage.md lists those. Numbers
  * are big-endian, so byte order is numeric order. The layout can only be extended.
  */
 
