@@ -136,7 +136,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The remains of durable actors have not been collected for a day
-          description: plasma status names the region or the message that holds the collection back.
+          description: plasma status names the region or the message that holds the collection back. A receiver takes none while its dead letters are full.
 
       - alert: PlasmaDeadLetters
         expr: sum by (job, kind) (increase(plasma_actor_dead_letters_total[1h])) > 0

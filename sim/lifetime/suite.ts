@@ -33,7 +33,7 @@ const BACKUP_PACE = { restUs: 1_000_000, firstPauseUs: 0 }
 /** A few rounds of heartbeats. */
 const COLLECTION_MS = 20_000
 /** Those that last, or that FlareDB lets expire. */
-const KEPT = ['header', 'built', 'event']
+const KEPT = ['header', 'floor', 'built', 'event']
 
 /** What the second cluster starts with. */
 interface Restored {
@@ -102,7 +102,7 @@ export const runLifetime: RunSchedule = async (schedule, options) => {
 
 function limitsOf(seed: number): DurableLimits {
   const random = new Randomness(seed).stream('lifetime', 'limits')
-  const small = { retryMs: 100, idleMs: 200, collectMs: random.pick([200, 500]) }
+  const small = { retryMs: 100, idleMs: 200, retentionMs: 500, collectMs: random.pick([200, 500]) }
   const pageRows = random.pick([2, 8, DURABLE_LIMITS.pageRows])
   return { ...DURABLE_LIMITS, ...small, pageRows, resultsMs: random.pick([200, 1000]) }
 }

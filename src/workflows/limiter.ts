@@ -60,6 +60,8 @@ const NAMED_HOLDERS = 5
 /** While others wait, holders are probed and options read this soon after a request, and then ever more rarely. */
 const PROBE_MS = 5000
 const MAX_PROBE_MS = 300_000
+/** While nobody waits, a holder that was deleted only keeps the limiter from expiring. */
+const IDLE_PROBE_MS = 24 * 60 * 60 * 1000
 const NOTICE_MS = 100
 const MAX_PRIORITY = 1000
 /** More than the tickets of one key. */
@@ -139,7 +141,11 @@ export function defineLimiter(options: LimiterOptions): Limiter {
       'probe-more': (_, after, context) => probe(context, Number(after)),
       expire(_, _id, context) {
         const leftMs = lastGrantMs(context) + (options.rate?.perMs ?? 0) - context.nowMs
-        if (leftMs > 0 && context.collections.grants.count() > 0) context.setTimer('expire', leftMs)
+        const { holders, grants } = context.collections
+        if (holders.count() > 0) {
+          probe(context, 0)
+          context.setTimer('expire', IDLE_PROBE_MS)
+        } else if (leftMs > 0 && grants.count() > 0) context.setTimer('expire', leftMs)
         else context.deleteSelf()
       },
     },
@@ -217,7 +223,8 @@ function admit(options: LimiterOptions, state: State, context: Context, probeAft
     context.setTimer('probe', probeAfterMs)
   }
 
-  if (waiting.count() + holders.count() > 0) context.cancelTimer('expire')
+  if (waiting.count() > 0) context.cancelTimer('expire')
+  else if (holders.count() > 0) context.setTimer('expire', IDLE_PROBE_MS)
   else context.setTimer('expire', Math.max(PROBE_MS, options.rate?.perMs ?? 0))
 }
 

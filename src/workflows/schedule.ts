@@ -121,6 +121,8 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
   checkOptions(`schedule ${given?.kind}`, scheduleOptions, given)
   const options = given as ScheduleOptions
   const pause = (isPaused: boolean) => (state: State, _: unknown, context: Context) => {
+    const isUnused = !(state.repeat ?? state.last) && context.collections.running.count() === 0
+    if (isUnused && !isPaused) return context.deleteSelf()
     if (state.isPaused === isPaused) return
     state.isPaused = isPaused
     startOver(options, state, context)

@@ -156,7 +156,7 @@ export class AudienceHost {
   runBatch(error?: RegionWriteError, jobs = this.jobs.splice(0)): void {
     const batch = new Batch('')
     const actors = new Set(jobs.map((job) => this.#run(job, batch)))
-    const writes = batch.finish(0, this.limits.retryMs)
+    const writes = batch.finish(0, this.limits)
     for (const [row, value] of error === undefined ? writes : []) {
       if (value === undefined) this.stored.delete(row)
       else this.stored.set(row, value)

@@ -5,6 +5,7 @@ import { it } from 'node:test'
 import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
 import { simulate } from 'plasma-cluster/sim'
 import { defineLimiter, type LimiterOptions } from 'plasma-cluster/workflows'
+import { collect } from '../support/collect.ts'
 import { type Code, DAY, diary, MINUTE, note, play, workflowOf } from './support.ts'
 
 /** Each run notes its key when it has a place, and holds that until its signal. */
@@ -155,6 +156,16 @@ it('finds a deleted holder although requests keep arriving', () =>
       await sleep(2000)
     }
     assert.equal(await notes(), 'a b')
+  }))
+
+it('expires after its last holder was deleted, and not while that runs', () =>
+  withLimiter({ concurrency: 1 }, async ({ cluster, job, run, notes, sleep }) => {
+    await run.start().then(notes)
+    await sleep(3 * DAY)
+    assert.deepEqual(await collect(cluster.list('gate')), ['x'])
+    await cluster.delete(job, 'a')
+    await sleep(2 * DAY)
+    assert.deepEqual(await collect(cluster.list('gate')), [])
   }))
 
 it('refuses options that limit nothing, or are invalid', () => {

@@ -171,3 +171,12 @@ it('catches up with inputs that together exceed what a handler may write', async
     },
   )
 })
+
+it('is not created by a call that only resumes it', async () => {
+  const often = scheduleOf({})
+  await scenario({ actors: [often, report] }, async ({ cluster, states }) => {
+    await cluster.actor(often, 'typo').resume()
+    await cluster.actor(often, 'paused').pause()
+    assert.deepEqual([...states(often).keys()], ['paused'])
+  })
+})

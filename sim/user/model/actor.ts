@@ -252,7 +252,7 @@ export class ModelActor {
     const dueMs = Math.min(...actor.record.timers.map((timer) => timer.dueMs))
     const retryMs = dueMs > nowMs ? YEAR_MS : Math.min(YEAR_MS, LIMITS.retryMs + nowMs - dueMs)
     // The record is never loaded again, so it need not be encoded.
-    const writes = batch.finish(nowMs, retryMs, () => EMPTY)
+    const writes = batch.finish(nowMs, { ...LIMITS, retryMs }, () => EMPTY)
     this.#environment.endBatch(true)
     actor.rows.endBatch(true)
     done?.()

@@ -11,6 +11,7 @@ import { isEmpty } from './floors.ts'
 import { hasDroppedEntries } from './history.ts'
 import { type EntryRows, entriesPrefix, writeEntries } from './indexes.ts'
 import { presenceRow, wakeRow } from './keys.ts'
+import type { DurableLimits } from './limits.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
@@ -133,7 +134,11 @@ export class Batch {
   }
 
   /** Returns the rows to write. Each state is serialized here, once. */
-  finish(nowMs: number, retryMs: number, encode = actorRecord.encode): RowWrites {
+  finish(
+    nowMs: number,
+    { retryMs, resultsMs }: Pick<DurableLimits, 'retryMs' | 'resultsMs'>,
+    encode = actorRecord.encode,
+  ): RowWrites {
     for (const actor of this.changed.keys()) {
       const state = actor.state?.takeText()
       if (state !== undefined) actor.record = { ...actor.record, state }
@@ -141,7 +146,7 @@ export class Batch {
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
-      if (this.floors !== undefined && isEmpty(actor.record, nowMs))
+      if (this.floors !== undefined && isEmpty(actor.record, nowMs, resultsMs))
         this.#remove(actor, this.floors)
       else this.#writes.set(actor.row, encode(actor.record))
     }

@@ -93,12 +93,13 @@ export const isFinished = (record: ActorRecord): boolean =>
   !hasDroppedEntries(record) &&
   (record.wakeMs ?? record.sweepFrom ?? record.sessionRows) === undefined
 
-/** Whether the floors can take the place of this record. Counters from a clock that was ahead must not spread to other actors. */
-export const isEmpty = (record: ActorRecord, nowMs: number): boolean =>
+/** Whether the floors can take the place of this record. Its counters then apply to other actors, so they must be in the past. */
+export const isEmpty = (record: ActorRecord, nowMs: number, resultsMs: number): boolean =>
   isFinished(record) &&
   record.sessions.length + record.failures.length + record.lastEvent === 0 &&
   !hasEntries(record) &&
-  Math.max(sentMsOf(record.lastSequence), physicalMs(record.evicted)) <= nowMs
+  sentMsOf(record.lastSequence) <= nowMs &&
+  (record.evicted === NO_TS || physicalMs(record.evicted) <= nowMs - resultsMs)
 
 /** Gives up what a finished actor has kept for its callers, subscribers and operators. */
 export const emptied = (record: ActorRecord): ActorRecord => ({

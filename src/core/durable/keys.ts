@@ -16,6 +16,7 @@
  *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
  *     start \0 b kind/queue \0 since kind/key   an entry of that region's backlog: an actor whose effects wait for a place
+ *     start \0 f                     a copy of its floor of messages, for backups
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 i                     the kinds' indexes that are complete in that region
  *     start \0 j                     those that it shares with the other part of a recent split
@@ -53,6 +54,7 @@ const TYPES = {
   s: 'session',
   t: 'task',
 } as const
+const REGION_TYPES = { f: 'floor', h: 'header', i: 'built', j: 'split', x: 'entry' } as const
 const KIND = /^[a-z][a-z0-9-]*$/
 
 /** Returns an error message if `kind` is not a valid kind. */
@@ -153,6 +155,8 @@ export function afterGroup(row: KeyText): KeyText {
 
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
+export const floorRow = (start: KeyText): KeyText => `${start}\0f`
+
 export const builtRow = (start: KeyText): KeyText => `${start}\0i`
 
 export const splitRow = (start: KeyText): KeyText => `${start}\0j`
@@ -194,7 +198,7 @@ export function actorOfRow(row: KeyText): ActorId {
 /** `actor` is the row of an actor's record, and `start` the start key of a region. */
 export type ParsedRow =
   | { readonly type: 'record' | (typeof TYPES)[keyof typeof TYPES]; readonly actor: KeyText }
-  | { readonly type: 'header' | 'built' | 'split' | 'entry'; readonly start: KeyText }
+  | { readonly type: (typeof REGION_TYPES)[keyof typeof REGION_TYPES]; readonly start: KeyText }
   | { readonly type: 'presence' | 'backlog'; readonly start: KeyText; readonly actor: KeyText }
   | {
       readonly type: 'wake'
@@ -210,10 +214,8 @@ export function parseRow(key: Bytes): ParsedRow {
   const start = row.slice(0, end)
   const type = TYPES[row[end + 1] as keyof typeof TYPES] as (typeof TYPES)['c'] | undefined
   if (type !== undefined) return { type, actor: start }
-  if (row[end + 1] === 'h') return { type: 'header', start }
-  if (row[end + 1] === 'i') return { type: 'built', start }
-  if (row[end + 1] === 'j') return { type: 'split', start }
-  if (row[end + 1] === 'x') return { type: 'entry', start }
+  const own = REGION_TYPES[row[end + 1] as keyof typeof REGION_TYPES] as 'floor' | undefined
+  if (own !== undefined) return { type: own, start }
   if (row[end + 1] === 'b') return { type: 'backlog', start, actor: parseBacklogRow(row).actor }
   if (row[end + 1] === 'p') return { type: 'presence', start, actor: row.slice(end + 2) }
   return {

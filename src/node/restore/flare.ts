@@ -15,9 +15,11 @@ import {
 import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import { type NodeName, peerId } from '../../base/ids.ts'
+import { Floors } from '../../core/durable/floors.ts'
 import { bootstrapState } from '../../core/flaredb/eventual/types.ts'
 import type { StateChange } from '../../core/flaredb/placement/records.ts'
 import { configurationOf } from '../../core/flaredb/region/descriptor.ts'
+import type { ReplicaMeta } from '../../core/flaredb/region/replica-state.ts'
 import { INITIAL_LOG_INDEX } from '../../core/flaredb/region/split.ts'
 import {
   composeTs,
@@ -109,14 +111,23 @@ export class FlareRestore {
 
     const ops: StoreOp[] = []
     const changes: StateChange[] = []
-    for (const { namespace, quota, regions } of this.#namespaces) {
+    for (const { namespace, quota, regions, messagesMs } of this.#namespaces) {
+      const watermarks = messagesMs > 0 ? new Floors().raise({ messagesMs }).watermarks : undefined
       const value = { namespace, quota, change: undefined }
       changes.push({ type: 'namespace', id: namespace.name, value })
       for (const [i, contents] of regions.entries()) {
         const range = { from: contents.from, to: regions[i + 1]?.from ?? EMPTY }
         const descriptor = this.#describe(namespace, { ...range, recoveredMs })
         changes.push({ type: 'region', id: descriptor.id, value: descriptor })
-        ops.push(...this.#peerOps(namespace, descriptor, contents, safePoint, options.nowMs))
+        ops.push(
+          ...this.#peerOps(
+            namespace,
+            descriptor,
+            contents,
+            { safePoint, watermarks },
+            options.nowMs,
+          ),
+        )
       }
     }
     changes.push(...this.#clusterRecords(safePoint, recoveredMs))
@@ -158,7 +169,7 @@ export class FlareRestore {
     { mode, modeEpoch }: Namespace,
     descriptor: RegionDescriptor,
     { rows, bytes, maxVersion, firstExpiryMs }: RegionContents,
-    safePoint: Timestamp,
+    floors: Pick<ReplicaMeta, 'safePoint' | 'watermarks'>,
     nowMs: number,
   ): readonly StoreOp[] {
     const size = { rows, bytes }
@@ -166,7 +177,7 @@ export class FlareRestore {
       ...emptyState(descriptor, INITIAL_LOG_INDEX),
       ...(mode === 'strong' && { size, maxCommitTs: maxVersion }),
       mode: { mode, epoch: modeEpoch, sealed: false },
-      safePoint,
+      ...floors,
       // The backup may have the writes of these sessions, but not their results.
       evictedSession: laterTs(this.#timestamp, mode === 'strong' ? maxVersion : NO_TS),
     }

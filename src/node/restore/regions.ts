@@ -5,8 +5,9 @@ import { EventualKeys, eventualRow } from '../../actors/flaredb/rows/eventual.ts
 import { NamespaceKeys } from '../../actors/flaredb/rows/keyspace.ts'
 import { regionOp } from '../../actors/flaredb/rows/region.ts'
 import { type Bytes, compareBytes, EMPTY, ownBytes } from '../../base/bytes.ts'
-import { describesRegion } from '../../core/durable/keys.ts'
+import { parseRow } from '../../core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID, splitKeyOf } from '../../core/durable/namespace.ts'
+import { numberRecord } from '../../core/durable/record.ts'
 import { timestampOfVersion } from '../../core/flaredb/eventual/hybrid-clock.ts'
 import type { NamespaceQuota } from '../../core/flaredb/placement/types.ts'
 import { newVersion, versionBytes } from '../../core/flaredb/region/rows.ts'
@@ -32,6 +33,8 @@ export class NamespaceRegions {
   readonly namespace: Namespace
   readonly quota: NamespaceQuota
   readonly regions: RegionContents[] = []
+  /** The highest floor of messages. Without it, an outbox in a stale range could deliver one again. */
+  messagesMs = 0
   readonly #target: Size
   readonly #keys: NamespaceKeys | EventualKeys
   #region: RegionContents
@@ -53,7 +56,10 @@ export class NamespaceRegions {
     const ops: StoreOp[] = []
     for (const row of rows) {
       // A host without a header rebuilds its region's indexes.
-      if (isActors && describesRegion(row.key)) continue
+      const own = isActors ? parseRow(row.key) : undefined
+      if (own?.type === 'floor')
+        this.messagesMs = Math.max(this.messagesMs, numberRecord.decode(row.value))
+      if (own !== undefined && 'start' in own) continue
       const { rows, bytes } = this.#region
       if (rows >= this.#target.rows || bytes >= this.#target.bytes) {
         const from = isActors ? splitKeyOf(row.key) : row.key

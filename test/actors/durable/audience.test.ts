@@ -415,6 +415,9 @@ test('connections end while the quota is full, and their handlers run later', as
 
 test('a connection costs one commit to begin and one to end, and none in between', async (t) => {
   const { advance, attach } = await createWorld()
+  await attach('bob', 'connect')
+  // The first pass of the collection.
+  await advance(6000)
   const writes = t.mock.method(RegionClient.prototype, 'write')
   const { attachment } = await attach('ada', 'connect')
   attachment.broadcast('cursor', '{"at":1}')

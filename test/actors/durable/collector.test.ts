@@ -8,6 +8,7 @@ import { defineDurableActor, handler, query, z } from '../../../src/actors/index
 import { keyText } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { describesRegion } from '../../../src/core/durable/keys.ts'
+import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { DurableWorld, type DurableWorldOptions, unwrap } from '../../support/durable-world.ts'
@@ -24,7 +25,12 @@ const sender = defineDurableActor({
   kind: 'sender',
   state: z.object({}),
   history: { keepMs: 30_000 },
+  events: { left: z.void() },
   handlers: {
+    leave: handler(z.void(), (_, __, context) => {
+      context.emit('left', undefined)
+      context.deleteSelf()
+    }),
     once: handler(z.void(), (_, __, context) => {
       context.send(tally, 'all').add()
       context.deleteSelf()
@@ -84,6 +90,31 @@ test('an actor that has only thrown keeps its record for as long as its history'
   assert.deepEqual(await rows(), [])
 })
 
+test('a record stays for as long as its events, which a new actor must not show', async () => {
+  const { world, rows, advance } = setUp({ durable: { ...LIMITS, retentionMs: 20_000 } })
+  await world.call('sender/a', 'leave')
+  await advance(15_000)
+  assert.ok((await rows()).includes('sender/a'))
+  await advance(15_000)
+  assert.deepEqual(await rows(), [])
+})
+
+test('a recent session of a deleted actor does not expire the sessions of others', async () => {
+  const { world, advance } = setUp({ durable: {} })
+  const sendKeyed = async () => {
+    const call = await world.newCall('sender/a', 'once')
+    const order = { session: call.id.session, sequence: call.id.sequence, earlier: [] }
+    unwrap(await world.send({ ...call, idempotencyKey: 'k', order }))
+  }
+  await sendKeyed()
+  await advance(DURABLE_LIMITS.resultsMs - 3000)
+  const other = await world.newCall('tally/new', 'add')
+  await advance(1000)
+  await sendKeyed()
+  await advance(5000)
+  unwrap(await world.send(other))
+})
+
 test('regions that have emptied merge', async () => {
   const merge = { ...FLARE_OPTIONS.placement.merge, keys: 200, cooldownMs: 1000 }
   const placement = { ...FLARE_OPTIONS.placement, keepVersionsMs: 1000, merge }
@@ -115,7 +146,10 @@ test('a message that is not taken holds cursors back, and is named after a day',
   world.cluster.skews.set(node, 25 * 3_600_000)
   await world.restartAll()
   await advance(4000)
-  assert.match(stalled().reason, /^region \d+: tally\/all has not taken a message from sender\/a$/)
+  assert.match(
+    stalled().reason,
+    /^region \d+: "tally\/all" has not taken a message from "sender\/a"$/,
+  )
   assert.equal(Math.floor(stalled().ageSeconds / 3600), 25)
   hasReceiver = true
   await world.restartAll()

@@ -353,7 +353,9 @@ function setUpChores() {
     job.run(batch, actor)
     job.done(undefined)
     actor.rows.commit(batch.write)
-    return [...batch.finish(0, 1).values()].filter((value) => value === undefined).length
+    return [...batch.finish(0, { retryMs: 1, resultsMs: 0 }).values()].filter(
+      (value) => value === undefined,
+    ).length
   }
   return { jobs, chores, cleared, step }
 }

@@ -141,7 +141,7 @@ test('only subscriptions that have begun before a deletion get the events up to 
 
 test('no number is used again after a record was collected, and nobody gets an event of that one', async () => {
   const { world, routerOf, subscribe, advance } = setUp({
-    durable: { collectMs: 1000, resultsMs: 500, idleMs: 200 },
+    durable: { collectMs: 1000, resultsMs: 500, idleMs: 200, retentionMs: 3000 },
   })
   const router = routerOf()
   for (const key of 'ab') await world.call(`room/${key}`, 'say', key === 'a' ? 3 : 1)

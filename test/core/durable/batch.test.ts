@@ -97,7 +97,8 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
   batch.write('a/last\0t', new Uint8Array(MAX_TRACED * MAX_TRACE_BYTES))
   batch.write('a/0\0o0', overflowRecord.encode(largest.outbox.slice(limits.MAX_SENDS)))
   let bytes = 0
-  for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
+  for (const [row, value] of batch.finish(NOW, { retryMs: 1000, resultsMs: 0 }))
+    bytes += row.length + (value?.length ?? 0)
   assert.ok(bytes > 3 * MAX_VALUE_BYTES && bytes <= MAX_RESERVED_WRITE_BYTES, `${bytes} bytes`)
 })
 
@@ -110,7 +111,9 @@ test('an index entry moves only to an earlier time or when it is used up, and ne
       timers: [{ name: 't', id: '', dueMs, repeat: '', attempts: 0 }],
     })
     if (wake) batch.wake(actor, 50, wake.isStalled)
-    const writes = [...batch.finish(60, 1000)].filter(([row]) => row !== 'a/k')
+    const writes = [...batch.finish(60, { retryMs: 1000, resultsMs: 0 })].filter(
+      ([row]) => row !== 'a/k',
+    )
     return writes.map(([row, value]) => [row, value !== undefined])
   }
   const moved = (dueMs: number) => [
@@ -201,7 +204,9 @@ test('a batch writes only the changes of the presence index and of the entries',
     const batch = new Batch('', { prefix: '#', storesRemovals })
     if (before === after) batch.writeAllEntries(loaded('a/k', before))
     else batch.setRecord(loaded('a/k', before), after)
-    const writes = [...batch.finish(0, 1000)].filter(([row]) => row !== 'a/k')
+    const writes = [...batch.finish(0, { retryMs: 1000, resultsMs: 0 })].filter(
+      ([row]) => row !== 'a/k',
+    )
     return writes.map(([row, value]) => [row, value?.length, batch.ttlsMs.get(row) ?? []].flat())
   }
   const [one, presence] = [withEntries(1, 'x', 'y'), presenceRow('', 'a/k')]
@@ -245,7 +250,7 @@ test('an actor is woken for its earliest work, and retries slow down as that get
     loaded(`a/${index}`, { ...NEW_RECORD, ...part, wakeMs: 1 }),
   )
   for (const actor of actors) batch.wake(actor, 1, true)
-  batch.finish(NOW, 1000)
+  batch.finish(NOW, { retryMs: 1000, resultsMs: 0 })
   assert.deepEqual(
     actors.map(({ record: { wakeMs } }) => wakeMs && wakeMs - NOW),
     cases.map(([, delayMs]) => delayMs),
@@ -258,7 +263,10 @@ test('an entry that the actor has replaced is only deleted, and one that is righ
   const batch = new Batch('')
   batch.wake(actor, 50, false)
   batch.setRecord(actor, { ...actor.record, evictMs: 70 })
-  assert.deepEqual([...batch.finish(60, 1000).keys()], [wakeRow('', 50, 'a/k'), 'a/k'])
+  assert.deepEqual(
+    [...batch.finish(60, { retryMs: 1000, resultsMs: 0 }).keys()],
+    [wakeRow('', 50, 'a/k'), 'a/k'],
+  )
 })
 
 test("an actor's data is its state, its rows and its dead letters", () => {

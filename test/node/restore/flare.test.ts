@@ -9,6 +9,7 @@ import { FLARE_OPTIONS, type FlareOptions } from '../../../src/actors/flaredb/op
 import { WINDOW_KEY, windowRecord } from '../../../src/actors/flaredb/system-records.ts'
 import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
 import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/flare-section.ts'
+import { createAsyncFlareRouter } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { composeTs, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
@@ -252,4 +253,32 @@ test('without FlareDB there are no records, and a namespace cannot be restored',
       restorer.add({ type: 'namespace', id: 1, name: 'a', mode: 'strong', modeEpoch: 1, quota }),
     /namespace a, but n1 has flare.enabled: false/,
   )
+})
+
+test('an outbox in a stale range delivers nothing again, although its cursor was collected', async () => {
+  let hasReceiver = false
+  const actors = () => (hasReceiver ? [log, relay] : [relay])
+  const world = new DurableWorld({ nodes: 1, actors, durable: { collectMs: 1000, retryMs: 200 } })
+  const rowsOf = (records: FlareRecord[]) =>
+    records.flatMap((record) => (record.type === 'rows' ? record.rows : []))
+  await world.call('relay/a', 'send', 'once')
+  const stale = rowsOf(await backUp(world)).filter(({ key }) => text(key) === 'relay/a')
+  hasReceiver = true
+  await world.restartAll()
+  await world.cluster.world.advance(15_000)
+  const flare = createAsyncFlareRouter(world.cluster.node(N1).external(1), {
+    node: N1,
+    timeoutMs: 15_000,
+  })
+  const records = await world.cluster.resolve(collect(flareRecords(flare, world.known)))
+  const rows = rowsOf(records).filter(({ key }) => text(key) !== 'relay/a')
+  assert.ok(!rows.some(({ key }) => text(key).includes('\0c')))
+  const head = records.filter(({ type }) => type !== 'rows')
+  const { world: restored } = await restore(
+    [...head, { type: 'rows', rows: [...rows, ...stale] }],
+    0,
+  )
+  await restored.call('relay/b', 'send', 'new')
+  await restored.cluster.world.advance(15_000)
+  assert.deepEqual(await restored.state('log/a'), { items: ['once', 'new'] })
 })

@@ -170,6 +170,7 @@ export class ActiveActor implements LoadedActor {
   /** Forgets its record and its state. The rows stay, or failing calls would starve a query. */
   unload(): void {
     this.#record = undefined
+    this.isCold = false
     this.state = undefined
   }
 }

@@ -8,7 +8,7 @@ import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { type Counters, emptied, isFinished } from '../../../core/durable/floors.ts'
 import { hasEntries } from '../../../core/durable/history.ts'
-import { actorOfRow, historyRow, numberOf, parseRow } from '../../../core/durable/keys.ts'
+import { actorOfRow, eventRow, historyRow, numberOf, parseRow } from '../../../core/durable/keys.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import { sentMsOf } from '../../../core/durable/outbox.ts'
 import {
@@ -38,7 +38,7 @@ const MAX_SLEEP_MS = 60_000
 /** Even with the longest keys, their deletion takes less space than a handler may. */
 const PAGE_ROWS = 224
 const PAUSE_MS = 5
-const MAX_NAMED_LENGTH = 50
+const MAX_NAMED_LENGTH = 120
 
 /** The regions of a thread collect one at a time. */
 export interface CollectorTurn {
@@ -153,7 +153,7 @@ export class Collector {
     const timeMs = sentMsOf(oldest.sequence - 1)
     if (timeMs >= this.#low.timeMs) return
     const [from, to] = [actorOfRow(actor), oldest.to].map(({ kind, key }) =>
-      abbreviate(`${kind}/${key}`, MAX_NAMED_LENGTH),
+      abbreviate(JSON.stringify(`${kind}/${key}`), MAX_NAMED_LENGTH),
     )
     this.#low = { timeMs, reason: `${to} has not taken a message from ${from}` }
   }
@@ -180,8 +180,12 @@ export class Collector {
     const { record, row, rows } = actor
     if (!equalBytes(actorRecord.encode(record), actorRecord.encode(scanned))) return
     if (this.#options.hasAudience(row)) return
-    const lastEntry = historyRow(row, (record.history?.next ?? 1) - 1)
-    if (hasEntries(record) && (rows.get(lastEntry) !== undefined || rows.hasMissed)) return
+    // A record guards its history and its events until those have expired, also in a backup.
+    const newest = [
+      ...(hasEntries(record) ? [historyRow(row, (record.history?.next ?? 1) - 1)] : []),
+      ...(record.lastEvent > 0 ? [eventRow(row, record.lastEvent)] : []),
+    ]
+    if (newest.some((each) => rows.get(each) !== undefined) || rows.hasMissed) return
     this.#options.environment.mark('durable.record-collected')
     batch.setRecord(actor, emptied(record))
     actor.state = undefined

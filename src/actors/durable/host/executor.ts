@@ -15,7 +15,7 @@ import { Heap } from '../../../base/heap.ts'
 import { VERSION_0_4 } from '../../../base/versions.ts'
 import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
-import { headerRow } from '../../../core/durable/keys.ts'
+import { floorRow, headerRow } from '../../../core/durable/keys.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -86,6 +86,8 @@ export class Executor implements Runnable {
   /** All jobs that are not done. */
   readonly #jobs = new Set<QueuedJob>()
   #headerVersion: Timestamp
+  /** What this host has written to the row of the floor. */
+  #copiedFloorMs = 0
   /** `loaded`: the jobs get a turn before the next load. */
   #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
 
@@ -259,7 +261,7 @@ export class Executor implements Runnable {
 
   #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>, alone?: Alone): void {
     const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
-    const writes = batch.finish(context.wallMs, environment.limits.retryMs)
+    const writes = batch.finish(context.wallMs, environment.limits)
     const { floors = environment.floors, ttlsMs } = batch
     const watermarks = floors === environment.floors ? undefined : floors.watermarks
     const queries = jobs.filter(({ job }) => job.isQuery)
@@ -285,6 +287,9 @@ export class Executor implements Runnable {
     }
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
+    const { messagesMs } = floors.counters
+    if (messagesMs > this.#copiedFloorMs)
+      writes.set(floorRow(region.from), numberRecord.encode(messagesMs))
     const { firstWrites } = this.#options
     for (const [row, value] of firstWrites) if (!writes.has(row)) writes.set(row, value)
     const fence = { row, version: this.#headerVersion }
@@ -303,6 +308,7 @@ export class Executor implements Runnable {
       } else {
         this.#headerVersion = result.value
         environment.floors = floors
+        this.#copiedFloorMs = messagesMs
         firstWrites.clear()
         end(undefined)
         this.#finish(queries, used, undefined)

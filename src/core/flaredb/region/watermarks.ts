@@ -1,6 +1,6 @@
 /**
  * The counters that a coprocessor keeps for a range of keys. A row would not do: it stays in one part of a split.
- * A write replaces them, both parts of a split inherit them, and a backup leaves them out.
+ * A write replaces them, and both parts of a split inherit them. They are not in a backup.
  */
 
 import { count, type Infer, list, struct, text } from '../../../base/schema.ts'

@@ -190,6 +190,7 @@ describe("A region's rows on disk", () => {
       },
       mode: { mode: 'eventual', epoch: 4, sealed: true },
       conversionTs: timestamp(77n),
+      watermarks: { low: { timeMs: 5, reason: 'a message' }, floors: [1, 2] },
       announced: [{ peer: peerId(5), store: nodeName('n2'), incarnation: 'cd', role: 'learner' }],
       mergeTarget: neighbor,
       mergedSource: neighbor,

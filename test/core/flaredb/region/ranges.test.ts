@@ -68,7 +68,14 @@ describe('GC', () => {
     assert.ok(last.op === 'written')
     const before = fixture.replica.size
     const result = fixture.result(collect(safePoint))
-    assert.deepEqual(result, { op: 'collected', rows: 10, next: undefined, dueTs: last.version })
+    const kept = fixture.replica.size
+    assert.deepEqual(result, {
+      op: 'collected',
+      rows: 10,
+      next: undefined,
+      dueTs: last.version,
+      kept,
+    })
     assert.equal(fixture.disk.versions().length, 2)
     assert.equal(fixture.replica.size.rows, before.rows - 10)
     assert.equal(fixture.replica.safePoint, safePoint)
@@ -102,7 +109,7 @@ describe('GC', () => {
     const safePoint = fixture.oracle.next()
     const result = fixture.result(collect(safePoint))
     const dueTs = composeTs(physicalMs(ts) + 60 * 60 * 1000, 0)
-    assert.deepEqual(result, { op: 'collected', rows: 3, next: undefined, dueTs })
+    assert.deepEqual(result, { op: 'collected', rows: 3, next: undefined, dueTs, kept: undefined })
     assert.deepEqual(keysOf(fixture), ['b'])
     assert.equal(fixture.disk.versions().length, 2)
     const status = fixture.result(checkTxn('a', startTs, fixture.oracle.next()))
@@ -112,6 +119,7 @@ describe('GC', () => {
       rows: 0,
       next: undefined,
       dueTs,
+      kept: fixture.replica.size,
     })
     fixture.oracle.advance(60 * 60 * 1000)
     assert.equal(fixture.result(collect(fixture.oracle.next())).op, 'collected')

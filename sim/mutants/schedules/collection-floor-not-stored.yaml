@@ -1,0 +1,17 @@
+schedule: 1
+name: collection-floor-not-stored
+seed: 2
+cluster: { user-threads: 2, flare: { split-size: 64MiB } }
+clocks:
+  n1: { skew: 1.816s, drift: 234ppm }
+  n2: { skew: -41ms, drift: -72ppm }
+  n3: { skew: 432ms, drift: -381ppm }
+workload: { clients: 3, actors: true, lifetime: true, operations: 60, duration: 22s, think-time: 900ms }
+timeline:
+  - { on: { mark: workload.started }, after: 5.361264s, region: { action: merge, tries: 3 } }
+  - { on: { mark: workload.started }, after: 6.412s, crash: { node: leader, point: durable, restart: 137.485ms } }
+  - { on: { mark: workload.started }, after: 7.13424s, crash: { node: region-leader, point: in-flight, restart: 300ms } }
+  - { on: { mark: workload.started }, after: 9.733358s, region: { action: merge, tries: 3 } }
+  - { on: { mark: workload.started }, after: 11.33865s, throw: { node: region-leader, actor: durable-host, point: durable } }
+  - { on: { mark: workload.started }, after: 11.887788s, region: { action: transfer, tries: 3 } }
+expect: { all-steps: false }

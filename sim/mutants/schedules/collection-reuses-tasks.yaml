@@ -1,0 +1,6 @@
+schedule: 1
+name: collection-reuses-tasks
+seed: 3
+cluster: { nodes: 1, flare: { split-size: 64MiB } }
+workload: { clients: 1, actors: true, lifetime: true, watchers: 0, operations: 60, duration: 23s, think-time: 900ms }
+expect: { all-steps: false }
