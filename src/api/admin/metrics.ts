@@ -279,7 +279,17 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_actor_timers_total: 'Timers of durable actors: returned, threw, postponed or dropped.',
   plasma_actor_requests_total: 'Requests between durable actors: returned, threw or postponed.',
   plasma_actor_results_total: 'Runs of result handlers: returned, threw, postponed or dropped.',
-  plasma_actor_effects_total: 'Attempts of effects: returned, threw or timeout.',
+  plasma_actor_effects_total: 'Attempts of effects: returned, threw, invalid-output or timeout.',
+  plasma_actor_large_state_runs_total:
+    'Runs of handlers with a state over 32 KiB, which belongs in a collection.',
+  plasma_actor_stopped_handlers_total:
+    'Handlers that were stopped because they ended their process.',
+  plasma_actor_stray_errors_total: 'Exceptions in promises and timers that actor code has started.',
+  plasma_actor_throws_total: "Exceptions in Plasma's own actors.",
+  plasma_shard_crashes_total: 'Crashes of shards.',
+  plasma_flare_eventual_future_rows_total:
+    'Replicated rows that were rejected for a future timestamp.',
+  plasma_flare_eventual_lag_seconds: 'Replication lag of eventual namespaces.',
   plasma_actor_dead_letters_total: 'Messages, timers and results that have become dead letters.',
   plasma_actor_reported_errors_total: 'Parked runs of workflows, and other calls of reportError.',
   plasma_actor_sockets_total: 'WebSockets opened on this node.',
@@ -329,7 +339,7 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_deployment_failed: '1 while this node cannot run the current deployment.',
   plasma_actor_kind_info: 'The kinds of actors that this node has loaded, as labels.',
   plasma_actor_calls_total:
-    'Calls of clients to actors through this node, by outcome: returned, threw or failed.',
+    'Calls of clients to actors through this node, by outcome: returned, threw, deferred or failed.',
   plasma_flare_requests_total: 'FlareDB requests by namespace, method and outcome.',
   plasma_flare_namespace_regions:
     'Regions in a namespace. Reported by the placement driver leader.',
