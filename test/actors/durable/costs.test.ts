@@ -167,7 +167,7 @@ test("a browser's call costs what a program's does, however many it has made", a
   ]
   for (const call of calls) for (let i = 0; i < 20; i++) await call()
   const take = countCosts(t)
-  const loads = t.mock.method(RegionClient.prototype, 'get')
+  const loads = t.mock.method(RegionClient.prototype, 'load')
   for (const call of calls) {
     await call()
     const costs = take()
@@ -187,7 +187,7 @@ test("a browser's ordered calls share a commit, also if they wait for rows", asy
   const browser = await browserOf(world, [subject], 'ada')
   await world.cluster.resolve(browser.call('subject', 'a', 'call'))
   const take = countCosts(t)
-  const loads = t.mock.method(RegionClient.prototype, 'get')
+  const loads = t.mock.method(RegionClient.prototype, 'load')
   const calls = Array.from({ length: 40 }, (_, i) => browser.call('subject', 'a', 'touch', `${i}`))
   await world.cluster.resolve(Promise.all(calls))
   const [commits = 0] = take()
