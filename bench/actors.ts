@@ -1,5 +1,6 @@
 /** The actors that the nodes of the benchmark load. They use only the package's exports. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import {
   collection,
@@ -60,13 +61,21 @@ export const large = defineDurableActor({
   },
 })
 
-const progress = z.object({ done: z.int(), steps: z.int(), origin: z.string() })
+const progress = z.object({
+  done: z.int(),
+  steps: z.int(),
+  origin: z.string(),
+  waitMs: z.int().optional(),
+})
 
 const step = defineEffect({
   name: 'step',
   input: progress,
   output: progress,
-  run: async (before) => ({ ...before, done: before.done + 1 }),
+  async run(before) {
+    if (before.waitMs) await sleep(before.waitMs)
+    return { ...before, done: before.done + 1 }
+  },
 })
 
 export const chain: DurableActor = defineDurableActor({

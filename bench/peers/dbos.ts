@@ -11,9 +11,11 @@ import type { Deploy } from './peer.ts'
 /** Text, because the SDK is not among this package's dependencies. */
 const SERVICE = `const [sdk, systemDatabaseUrl, host, port] = process.argv.slice(2)
 const { DBOS } = require(sdk)
-const run = DBOS.registerWorkflow(async (steps) => {
+const sleep = require('node:timers/promises').setTimeout
+const run = DBOS.registerWorkflow(async ([steps, waitMs]) => {
   let done = 0
-  while (done < steps) done = await DBOS.runStep(async () => done + 1, { name: 'step' })
+  const step = async () => (waitMs ? sleep(waitMs, done + 1) : done + 1)
+  while (done < steps) done = await DBOS.runStep(step, { name: 'step' })
   return done
 }, { name: 'run' })
 DBOS.setConfig({ name: 'bench', systemDatabaseUrl, logLevel: 'error', runAdminServer: false })
@@ -25,7 +27,7 @@ function awaitDatabase() {
   const database = new URL(systemDatabaseUrl)
   require('node:net').connect(database.port, host).on('error', () => setTimeout(awaitDatabase, 100)).on('connect', async function () {
     this.destroy()
-    await require('node:timers/promises').setTimeout(1000)
+    await sleep(1000)
     await DBOS.launch()
     require('node:http').createServer(serve).listen(Number(port), host)
   })

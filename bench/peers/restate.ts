@@ -21,12 +21,14 @@ const counter = restate.object({
     get: restate.handlers.object.shared(async (context) => (await context.get('count')) ?? 0),
   },
 })
+const sleep = require('node:timers/promises').setTimeout
 const steps = restate.service({
   name: 'steps',
   handlers: {
-    async run(context, count) {
+    async run(context, [count, waitMs]) {
       let done = 0
-      while (done < count) done = await context.run('step', async () => done + 1)
+      const step = async () => (waitMs ? sleep(waitMs, done + 1) : done + 1)
+      while (done < count) done = await context.run('step', step)
       return done
     },
   },

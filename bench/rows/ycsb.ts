@@ -60,6 +60,25 @@ export const FLAREDB_STORE: Store = {
   },
 }
 
+/** Chooses a connection for a worker's request. */
+type Route = (worker: number, key: Buffer) => LightClient
+
+/** Sends to the leader of the key's region, as the shipped client does. etcd's clients have no such choice to make. */
+export function routerOf(cluster: Cluster, clients: readonly LightClient[]): () => Promise<Route> {
+  if (!cluster.isPlasma) return async () => (worker) => cycle(clients, worker)
+  const { admin } = cluster.flareClient()
+  const names = cluster.nodes.map(({ name }) => name as string)
+  return async () => {
+    const regions: { readonly startKey: Uint8Array; readonly leader: string }[] = []
+    for await (const region of admin.regions(TABLE)) regions.push(region)
+    regions.sort((a, b) => Buffer.compare(a.startKey, b.startKey))
+    return (worker, key) => {
+      const leader = regions.findLast(({ startKey }) => key.compare(startKey) >= 0)?.leader ?? ''
+      return cycle(clients, worker * names.length + Math.max(0, names.indexOf(leader)))
+    }
+  }
+}
+
 /** Returns a sampler of the numbers below `count`, of which 0 is the most frequent. */
 export function zipfian(count: number): (uniform: number) => number {
   let total = 0
@@ -93,27 +112,40 @@ function ycsbRow(letter: string, description: string, writeShare: number, scans 
       const keys = Array.from({ length: count }, (_, i) => keyAt(TABLE, i))
       const sorted = [...keys.toSorted(Buffer.compare), Buffer.from(`${TABLE}0`)]
       const positions = new Map(sorted.map((key, position) => [key, position]))
-      const clients = cluster.lightClients(CONNECTIONS)
+      const findRoutes = routerOf(cluster, cluster.lightClients(CONNECTIONS))
       const sample = zipfian(count)
       let inserted = 0
 
-      const operate = async (worker: number): Promise<void> => {
-        const client = cycle(clients, worker)
+      const operate = async (route: Route, worker: number): Promise<void> => {
         const key = cycle(keys, sample(Math.random()))
         if (Math.random() < writeShare) {
           const target = scans ? keyAt(TABLE, count + inserted++) : key
-          await store.put(client, target, randomValue(RECORD_BYTES))
+          await store.put(route(worker, target), target, randomValue(RECORD_BYTES))
         } else if (scans) {
           // The range has a near end, because etcd counts all its keys whatever the limit.
           const position = positions.get(key) as number
           const limit = Math.min(1 + randomBelow(MAX_SCAN_RECORDS), count - position)
-          const records = await store.scan(client, key, cycle(sorted, position + limit), limit)
+          const records = await store.scan(
+            route(worker, key),
+            key,
+            cycle(sorted, position + limit),
+            limit,
+          )
           expectCount('records', records, limit)
         } else {
-          expectCount('bytes', (await store.get(client, key))?.length ?? 0, RECORD_BYTES)
+          expectCount(
+            'bytes',
+            (await store.get(route(worker, key), key))?.length ?? 0,
+            RECORD_BYTES,
+          )
         }
       }
-      return { run: (seconds) => closedLoop(WORKERS, { seconds }, operate) }
+      return {
+        async run(seconds) {
+          const route = await findRoutes()
+          return closedLoop(WORKERS, { seconds }, (worker) => operate(route, worker))
+        },
+      }
     },
   }
 }

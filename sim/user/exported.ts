@@ -92,6 +92,7 @@ function actorsOf(rows: readonly ExportedRow[]): Map<KeyText, ExportedActor> {
 function newActor(row: KeyText, value: Bytes): ExportedActor {
   // The wake-up index is not exported.
   const record = { ...actorRecord.decode(value), wakeMs: undefined }
-  const lists = { messages: [...record.outbox], tasks: [], connections: [], waits: [] }
+  const tasks = record.inlineTask ? [record.inlineTask] : []
+  const lists = { messages: [...record.outbox], tasks, connections: [], waits: [] }
   return { id: actorOfRow(row), record, rows: new Map(), ...lists }
 }

@@ -4,13 +4,13 @@
  */
 
 import type { Intercept, OnAuthorizeThrew } from '../../src/actors/durable/code/invoke.ts'
+import { changedTasks } from '../../src/actors/durable/code/run-entry.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import type { ActiveActor } from '../../src/actors/durable/host/active-actor.ts'
 import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
 import { CONNECT, DISCONNECT } from '../../src/core/durable/connections.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'
-import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
+import { actorOfRow } from '../../src/core/durable/keys.ts'
 import type { CallRequest } from '../../src/core/durable/operations.ts'
 import type { Rejected } from '../../src/core/durable/outcomes.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
@@ -98,14 +98,6 @@ function keyOf(invocation: Invocation): string {
   return messageKey(caller.actor, { to: invocation, handler, input })
 }
 
-/** The IDs of the tasks that the running handler has created. */
-function* newTasks(actor: ActiveActor): Generator<number> {
-  const prefix = taskRow(actor.row, 0).replace(/0+$/, '')
-  for (const [row, old, value] of actor.rows.changes()) {
-    if (!old && value && row.startsWith(prefix)) yield Number.parseInt(row.slice(prefix.length), 16)
-  }
-}
-
 export class Runs {
   /** Whether the handler that runs has no caller to get its exception. */
   mayBeDeadLetter = false
@@ -122,7 +114,7 @@ export class Runs {
   }
 
   readonly intercept: Intercept = (run, invoke) => {
-    const { invocation, actor, record } = run
+    const { invocation, record } = run
     const { journal, postpone, definitionOf, isUpgrading, watch } = this.#options
     const origin = this.#originOf(keyOf(invocation))
     const postponed = postpone(invocation, origin)
@@ -148,8 +140,9 @@ export class Runs {
           keys.push([timerKey(invocation, timer.name, timer.id), timer.name])
       }
       for (const send of result.sends) keys.push([sendKey(invocation, send), send.handler])
-      for (const task of result.record.lastSequence > record.lastSequence ? newTasks(actor) : [])
-        keys.push([taskKey(invocation, task), 'task'])
+      const hasStarted = result.record.lastSequence > record.lastSequence
+      for (const { id } of hasStarted ? changedTasks(run, result.record) : [])
+        if (id > record.lastSequence) keys.push([taskKey(invocation, id), 'task'])
     }
     const mistakes = isWorkflow(definition) ? mistakesOf(run, result) : []
     const onAdd = watch?.(run, result)

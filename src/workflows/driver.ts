@@ -219,7 +219,7 @@ class Driver {
       const note = unpark(state, context)
       if (!isCheckpoint) this.#record(note)
     }
-    storeWaits(state, execution.steps, context.nowMs)
+    storeWaits(state, execution.steps, context)
     this.#scheduleNext(outcome === 'stalled' ? outcome : progress)
     if (typeof outcome === 'object') this.#finish(outcome)
   }

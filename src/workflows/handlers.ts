@@ -120,6 +120,10 @@ export function timersOf(workflow: Settings) {
   return {
     wake: proceed,
     proceed,
+    index(state: RunState, _: string, context: RunContext): void {
+      state.indexedSteps = undefined
+      advance(workflow, state, context)
+    },
     'retry-parked'(state: RunState, _: string, context: RunContext): void {
       if (state.status !== 'parked') return
       scheduleRetry(state, context)

@@ -3,7 +3,7 @@
 import { checkIndexValue, type Indexed, parseJson, stringifyJson } from 'plasma-cluster/actors'
 import { type Input, inputOf } from './journal.ts'
 import type { Settings } from './settings.ts'
-import { stepsOf } from './shown-waits.ts'
+import { indexedStepsOf } from './shown-waits.ts'
 import { isLive, type RunRows, type RunState } from './state.ts'
 import { stepNamesOf } from './step-names.ts'
 import type { RunIndex } from './types.ts'
@@ -19,7 +19,7 @@ const RUN_INDEXES: Record<RunIndex, Index> = {
     state.status === 'none'
       ? null
       : [state.status, state.endedMs ?? state.parkedMs ?? state.startedMs ?? 0],
-  step: (state) => (isLive(state) ? new Set(stepsOf(state)) : null),
+  step: (state) => (isLive(state) ? new Set(indexedStepsOf(state)) : null),
   started: (state) => state.startedMs,
   duration: ({ startedMs = 0, endedMs }) => endedMs && endedMs - startedMs,
   retries: (state) => state.retries,

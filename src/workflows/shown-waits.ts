@@ -1,13 +1,39 @@
 /** What the state says of the steps in progress, for the status and the index `step`. Every step writes it, so it is terse. */
 
-import type { RunState } from './state.ts'
+import type { RunContext, RunState } from './state.ts'
 import type { RunWait } from './status.ts'
 import { MAX_NAMES, stepNamesOf } from './step-names.ts'
 import type { StepTable } from './step-table.ts'
 
-const SHOWN_STEPS = 10
+type Named = [name: string, sinceMs: number]
 
-export function storeWaits(state: RunState, steps: StepTable, nowMs: number): void {
+const SHOWN_STEPS = 10
+/** Most steps end sooner, and then cost no entry in the index. */
+const INDEX_DELAY_MS = 1000
+const LASTING_TYPES = ['sleep', 'signal']
+
+export function storeWaits(state: RunState, steps: StepTable, context: RunContext): void {
+  const indexed = indexedStepsOf(state)
+  showSteps(state, steps, context.nowMs)
+  const mayEndSoon =
+    state.status === 'running' && state.awaited?.some(([type]) => !LASTING_TYPES.includes(type))
+  const delayed = mayEndSoon ? delayedSteps(state, indexed) : undefined
+  if (delayed && !state.indexedSteps) context.setTimer('index', INDEX_DELAY_MS)
+  if (!delayed && state.indexedSteps) context.cancelTimer('index')
+  state.indexedSteps = delayed
+}
+
+/** Steps that have ended leave the index at once. Undefined if no new one waits to enter it. */
+function delayedSteps(state: RunState, indexed: Named[]): Named[] | undefined {
+  if (indexed.length === 0) return []
+  const present = new Map(stepsOf(state))
+  const kept = indexed.filter(([name]) => present.has(name))
+  const isWhole =
+    kept.length === present.size && kept.every(([name, ms]) => present.get(name) === ms)
+  return isWhole ? undefined : kept
+}
+
+function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
   const all = steps.waitingFor(SHOWN_STEPS + 1)
   const shown = all.slice(0, SHOWN_STEPS)
   state.waitingFor = shown.map(({ id }) => id)
@@ -25,7 +51,12 @@ export function storeWaits(state: RunState, steps: StepTable, nowMs: number): vo
 /** For a run whose code cannot go on. A search still finds it in its steps. */
 export function hideWaits(state: RunState): void {
   state.steps = stepsOf(state)
-  Object.assign(state, { waitingFor: [], sinceMs: undefined, awaited: undefined })
+  Object.assign(state, {
+    waitingFor: [],
+    sinceMs: undefined,
+    awaited: undefined,
+    indexedSteps: undefined,
+  })
 }
 
 export function waitsOf({ waitingFor, sinceMs, awaited, heldBy }: RunState): RunWait[] {
@@ -37,8 +68,11 @@ export function waitsOf({ waitingFor, sinceMs, awaited, heldBy }: RunState): Run
   })
 }
 
+export const indexedStepsOf = (state: RunState): Named[] =>
+  state.indexedSteps?.map(([name, ms]) => [name, ms]) ?? stepsOf(state)
+
 /** Each name once, with its earliest time. */
-export function stepsOf({ steps, waitingFor, sinceMs }: RunState): [string, number][] {
+function stepsOf({ steps, waitingFor, sinceMs }: RunState): Named[] {
   if (steps !== undefined) return steps.map(([name, ms]) => [name, ms])
   const names = new Map<string, number>()
   for (const [i, id] of waitingFor.entries()) {

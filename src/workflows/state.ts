@@ -37,6 +37,8 @@ export const runState = z.object({
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
   /** The values of the index `step`, if those are not all the steps in progress. */
   steps: z.custom<[name: string, sinceMs: number][]>().optional(),
+  /** The values that it has instead, until the timer `index` brings it up to date. */
+  indexedSteps: z.custom<[name: string, sinceMs: number][]>().optional(),
   /** The attempts of its effects that were repeated. */
   retries: z.int().optional(),
   /** The longest of its effects, if that took a second or more. */
@@ -117,7 +119,7 @@ export const collections = {
 export const events = { ended: z.custom<RunEnd>() }
 
 /** `wake` ends a sleep, and `proceed` continues work that was too much for one handler. */
-type Timer = 'wake' | 'retry-parked' | 'proceed' | 'answer' | 'expire'
+type Timer = 'wake' | 'retry-parked' | 'proceed' | 'index' | 'answer' | 'expire'
 
 export type RunContext = DurableContext<Timer, typeof collections, typeof events>
 export type RunRows = Pick<QueryContext<typeof collections>, 'collections'>

@@ -1,7 +1,7 @@
 /**
  * Runs several nodes on one thread, for tests. All shards take their turns from one FIFO queue,
- * time advances only on request, and messages arrive without delay. For delays and disk faults, use
- * the simulator.
+ * time advances only on request, and messages have no delay or a fixed one. For others, and for disk
+ * faults, use the simulator.
  */
 
 import { assert } from '../../src/base/assert.ts'
@@ -199,10 +199,13 @@ export class InlineNode {
       stopwatchUs: () => world.clock.monotonicMs() * 1000,
       wake,
       wakeAt,
-      post: (shard, tuples) => world.defer(() => this.deliver(shard, tuples)),
+      post: (shard, tuples) => {
+        world.onPost?.(number, shard, tuples)
+        world.defer(() => this.deliver(shard, tuples))
+      },
       transmit: (batches) => {
         for (const { to, shard, envelopes } of batches) {
-          world.defer(() => world.reachableNode(name, to)?.deliver(shard, envelopes, name))
+          world.transmit(() => world.reachableNode(name, to)?.deliver(shard, envelopes, name))
         }
       },
       shardsOf: (node) => world.reachableNode(name, node),
@@ -268,6 +271,11 @@ const MAX_STEPS = 1_000_000
 
 export class InlineWorld {
   readonly clock: ManualClock
+  /** Of a message between nodes. */
+  delayMs = 0
+  /** Sees what a shard sends to another of its node. */
+  onPost: ((from: number, to: number, tuples: readonly unknown[]) => void) | undefined
+  readonly #inTransit: { readonly atMs: number; deliver(): void }[] = []
   readonly #runMode: RunMode
   readonly #nodes = new Map<NodeName, InlineNode>()
   readonly #blockedLinks = new Set<string>()
@@ -321,6 +329,11 @@ export class InlineWorld {
     })
   }
 
+  transmit(deliver: () => void): void {
+    if (this.delayMs === 0) this.defer(deliver)
+    else this.#inTransit.push({ atMs: this.clock.monotonicMs() + this.delayMs, deliver })
+  }
+
   /** Runs one task. Returns false if none was queued. */
   step(): boolean {
     const task = this.#tasks.shift()
@@ -350,9 +363,11 @@ export class InlineWorld {
     const end = this.clock.monotonicMs() + ms
     for (;;) {
       await this.settled()
-      const next = Math.min(end, ...[...this.#nodes.values()].flatMap((node) => node.wakeTimes()))
+      const wakeTimes = [...this.#nodes.values()].flatMap((node) => node.wakeTimes())
+      const next = Math.min(end, this.#inTransit[0]?.atMs ?? end, ...wakeTimes)
       this.clock.advanceTo(Math.max(next, this.clock.monotonicMs()))
       for (const node of this.#nodes.values()) node.wakeDue()
+      while ((this.#inTransit[0]?.atMs ?? Infinity) <= next) this.#inTransit.shift()?.deliver()
       if (this.clock.monotonicMs() >= end) break
     }
     await this.settled()

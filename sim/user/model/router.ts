@@ -11,7 +11,7 @@ import type { ListRequest } from '../../../src/api/durable/list.ts'
 import { checkList, rangeOfList } from '../../../src/api/durable/list.ts'
 import type { Done } from '../../../src/api/durable/outcome.ts'
 import { problem } from '../../../src/api/durable/outcome.ts'
-import { selectRows } from '../../../src/api/durable/pages.ts'
+import { selectRows, shownPage } from '../../../src/api/durable/pages.ts'
 import type { ClientCall } from '../../../src/api/durable/requests.ts'
 import {
   accessOf,
@@ -126,12 +126,12 @@ export class ModelRouter implements ActorRouter {
       const value = snapshotOf(record, rows?.collection === HISTORY)
       if (selection?.ok === false) return selection
       if (!value || !selection) return { ok: true, value }
-      const { from, to, limit, show } = selection.value
-      const found: object[] = []
+      const { from, to, limit } = selection.value
+      const found: { key: Bytes; value: Bytes }[] = []
       actor.scan({ from, to, limit: limit + 1, reverse: false }, (key, stored) =>
-        found.push(show({ key: keyBytes(key), value: stored })),
+        found.push({ key: keyBytes(key), value: stored }),
       )
-      const page = JSON.stringify({ rows: found.slice(0, limit), more: found.length > limit })
+      const page = shownPage(selection.value, found, false)
       return { ok: true, value: { ...value, page } }
     }
     done(this.#read(id, read))

@@ -12,6 +12,7 @@ import {
   numberOf,
   taskRow,
 } from '../../core/durable/keys.ts'
+import type { Task } from '../../core/durable/record.ts'
 import {
   type ActorRecord,
   historyRecord,
@@ -29,11 +30,24 @@ import { problem } from './outcome.ts'
 const DEFAULT_ROWS = 100
 const MAX_ROWS = 1000
 
+interface StoredRow {
+  readonly key: Bytes
+  readonly value: Bytes
+}
+
+interface ShownRow {
+  readonly key: RowKey
+  readonly value: unknown
+  readonly version: number
+}
+
 interface Selection {
   readonly from: KeyText
   readonly to: KeyText
   readonly limit: number
-  show(row: { readonly key: Bytes; readonly value: Bytes }): object
+  show(row: StoredRow): ShownRow
+  /** A task in this range that has no row. */
+  readonly inline?: ShownRow | undefined
 }
 
 /** `declared` is undefined if this node lacks the kind. */
@@ -50,7 +64,10 @@ export function selectRows(
       const rowOf = collection === TASKS ? taskRow : deadLetterRow
       const first = Math.max(idOf(last), record.formerLife?.lastSequence ?? 0) + 1
       const range = { from: rowOf(actor, first), to: rowOf(actor, 2 ** 53) }
-      return { ok: true, value: { ...range, limit, show: ({ value }) => showTask(value) } }
+      const task = collection === TASKS ? record.inlineTask : undefined
+      const inline = task && task.id >= first ? showTask(task) : undefined
+      const show: Selection['show'] = ({ value }) => showTask(taskRecord.decode(value))
+      return { ok: true, value: { ...range, limit, show, inline } }
     }
     if (collection === HISTORY) {
       const { first = 0, next = 0 } = record.history ?? {}
@@ -81,19 +98,35 @@ export function selectRows(
 /** Passes on the page as JSON. Only the last one can be empty. */
 export function readPage(
   reader: Reader,
-  { from, to, limit, show }: Selection,
+  selection: Selection,
   fail: OnFailure,
   done: (page: string) => void,
 ): void {
+  const { from, to, limit } = selection
   const scan = (start: Bytes): void =>
     reader.scan(
       { from: start, to: keyBytes(to), limit, reverse: false, keysOnly: false, readTs: undefined },
       andThen(fail, ({ rows, next }) => {
         if (rows.count === 0 && next !== undefined) scan(next)
-        else done(JSON.stringify({ rows: unpackRows(rows).map(show), more: next !== undefined }))
+        else done(shownPage(selection, unpackRows(rows), next !== undefined))
       }),
     )
   scan(keyBytes(from))
+}
+
+export function shownPage(
+  { show, limit, inline }: Selection,
+  stored: readonly StoredRow[],
+  more: boolean,
+): string {
+  const rows = stored.map(show)
+  if (inline !== undefined) {
+    const at = rows.findIndex(({ key }) => key >= inline.key)
+    // It may have moved to a row since the record was read.
+    if (at >= 0 && rows[at]?.key !== inline.key) rows.splice(at, 0, inline)
+    else if (at < 0 && !more) rows.push(inline)
+  }
+  return JSON.stringify({ rows: rows.slice(0, limit), more: more || rows.length > limit })
 }
 
 function idOf(key: RowKey = 0): number {
@@ -107,8 +140,7 @@ const showEntry: Selection['show'] = (row) => {
   return { key: numberOf(keyText(row.key)), value, version: 0 }
 }
 
-function showTask(stored: Bytes): object {
-  const { input, data, trace: _, ...task } = taskRecord.decode(stored)
+function showTask({ input, data, trace: _, ...task }: Task): ShownRow {
   const parse = (json: string): unknown => (json === '' ? undefined : JSON.parse(json))
   const value = { ...task, input: task.type === 'timer' ? input : parse(input), data: parse(data) }
   return { key: task.id, value, version: 0 }

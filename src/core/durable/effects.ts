@@ -73,7 +73,7 @@ export function startEffects(
   const { rows, nowMs } = environment
   let record = before
   for (const id of ids) {
-    const task = readTask(rows, id)
+    const task = readTask(record, rows, id)
     // The handler has also cancelled it.
     if (task?.type !== 'effect') continue
     const isFirst = (findQueue(record, task.handler)?.firstMs ?? Infinity) > nowMs

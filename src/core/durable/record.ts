@@ -133,6 +133,32 @@ const session = struct({
 /** A session that has left its actor's record, and the round in which it did. */
 export const sessionRecord = recordCodec(struct({ session, round: count }))
 
+/** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
+export interface Task extends Infer<typeof task> {}
+const task = traced({
+  id: count,
+  /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
+  type: oneOf('effect', 'request', 'result', 'message', 'timer'),
+  /** The handler that will run. That of an effect also names the effect. */
+  handler: nameSchema,
+  /** Of the effect, or else of the handler. */
+  input: resultSchema,
+  /** What the result handler gets besides the outcome. */
+  data: text(MAX_DATA_BYTES),
+  /** The sender of a message, or the receiver of a request. */
+  peer: optional(actorIdSchema),
+  /** The attempts of the effect that were started, or the runs of the handler that threw. */
+  attempts: count,
+  /** Why the last attempt failed. */
+  error: errorSchema,
+  createdMs: count,
+  /** The next attempt, or the timeout. */
+  dueMs: optional(count),
+  /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
+  failed: added(struct({ count, last: count })),
+})
+export const taskRecord = recordCodec(task)
+
 export interface ActorRecord extends Infer<typeof actorRecord> {}
 export const actorRecord = recordCodec(
   struct({
@@ -217,6 +243,8 @@ export const actorRecord = recordCodec(
     indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
     /** An earlier record of this key, which was collected, may have had the events up to this one. See `floors.ts`. */
     eventFloor: added(count),
+    /** A small effect that is alone in its queue. It has no row, and no entry there. */
+    inlineTask: added(task),
   }),
 )
 
@@ -250,6 +278,7 @@ export const NEW_RECORD: ActorRecord = {
   history: undefined,
   indexed: undefined,
   eventFloor: undefined,
+  inlineTask: undefined,
 }
 
 /** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endLife`. */
@@ -257,7 +286,8 @@ type NotReset =
   | ('sessions' | 'sessionRows' | 'evicted' | 'evictMs' | 'wakeMs' | 'iamVersion')
   | ('outbox' | 'lastSequence' | 'overflowFrom' | 'overflowTo' | 'overflowBytes')
   | ('collections' | 'lastCollectionId' | 'sweepFrom' | 'history')
-  | ('queues' | 'tasks' | 'deadLetters' | 'taskBytes' | 'lastEvent' | 'eventFloor' | 'formerLife')
+  | ('queues' | 'tasks' | 'inlineTask' | 'deadLetters' | 'taskBytes')
+  | ('lastEvent' | 'eventFloor' | 'formerLife')
 
 /** What a deletion resets. Each field of the record is either here or in `NotReset`. */
 export const DELETED: Omit<ActorRecord, NotReset> = {
@@ -267,33 +297,6 @@ export const DELETED: Omit<ActorRecord, NotReset> = {
   failures: [],
   indexed: undefined,
 }
-
-/** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
-export interface Task extends Infer<typeof taskRecord> {}
-export const taskRecord = recordCodec(
-  traced({
-    id: count,
-    /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
-    type: oneOf('effect', 'request', 'result', 'message', 'timer'),
-    /** The handler that will run. That of an effect also names the effect. */
-    handler: nameSchema,
-    /** Of the effect, or else of the handler. */
-    input: resultSchema,
-    /** What the result handler gets besides the outcome. */
-    data: text(MAX_DATA_BYTES),
-    /** The sender of a message, or the receiver of a request. */
-    peer: optional(actorIdSchema),
-    /** The attempts of the effect that were started, or the runs of the handler that threw. */
-    attempts: count,
-    /** Why the last attempt failed. */
-    error: errorSchema,
-    createdMs: count,
-    /** The next attempt, or the timeout. */
-    dueMs: optional(count),
-    /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
-    failed: added(struct({ count, last: count })),
-  }),
-)
 
 export const eventRecord = recordCodec(struct({ name: nameSchema, data: text(MAX_EVENT_BYTES) }))
 
@@ -336,6 +339,9 @@ export const messageRecord = recordCodec(struct({ input: resultSchema }))
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */
 export const numberRecord: RecordCodec<number> = recordCodec(count)
 
+/** Of the texts in an inline task, which every commit of its actor writes again. */
+export const INLINE_TASK_LENGTH = 512
+
 export const sumBytes = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0)
 
@@ -343,7 +349,7 @@ export const sumBytes = (items: readonly { readonly bytes: number }[]): number =
 export function recordBytes(record: ActorRecord): number {
   const { timers, outbox, failures, sessions, collections, queues, sweepFrom = '' } = record
   let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
-  bytes += 2 * sweepFrom.length
+  bytes += 2 * sweepFrom.length + (record.inlineTask ? 512 + 3 * INLINE_TASK_LENGTH : 0)
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
   for (const entry of record.indexed?.entries ?? []) bytes += 32 + 2 * entry.length
   for (const { id, repeat, trace = '' } of timers)

@@ -115,7 +115,9 @@ export class RowCache {
   commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
     for (const [key, old] of this.#undo) {
       if (!this.#batchUndo.has(key)) this.#batchUndo.set(key, old)
-      write(key, this.#entries.get(key) ?? undefined)
+      const value = this.#entries.get(key) ?? undefined
+      const wasAbsent = old === null || (old === undefined && this.#completeAt(key) !== undefined)
+      if (value !== undefined || !wasAbsent) write(key, value)
     }
     this.#undo.clear()
   }

@@ -111,7 +111,7 @@ export function applyOutcome(
   outcome: string,
   environment: Environment,
 ): ActorRecord | undefined {
-  const task = readTask(environment.rows, id)
+  const task = readTask(record, environment.rows, id)
   if (environment.rows.hasMissed) return undefined
   if (awaitsOutcome(task)) return runTask(record, actor, task, outcome, environment)
   environment.mark('durable.late-outcome')
@@ -126,7 +126,7 @@ export function applyReport(
 ): { readonly record: ActorRecord; readonly isWanted: boolean } | undefined {
   const { rows, nowMs } = environment
   const { actor, task: id, attempt, afterMs, text } = report
-  const task = readTask(rows, id)
+  const task = readTask(stored, rows, id)
   const isWanted = awaitsOutcome(task)
   const before = isWanted ? withAttempt(stored, task, report, environment) : stored
   if (afterMs === undefined || rows.hasMissed) {
@@ -183,7 +183,8 @@ export function applyQueue(
   const postpone = (record: ActorRecord, sinceMs: number) =>
     setQueue(record, name, { wakeMs: waitUntilMs(sinceMs, environment) })
   // What is missed here is loaded together.
-  for (const { id, dueMs } of first(before, QUEUE_STEPS + 1)) if (dueMs <= nowMs) readTask(rows, id)
+  for (const { id, dueMs } of first(before, QUEUE_STEPS + 1))
+    if (dueMs <= nowMs) readTask(before, rows, id)
   let record = before
   for (let steps = 0; ; steps++) {
     const [entry] = first(record, 1)
@@ -193,7 +194,7 @@ export function applyQueue(
     record = setQueue(record, name, { firstMs: dueMs, firstId: id, wakeMs: dueMs })
     if (dueMs > nowMs || steps === QUEUE_STEPS || (steps > 0 && !environment.hasBudget))
       return record
-    const task = readTask(rows, id)
+    const task = readTask(record, rows, id)
     if (rows.hasMissed) return record
     const next = task ? applyDue(record, actor, task, environment) : 'postponed'
     if (next === undefined) return record

@@ -2,12 +2,15 @@
  * An actor's tasks: its effects and requests that have no result yet, and the handlers that wait for a retry. Each
  * is a row, so their number has no limit. One that is due at some time also has an entry in a queue, sorted by that
  * time. The effects of each result handler have their own queue, so that one API's backlog delays nothing else.
+ *
+ * Most actors run one small effect at a time, so the record has space for one, which saves four rows in each step.
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { EMPTY } from '../../base/bytes.ts'
 import { backlogRow, deadLetterRow, queueRow, taskRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
-import { type ActorRecord, isFormer, type Task, taskRecord } from './record.ts'
+import { type ActorRecord, INLINE_TASK_LENGTH, isFormer, type Task, taskRecord } from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
@@ -39,19 +42,31 @@ const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handle
 const bytesOf = ({ input, data, trace = '' }: Task): number =>
   TASK_BYTES + input.length + data.length + trace.length
 
-export function readTask(rows: TaskRows, id: number): Task | undefined {
+export function readTask(record: ActorRecord, rows: TaskRows, id: number): Task | undefined {
+  if (record.inlineTask?.id === id) return record.inlineTask
   const value = rows.get(taskRow(rows.actor, id))
   return value && taskRecord.decode(value)
 }
 
-export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+/** `mayInline` needs cluster version 23. */
+export function addTask(
+  record: ActorRecord,
+  rows: TaskRows,
+  task: Task,
+  mayInline = false,
+): ActorRecord {
   const { id, dueMs } = task
-  rows.set(taskRow(rows.actor, id), taskRecord.encode(task))
-  let { queues } = record
+  const name = queueOf(task)
+  const old = dueMs === undefined ? undefined : findQueue(record, name)
+  let { queues, inlineTask } = record
+  if (mayInline && inlineTask === undefined && old === undefined && fitsInline(task))
+    inlineTask = task
+  else writeRows(rows, task, true)
+  if (old !== undefined && inlineTask?.id === old.firstId) {
+    writeRows(rows, inlineTask, true)
+    inlineTask = undefined
+  }
   if (dueMs !== undefined) {
-    const name = queueOf(task)
-    rows.set(queueRow(rows.actor, name, dueMs, id), new Uint8Array(0))
-    const old = findQueue(record, name)
     const first = old && old.firstMs <= dueMs ? old : { firstMs: dueMs, firstId: id }
     const isBehindBlocked = first === old && old.wakeMs === BLOCKED
     const wakeMs = isBehindBlocked ? BLOCKED : Math.min(old?.wakeMs ?? dueMs, dueMs)
@@ -59,22 +74,33 @@ export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorR
     queues = [...queues.filter((each) => each !== old), queue]
   }
   const lastSequence = Math.max(record.lastSequence, id)
-  return { ...record, ...countTask(record, task, 1), queues, lastSequence }
+  return { ...record, ...countTask(record, task, 1), queues, inlineTask, lastSequence }
+}
+
+const fitsInline = ({ type, input, data, error, trace = '' }: Task): boolean =>
+  type === 'effect' &&
+  input.length + data.length + error.length + trace.length <= INLINE_TASK_LENGTH
+
+function writeRows(rows: TaskRows, task: Task, isPresent: boolean): void {
+  const { id, dueMs } = task
+  rows.set(taskRow(rows.actor, id), isPresent ? taskRecord.encode(task) : undefined)
+  if (dueMs !== undefined)
+    rows.set(queueRow(rows.actor, queueOf(task), dueMs, id), isPresent ? EMPTY : undefined)
 }
 
 export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
   const { id, dueMs } = task
-  rows.set(taskRow(rows.actor, id), undefined)
-  let { queues } = record
+  let { queues, inlineTask } = record
+  if (inlineTask?.id === id) inlineTask = undefined
+  else writeRows(rows, task, false)
   if (dueMs !== undefined) {
     const name = queueOf(task)
-    rows.set(queueRow(rows.actor, name, dueMs, id), undefined)
     queues = queues
       .map((each) => (each.name === name ? { ...each, count: each.count - 1 } : each))
       .map((each) => (each.firstId === id ? { ...each, firstId: 0 } : each))
       .filter(({ count }) => count > 0)
   }
-  return { ...record, ...countTask(record, task, -1), queues }
+  return { ...record, ...countTask(record, task, -1), queues, inlineTask }
 }
 
 /** The tasks of a former life are not counted. */
@@ -84,7 +110,7 @@ function countTask(record: ActorRecord, task: Task, sign: 1 | -1) {
 }
 
 export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task: Task) =>
-  addTask(removeTask(record, rows, old), rows, task)
+  addTask(removeTask(record, rows, old), rows, task, record.inlineTask?.id === old.id)
 
 export const findQueue = ({ queues }: ActorRecord, name: string) =>
   queues.find((each) => each.name === name)

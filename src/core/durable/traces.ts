@@ -44,7 +44,7 @@ export function tracedRecord(
   const ids = [...started.effects, ...requests.map(({ task }) => task)]
   let record: ActorRecord = { ...started.record, timers }
   for (const id of ids.slice(0, MAX_TRACED)) {
-    const task = readTask(rows, id)
+    const task = readTask(record, rows, id)
     if (task !== undefined) record = replaceTask(record, rows, task, { ...task, trace })
   }
   return record

@@ -135,7 +135,14 @@ function setUpMessages(deliveryBytes: number, outbox: readonly OutboxMessage[]) 
   const context = new TimedContext()
   const jobs: Job[] = []
   const limits = { ...DURABLE_LIMITS, deliveryBytes }
-  const sender = new MessageSender(context, regionId(9), limits, (job) => jobs.push(job))
+  const sender = new MessageSender({
+    context,
+    region: regionId(9),
+    limits,
+    isHere: () => false,
+    loaded: () => undefined,
+    submit: (job) => jobs.push(job),
+  })
   sender.offer('k/s', outbox)
   route(context, LEFT)
   const take = () => context.takeRequest(linkProtocol, 'send-messages')

@@ -372,12 +372,12 @@ test('a cancelled task gets one result, which says whether the work may take pla
   ])
   const ids: number[] = JSON.parse(returned(started).reply)
   assert.deepEqual(
-    ids.map((id) => readTask(rows, id)?.dueMs),
+    ids.map((id) => readTask(active.record, rows, id)?.dueMs),
     [undefined, NOW_MS + 5],
   )
   returned(run(({ cancel }) => [0, ...ids, ...ids].forEach(cancel)))
   assert.deepEqual(
-    ids.map((id) => JSON.parse(readTask(rows, id)?.input ?? '').error),
+    ids.map((id) => JSON.parse(readTask(active.record, rows, id)?.input ?? '').error),
     [
       { reason: 'cancelled', message: 'the effect was cancelled', isUndetermined: false },
       {

@@ -173,6 +173,7 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
   const { id, record } = actor
   const work = [
     ...record.timers.map(({ name }) => handlerTrial(id, 'timer', name, '')),
+    ...(record.inlineTask ? taskTrials(actor, record.inlineTask) : []),
     ...record.outbox.flatMap((send) =>
       sendTrials(actor, send, isFormer(record, send.sequence), cache),
     ),

@@ -517,12 +517,12 @@ export class HandlerContext
 
   #readTask(user: string, id: number): Task | undefined {
     this.#checkWritable()
-    if (Number.isSafeInteger(id) && id >= 0) return readTask(this.#rows.tasks, id)
+    if (Number.isSafeInteger(id) && id >= 0) return readTask(this.#record, this.#rows.tasks, id)
     throw new TypeError(`${user} needs the ID that run or request has returned`)
   }
 
   #start(task: Task): number {
-    this.#record = addTask(this.#record, this.#rows.tasks, task)
+    this.#record = addTask(this.#record, this.#rows.tasks, task, !this.#services.isBefore0_4)
     return task.id
   }
 

@@ -9,6 +9,7 @@ import { PROBE } from '../../../core/durable/deletion.ts'
 import type { HistoryAction, RunEntry } from '../../../core/durable/history-entry.ts'
 import { collectionRange, parseRow } from '../../../core/durable/keys.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
+import type { Task } from '../../../core/durable/record.ts'
 import {
   type ActorRecord,
   eventRecord,
@@ -113,10 +114,21 @@ function* changeActions({ actor, record, omitsState }: Run, after: Returned, val
 const parseRowValue = (stored: Bytes | undefined): unknown =>
   stored && parseJson(rowRecord.decode(stored).json)
 
+/** The tasks that the running handler has started or cancelled. */
+export function changedTasks(
+  { actor, record }: Pick<Run, 'actor' | 'record'>,
+  after: ActorRecord,
+): Task[] {
+  const { inlineTask } = after
+  const tasks = inlineTask && inlineTask !== record.inlineTask ? [inlineTask] : []
+  for (const [row, , value] of actor.usedRows?.changes() ?? [])
+    if (value !== undefined && parseRow(keyBytes(row)).type === 'task')
+      tasks.push(taskRecord.decode(value))
+  return tasks
+}
+
 function* workActions(run: Run, result: Returned, values: Excerpts): Generator<HistoryAction> {
-  for (const [row, , value] of run.actor.usedRows?.changes() ?? []) {
-    if (value === undefined || parseRow(keyBytes(row)).type !== 'task') continue
-    const { type, handler, input, id } = taskRecord.decode(value)
+  for (const { type, handler, input, id } of changedTasks(run, result.record)) {
     const name = run.definition?.handlers[handler]?.effect?.name ?? handler
     if (type === 'effect') yield { type, name, input: values.ofJson(input, name), task: id }
     if (type === 'result') yield { type: 'cancel', handler }

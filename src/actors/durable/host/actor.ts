@@ -51,6 +51,8 @@ const GONE = ['not-leader', 'not-here', 'epoch']
 /** One attempt to open a host, and the host that results from it. */
 interface Opening {
   readonly token: number
+  /** Of the region's epoch. */
+  readonly version: number
   readonly scope: ScopedContext
   host?: Host
 }
@@ -131,10 +133,28 @@ class HostActor implements Actor<HostProtocol> {
         context,
         limits,
         deps.startAttempt,
-        (sending) => new BatchSender(context, sending),
+        (sending) =>
+          new BatchSender(context, {
+            ...sending,
+            direct: (region, items) =>
+              this.#services.isHere(region)
+                ? {
+                    kind: 'report-attempts',
+                    region: region.id,
+                    reports: items.map(({ content }) => content),
+                  }
+                : undefined,
+          }),
         telemetry?.tracer,
       ),
       limits,
+      isHere: ({ id, epoch }) => {
+        const { host, version } = this.#regions.get(id) ?? {}
+        // Without code, the region refuses work for its host.
+        return (
+          host !== undefined && version === epoch.version && (deps.codeStatus?.().running ?? 0) >= 0
+        )
+      },
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
@@ -186,7 +206,7 @@ class HostActor implements Actor<HostProtocol> {
     const { id } = descriptor
     this.#close(id)
     const context = new ScopedContext(this.#context)
-    const opening: Opening = { token, scope: context }
+    const opening: Opening = { token, version: descriptor.epoch.version, scope: context }
     const region = new RegionClient(context, descriptor, this.#timeoutMs)
     const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
     const row = headerRow(region.from)

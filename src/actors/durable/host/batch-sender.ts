@@ -6,7 +6,12 @@ import type { NodeName } from '../../../base/ids.ts'
 import { MAX_DELIVERIES_PER_REQUEST, REQUEST_BYTES } from '../../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../core/durable/namespace.ts'
 import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
-import type { RegionEpoch, RegionId, RoutedRegion } from '../../../core/flaredb/region/types.ts'
+import type {
+  RegionDescriptor,
+  RegionEpoch,
+  RegionId,
+  RoutedRegion,
+} from '../../../core/flaredb/region/types.ts'
 import type {
   ActorRef,
   Context,
@@ -17,6 +22,7 @@ import type {
 } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { driverActor } from '../../flaredb/placement-driver/protocol.ts'
+import type { HostProtocol } from '../protocol.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
 const MAX_ROUTES = 4096
@@ -42,6 +48,11 @@ export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
     items: readonly P[],
     to: { node: NodeName; region: RegionId },
   ): MessageOf<LinkProtocol, K>
+  /** The request for a region that has its host on this thread, which then gets it directly. */
+  direct?(
+    region: RegionDescriptor,
+    items: readonly P[],
+  ): MessageOf<HostProtocol, 'deliver-messages' | 'report-attempts'> | undefined
   /** Returns false if the item has not arrived. */
   onReply(item: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
   /** Called after each failed attempt. Returns false to give the item up. */
@@ -106,7 +117,7 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
 
   #ask({ descriptor, leader }: RoutedRegion, items: readonly P[]): void {
     const { id, epoch, peers } = descriptor
-    const { through, request, onReply } = this.#options
+    const { through, request, direct, onReply } = this.#options
     // Any peer can name the leader.
     const node =
       leader ?? peers[this.#context.random(peers.length)]?.store ?? this.#context.self.node
@@ -121,9 +132,10 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
       else if (error?.reason !== 'busy') this.#routes.remove(id)
       this.#retry(items)
     }
-    const to = through ?? hostedRegion.ref(node, String(id))
-    const message = request(epoch, items, { node, region: id })
-    this.#context.ask<LinkProtocol, Kind>(to, message as never, ASK_OPTIONS, onResult)
+    const own = direct?.(descriptor, items)
+    const to = own ? this.#context.self : (through ?? hostedRegion.ref(node, String(id)))
+    const message = own ?? request(epoch, items, { node, region: id })
+    this.#context.ask<LinkProtocol, Kind>(to as never, message as never, ASK_OPTIONS, onResult)
   }
 
   #retry(items: readonly P[]): void {

@@ -202,7 +202,7 @@ export class Collector {
   /** Before cluster version 23, a deletion did not make its requests time out. */
   #abandon(batch: Batch, actor: ActiveActor, id: number): void {
     const { record, rows, ownRows } = actor
-    const task = isFormer(record, id) ? readTask(ownRows, id) : undefined
+    const task = isFormer(record, id) ? readTask(record, ownRows, id) : undefined
     if (task?.type !== 'request') return
     const dueMs = this.#options.environment.nowMs
     batch.setRecord(actor, replaceTask(record, ownRows, task, { ...task, dueMs }))

@@ -12,7 +12,7 @@ import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
 import { type AttemptReport, applyReport } from '../../../core/durable/run-tasks.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
-import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { RegionDescriptor, ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
 import { Leases } from '../audience/leases.ts'
@@ -63,6 +63,8 @@ export interface HostServices extends AudienceBudgets {
   readonly usage: UserUsage
   readonly gauges: CensusGauges
   readonly collectorTurn: CollectorTurn
+  /** Whether the region, with this range, has a host on the thread. */
+  isHere(region: RegionDescriptor): boolean
   /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
   codeAgeMs(): number
   hasClusterVersion(version: number): boolean
@@ -101,7 +103,7 @@ export class Host {
 
   /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
   constructor(options: HostOptions) {
-    const { context, region, header, limits, effects, code } = options
+    const { context, region, header, effects, code } = options
     const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
     this.#options = options
     this.#backlog = new Backlog({ ...options, environment: () => environment, submit })
@@ -128,7 +130,14 @@ export class Host {
       firstWakeRow: () => this.#index.first,
       entryRows: () => this.#builder.entryRows,
     })
-    this.#sender = new MessageSender(context, region.descriptor.id, limits, submit)
+    this.#sender = new MessageSender({
+      ...parts,
+      region: region.descriptor.id,
+      loaded: (row) => {
+        const actor = this.#executor.actors.get(row)
+        return actor?.isLoaded ? actor : undefined
+      },
+    })
     this.#chores = new Chores(environment, submit)
     this.#executor = new Executor({
       ...parts,

@@ -1,45 +1,64 @@
 /**
  * Delivers committed messages to the regions of their receivers, with one delivery in flight for each
  * sender and receiver. It may give up at any time: the wake-up index offers the messages again.
+ *
+ * A region commits one batch at a time, so a commit for an acknowledgement would delay the reply that follows it. If the
+ * sender has nothing else to send, only its record in memory changes. Its next commit stores that, at the latest its wake-up.
  */
 
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
 import { actorOfRow } from '../../../core/durable/keys.ts'
 import { sumStoredBytes, withInput } from '../../../core/durable/large-messages.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
-import { type Delivery, nextMessages } from '../../../core/durable/outbox.ts'
+import {
+  acknowledge,
+  type Delivery,
+  hasOverflow,
+  nextMessages,
+} from '../../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
-import type { RegionId } from '../../../core/flaredb/region/types.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { hostedRegion } from '../protocol.ts'
-import type { Job } from './active-actor.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
 import { type BatchItem, BatchSender } from './batch-sender.ts'
 import { runAcknowledgement } from './jobs.ts'
 
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
+/** They fit in one delivery. */
+const FEW_MESSAGES = 8
 
 /** A delivery, from the offer until its acknowledgement is committed. */
 interface Transfer extends BatchItem {
   readonly id: string
   readonly sender: KeyText
   readonly delivery: Delivery
+  /** Whether it has all the messages to its receiver, and is their first delivery. */
+  isLast: boolean
+}
+
+export interface MessageSenderOptions {
+  readonly context: Context
+  readonly region: RegionId
+  readonly limits: DurableLimits
+  isHere(region: RegionDescriptor): boolean
+  /** Undefined unless its record is in memory. */
+  loaded(actor: KeyText): ActiveActor | undefined
+  submit(job: Job): void
 }
 
 export class MessageSender {
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #submit: (job: Job) => void
+  readonly #loaded: MessageSenderOptions['loaded']
   readonly #sender: BatchSender<Transfer, 'send-messages'>
-  readonly #transfers = new Set<string>()
+  readonly #transfers = new Map<string, Transfer>()
   #bytes = 0
 
-  constructor(
-    context: Context,
-    region: RegionId,
-    limits: DurableLimits,
-    submit: (job: Job) => void,
-  ) {
+  constructor({ context, region, limits, isHere, loaded, submit }: MessageSenderOptions) {
+    this.#loaded = loaded
     this.#context = context
     this.#limits = limits
     this.#submit = submit
@@ -49,6 +68,15 @@ export class MessageSender {
         const deliveries = transfers.map(({ delivery }) => delivery)
         return { kind: 'send-messages', ...to, epoch, deliveries }
       },
+      // Only through their links do two regions follow each other's clocks.
+      direct: (to, transfers) =>
+        to.id === region && isHere(to)
+          ? {
+              kind: 'deliver-messages',
+              region,
+              deliveries: transfers.map(({ delivery }) => delivery),
+            }
+          : undefined,
       onReply: (transfer, applied = 0) => this.#acknowledge(transfer, applied),
       shouldRetry: (transfer) => this.#shouldRetry(transfer),
     })
@@ -64,20 +92,40 @@ export class MessageSender {
     const from = actorOfRow(sender)
     for (const [receiver, messages] of nextMessages(outbox)) {
       const id = `${sender}\0${receiver}`
-      if (this.#transfers.has(id)) continue
+      const { sequence, to } = messages.at(-1) as OutboxMessage
+      const earlier = this.#transfers.get(id)
+      if (earlier !== undefined) {
+        earlier.isLast &&= sequence === earlier.delivery.messages.at(-1)?.sequence
+        continue
+      }
       if (this.#bytes >= this.#limits.deliveryBytes) {
         this.#context.mark('durable.deliveries-full')
         return
       }
-      const delivery = { from, to: (messages[0] as OutboxMessage).to, messages }
+      const delivery = { from, to, messages }
       const storedBytes = sumStoredBytes(messages)
       const bytes = TRANSFER_BYTES + id.length + sumBytes(messages) + storedBytes
-      const transfer = { id, sender, receiver: keyBytes(receiver), delivery, bytes, attempts: 0 }
-      this.#transfers.add(id)
+      const isLast = storedBytes === 0 && this.#isFewAndNew(outbox)
+      const transfer = {
+        id,
+        sender,
+        receiver: keyBytes(receiver),
+        delivery,
+        bytes,
+        isLast,
+        attempts: 0,
+      }
+      this.#transfers.set(id, transfer)
       this.#bytes += bytes
       if (storedBytes === 0) this.#sender.send([transfer])
       else this.#sendWithInputs(transfer, messages)
     }
+  }
+
+  /** An older message may be here again because its sender was evicted with the acknowledgement. */
+  #isFewAndNew(outbox: readonly OutboxMessage[]): boolean {
+    const sinceMs = this.#context.wallMs - this.#limits.retryMs
+    return outbox.length <= FEW_MESSAGES && outbox.every(({ sentMs }) => sentMs > sinceMs)
   }
 
   #sendWithInputs(transfer: Transfer, stored: readonly OutboxMessage[]): void {
@@ -105,6 +153,13 @@ export class MessageSender {
   #acknowledge(transfer: Transfer, applied: number): boolean {
     const { sender: actor, delivery } = transfer
     if (!delivery.messages.some(({ sequence }) => sequence <= applied)) return false
+    const loaded = this.#loaded(actor)
+    const { sequence: last } = delivery.messages.at(-1) as OutboxMessage
+    if (transfer.isLast && last <= applied && loaded !== undefined && !hasOverflow(loaded.record)) {
+      loaded.record = acknowledge(loaded.record, delivery.to, last, loaded.ownRows)
+      this.#release(transfer)
+      return true
+    }
     this.#submit({
       actor,
       bytes: 0,

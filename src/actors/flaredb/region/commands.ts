@@ -196,6 +196,7 @@ export class Commands {
     const unstamped = [...this.#timestamps.clear(), ...this.#awaitingLease.clear()]
     for (const { taskId } of unstamped) this.#reject(taskId, error)
     this.#proposals.clear()
+    this.lease.stop()
     this.#expiryTimer.cancel()
   }
 

@@ -9,12 +9,15 @@
 
 import { laterTs, NO_TS, nextTs } from '../../../core/flaredb/region/timestamps.ts'
 import { type RegionClock, type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
+import type { Timer } from '../../../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 
 const BLOCK_SIZE = 2048
 /** The rest of a lease is a margin for a clock that is slower than the oracle's. */
 const USABLE_FRACTION = 0.8
 const RENEW_AFTER_FRACTION = 0.25
+/** A lease is renewed so often after its last use, at half of its time, so that a write after a pause need not wait. */
+const IDLE_RENEWALS = 15
 
 export class TimestampLease {
   readonly #replica: Replica
@@ -24,9 +27,19 @@ export class TimestampLease {
   /** `follow` replaces it, so that the replies to earlier requests grant nothing. */
   #grant = { requestedMs: 0, leaseMs: 0 }
   #requests = 0
+  readonly #idleTimer: Timer
+  #idleRenewals = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
+    this.#idleTimer = replica.context.createTimer(() => {
+      if (this.#requests === 0 && this.#idleRenewals-- > 0) this.renew(0, () => {})
+    })
+  }
+
+  /** The peer no longer leads. */
+  stop(): void {
+    this.#idleRenewals = 0
   }
 
   /** The oracle is known to have passed this timestamp. */
@@ -43,6 +56,7 @@ export class TimestampLease {
   /** Returns a leased timestamp above `maxTs`, if there is one. */
   take(maxTs: Timestamp): Timestamp | undefined {
     const { requestedMs, leaseMs } = this.#grant
+    this.#idleRenewals = IDLE_RENEWALS
     const next = laterTs(this.#next, nextTs(maxTs))
     const elapsedMs = this.#replica.context.nowMs - requestedMs
     if (elapsedMs >= leaseMs * USABLE_FRACTION || next > this.#last) return undefined
@@ -62,6 +76,7 @@ export class TimestampLease {
         const start = timestamp(first + BigInt(count))
         this.#advance(start, timestamp(start + BigInt(BLOCK_SIZE - 1)))
         Object.assign(grant, { requestedMs, leaseMs })
+        if (leaseMs > 0) this.#idleTimer.start(leaseMs / 2)
       }
       onResult(first)
     }

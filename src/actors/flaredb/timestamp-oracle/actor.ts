@@ -162,8 +162,11 @@ class TimestampOracle implements Actor<OracleProtocol> {
     if (this.#queued.length === 0) return
     this.#scheduleRetry()
     const requests = this.#queued.splice(0)
-    if (this.#term !== undefined) this.#leadershipCheck.add(requests)
-    else {
+    if (this.#term !== undefined) {
+      // After an idle period both take a round trip.
+      this.#window.extend()
+      this.#leadershipCheck.add(requests)
+    } else {
       const byUse = Map.groupBy(requests, ({ use }) => use)
       for (const batch of [...byUse.values()].flatMap(toBatches)) this.#forward(batch, 0)
     }
