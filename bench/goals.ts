@@ -105,6 +105,8 @@ const RULES: readonly Rule[] = [
   { rows: ['durable-one-single'], target: 0.7, ...rateTo('workerd') },
   { rows: ['durable-steps-one-100'], target: 2, ...rateTo('restate') },
   { rows: ['durable-steps-one-single'], target: 1, ...rateTo('restate') },
+  { rows: ['durable-workflow-one-100'], target: 1.2, ...rateTo('restate') },
+  { rows: ['durable-workflow-one-single'], target: 1, ...rateTo('restate') },
   { rows: ['durable-three-100'], target: 15, ...rateTo('restate') },
   {
     rows: ['durable-events-1000'],

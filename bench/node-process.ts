@@ -11,6 +11,7 @@ const RESET_PEAK = '5'
 
 /** A process that is not running uses no CPU and no memory. */
 export class NodeProcess {
+  readonly name: string
   /** The client address, as `host:port`. */
   readonly endpoint: string
   /** The address of the HTTP listener, which only Plasma has. */
@@ -22,6 +23,7 @@ export class NodeProcess {
   #child: LocalProcess | undefined
 
   constructor(cluster: LocalCluster, node: LocalNode, command: readonly string[]) {
+    this.name = node.name
     this.endpoint = node.endpoint
     this.http = node.http
     this.#cluster = cluster

@@ -2,8 +2,8 @@
 
 import type { LightClient } from '../clients/light-client.ts'
 import { keyAt, randomValue } from './data.ts'
-import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from './row.ts'
-import { FLAREDB_STORE, RECORD_BYTES, TABLE } from './ycsb.ts'
+import { closedLoop, expectCount, type Row, randomBelow, scaled } from './row.ts'
+import { FLAREDB_STORE, RECORD_BYTES, routerOf, TABLE } from './ycsb.ts'
 
 const SIZES = [125_000, 250_000, 500_000, 1_000_000, 2_000_000]
 const CONNECTIONS = 12
@@ -30,10 +30,16 @@ const pointRow = (size: number, name: string, title: string, operation: Operatio
   async prepare(cluster, scale) {
     const count = scaled(size, scale)
     await FLAREDB_STORE.load(cluster, count)
-    const clients = cluster.lightClients(CONNECTIONS)
-    const operate = (worker: number) =>
-      operation(cycle(clients, worker), keyAt(TABLE, randomBelow(count)))
-    return { run: (seconds) => closedLoop(WORKERS, { seconds }, operate) }
+    const findRoutes = routerOf(cluster, cluster.lightClients(CONNECTIONS))
+    return {
+      async run(seconds) {
+        const route = await findRoutes()
+        return closedLoop(WORKERS, { seconds }, (worker) => {
+          const key = keyAt(TABLE, randomBelow(count))
+          return operation(route(worker, key), key)
+        })
+      },
+    }
   },
 })
 

@@ -67,7 +67,7 @@ type Route = (worker: number, key: Buffer) => LightClient
 export function routerOf(cluster: Cluster, clients: readonly LightClient[]): () => Promise<Route> {
   if (!cluster.isPlasma) return async () => (worker) => cycle(clients, worker)
   const { admin } = cluster.flareClient()
-  const names = cluster.nodes.map(({ name }) => name as string)
+  const names = cluster.nodes.map(({ name }) => name)
   return async () => {
     const regions: { readonly startKey: Uint8Array; readonly leader: string }[] = []
     for await (const region of admin.regions(TABLE)) regions.push(region)

@@ -295,6 +295,26 @@ export const DURABLE = [
     'a new host finds the actors that wait for a place',
     edit('actors/durable/host/host.ts', '    this.#backlog.start()\n', ''),
   ),
+  mutant(
+    'actor-inline-task-stays',
+    'an effect in the record gets its rows when another joins its queue',
+    edit('core/durable/tasks.ts', 'inlineTask?.id === old.firstId', 'false'),
+  ),
+  mutant(
+    'actor-acknowledges-too-many',
+    'an acknowledgement in memory covers only the messages that were delivered',
+    edit('actors/durable/host/message-sender.ts', 'delivery.to, last, ', 'delivery.to, Infinity, '),
+  ),
+  mutant(
+    'actor-direct-to-other-region',
+    'a message to another region of the same thread passes through both links',
+    edit('actors/durable/host/message-sender.ts', 'to.id === region && ', ''),
+    edit(
+      'actors/durable/host/message-sender.ts',
+      "kind: 'deliver-messages',\n              region,",
+      "kind: 'deliver-messages',\n              region: to.id,",
+    ),
+  ),
 ]
 
 export const EXPIRY = [

@@ -134,4 +134,9 @@ export const WORKFLOWS = [
     'only a run that has ended expires',
     edit('workflows/start.ts', "  context.cancelTimer('expire')\n", ''),
   ),
+  mutant(
+    'workflows-step-not-indexed',
+    'a search finds a run in a step that has lasted',
+    edit('workflows/shown-waits.ts', 'if (delayed && !state.indexedSteps)', 'if (false)'),
+  ),
 ]

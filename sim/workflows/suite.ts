@@ -28,6 +28,7 @@ const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']
 const FAILED_ATTEMPTS = 9
 /** The check waits so often for a run that is tried again, each time for twice as long. */
 const MAX_WAITS = 12
+const INDEXED_MS = 3000
 
 interface Shared {
   readonly observer: Observer
@@ -162,10 +163,28 @@ function pause({ random, sleep }: Client): Promise<void> {
   return sleep(random.pick([10, 500, 3000]))
 }
 
+/** A search finds each run in the steps that it has been in for a while. */
+async function checkIndex(context: CheckContext<Shared>): Promise<void> {
+  const { shared, states, sleep, cluster } = context
+  const stepsOf = (key: string) => states(NEW.job).get(key)?.waitingFor ?? []
+  const before = new Map(liveKeys(shared.observer).map((key) => [key, stepsOf(key)]))
+  await sleep(INDEXED_MS)
+  const found = new Set<string>()
+  for await (const { key, value } of cluster.search(NEW.job, 'step'))
+    found.add(`${key} ${Object(value)[0]}`)
+  for (const [key, steps] of before) {
+    for (const id of steps.filter((each) => stepsOf(key).includes(each))) {
+      const name = id.replace(/^.*\/|#\d+$/g, '')
+      assert.ok(found.has(`${key} ${name}`), `no search finds job/${key} in its step ${id}`)
+    }
+  }
+}
+
 /** Every run ends once it is cancelled, and leaves nothing behind. */
 async function check(context: CheckContext<Shared>): Promise<void> {
   const { shared, states, rows, sleep, cluster } = context
   const { observer } = shared
+  await checkIndex(context)
   for (const key of KEYS) await runOf(context, key).cancel()
   const leftovers = () => [
     ...liveKeys(observer).map((key) => `job/${key} is ${JSON.stringify(states(NEW.job).get(key))}`),

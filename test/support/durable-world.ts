@@ -61,7 +61,7 @@ export class DurableWorld extends FlareWorld {
         ...(code && { codeStatus: () => code }),
         startAttempt: (...args) => {
           // That of a node which has crashed meanwhile sends nothing.
-          const external = this?.cluster.node(name).external(1)
+          const external = this?.cluster.node(name).external(Number(args[1].key))
           const runUserCode: RunUserCode = (_, run) => run()
           const thread = { runUserCode, environment, userLog: telemetry?.userLog }
           return attemptStarter({ external: () => external, ...thread })(...args)

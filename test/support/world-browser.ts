@@ -4,17 +4,26 @@ import { serviceOf, socketServices } from '../../sim/user/endpoint.ts'
 import type { DurableActor } from '../../src/actors/index.ts'
 import type { DurableRouter } from '../../src/api/durable/router.ts'
 import { SocketSession } from '../../src/api/durable/socket/session.ts'
+import type { NodeName } from '../../src/base/ids.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import type { BrowserPlatform } from '../../src/client/browser/platform.ts'
 import { SocketTransport } from '../../src/client/browser/transport.ts'
 import { type DurableWorld, unwrap } from './durable-world.ts'
 
-/** Await its calls with `world.cluster.resolve`. */
-export async function browserOf(world: DurableWorld, actors: readonly DurableActor[], id: string) {
+/** Without an ID it is no end user. Await its calls with `world.cluster.resolve`. */
+export async function browserOf(
+  world: DurableWorld,
+  actors: readonly DurableActor[],
+  id?: string,
+  node?: NodeName,
+) {
   const router = unwrap(
-    await world.request<DurableRouter>((value, done) => done({ ok: true, value })),
+    await world.request<DurableRouter>((value, done) => done({ ok: true, value }), node),
   )
-  const services = socketServices(serviceOf(router, actors), { user: { id, claims: '{}' } })
+  const services = socketServices(
+    serviceOf(router, actors),
+    id === undefined ? {} : { user: { id, claims: '{}' } },
+  )
   const platform: BrowserPlatform = {
     nowMs: () => world.cluster.world.clock.monotonicMs(),
     random: () => 0.5,

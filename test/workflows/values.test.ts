@@ -219,6 +219,34 @@ it('a result has null for a branch without a value', async () => {
   assert.deepEqual(result, { all: [null, 1] })
 })
 
+it('a step enters the index within a second, and leaves it at once', () =>
+  play(
+    function* (flow) {
+      yield* flow.signal('go')
+      yield* flow.run('quick', work, { ms: 300 })
+      yield* flow.run('slow', work, { ms: 2000 })
+      yield* flow.run('slow', work, { ms: 2000 })
+      yield* flow.run('last', work, { ms: 500 })
+    },
+    async ({ cluster, job, run, sleep }) => {
+      await run.start()
+      const [startMs = 0] = (await run.status()).waits.map(({ sinceMs }) => sinceMs)
+      const indexed = async (afterMs: number) => {
+        await sleep(afterMs)
+        const entries = await collect(cluster.search(job, 'step'))
+        return entries
+          .map(({ value }) => value as [string, number])
+          .map(([name, ms]) => `${name} ${Math.round((ms - startMs) / 1000)}`)
+          .join()
+      }
+      assert.equal(await indexed(0), 'go 0')
+      await run.go()
+      const seen = []
+      for (const ms of [100, 500, 600, 1400, 1000, 900]) seen.push(await indexed(ms))
+      assert.deepEqual(seen, ['', '', 'slow 0', 'slow 0', 'slow 2', ''])
+    },
+  ))
+
 it('a search by a name finds a run in that step or group, among any number of others', () =>
   play(
     (flow, count) => {

@@ -131,7 +131,11 @@ const message = (key: string, sequence: number, bytes = 100): OutboxMessage => (
   sentMs: 0,
 })
 
-function setUpMessages(deliveryBytes: number, outbox: readonly OutboxMessage[]) {
+function setUpMessages(
+  deliveryBytes: number,
+  outbox: readonly OutboxMessage[],
+  loaded?: ActiveActor,
+) {
   const context = new TimedContext()
   const jobs: Job[] = []
   const limits = { ...DURABLE_LIMITS, deliveryBytes }
@@ -140,7 +144,7 @@ function setUpMessages(deliveryBytes: number, outbox: readonly OutboxMessage[]) 
     region: regionId(9),
     limits,
     isHere: () => false,
-    loaded: () => undefined,
+    loaded: () => loaded,
     submit: (job) => jobs.push(job),
   })
   sender.offer('k/s', outbox)
@@ -166,6 +170,32 @@ test('a sender has one delivery per receiver, until its acknowledgement is commi
   assert.deepEqual([actor.record.outbox, sender.deliveries], [outbox.slice(1), 1])
   context.advance(10)
   assert.deepEqual(take().message.deliveries[0]?.messages, [outbox[1]])
+})
+
+test('an acknowledgement takes no commit, unless its sender has more to send or is old', () => {
+  const nowMs = new TimedContext().wallMs
+  const fresh = (count: number, sentMs = nowMs) =>
+    Array.from({ length: count }, (_, n) => ({ ...message('a', n + 1), sentMs }))
+  const cases = [
+    { first: fresh(8), applied: 8, jobs: 0 },
+    { first: fresh(9), applied: 9, jobs: 1 },
+    { first: fresh(2), applied: 1, jobs: 1 },
+    { first: fresh(1), later: fresh(2), applied: 1, jobs: 1 },
+    { first: fresh(1, nowMs - DURABLE_LIMITS.retryMs), applied: 1, jobs: 1 },
+    { first: fresh(1), record: { overflowTo: 1 }, applied: 1, jobs: 1 },
+  ]
+  for (const { first, later = first, record, applied, jobs: expected } of cases) {
+    const actor = new ActiveActor('k/s')
+    const { jobs, sender, take } = setUpMessages(KIB * KIB, first, actor)
+    actor.record = { ...NEW_RECORD, outbox: later, ...record }
+    sender.offer('k/s', later)
+    take().onResult({ ok: true, value: [applied] })
+    const left = expected === 0 ? [] : later
+    assert.deepEqual(
+      [jobs.length, sender.deliveries, actor.record.outbox],
+      [expected, expected, left],
+    )
+  }
 })
 
 test("a region's deliveries end with the one that reaches their limit, and free their space", () => {

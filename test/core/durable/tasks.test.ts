@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { queueRow } from '../../../src/core/durable/keys.ts'
-import type { Task } from '../../../src/core/durable/record.ts'
+import { INLINE_TASK_LENGTH, type Task } from '../../../src/core/durable/record.ts'
 import {
   addDeadLetter,
   addTask,
@@ -21,30 +21,46 @@ const fields = fc.record({
   type: fc.constantFrom<Task['type']>('effect', 'effect', 'request', 'message'),
   handler: fc.constantFrom('one', 'two'),
   dueMs: fc.option(fc.nat(4), { nil: undefined }),
-  input: text,
+  input: fc.constantFrom('', 'x', 'xyz', 'x'.repeat(INLINE_TASK_LENGTH)),
   data: text,
   trace: fc.constantFrom(undefined, 'trace'),
 })
 
 test("the record's counters and queues agree with the rows, and leave out a former life", () => {
-  const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 8 }), fields, fc.boolean()), {
-    minLength: 15,
-    maxLength: 25,
-  })
+  const steps = fc.array(
+    fc.tuple(fc.integer({ min: 1, max: 8 }), fields, fc.boolean(), fc.boolean()),
+    {
+      minLength: 15,
+      maxLength: 25,
+    },
+  )
   const property = fc.property(steps, (all) => {
     const host = new TestHost()
     let record = deletedAt(LIVE, 2)
     let highest = 0
-    for (const [id, more, isDead] of all) {
-      const old = host.tasks().find((task) => task.id === id)
+    const allTasks = () => [...host.tasks(), ...(record.inlineTask ? [record.inlineTask] : [])]
+    for (const [id, more, isDead, mayInline] of all) {
+      const old = allTasks().find((task) => task.id === id)
       const taken = takeDeadLetter(record, host.rows, id)
       if (old) record = removeTask(record, host.rows, old)
       else if (taken) record = taken.record
       else
-        record = (isDead && id > 2 ? addDeadLetter : addTask)(record, host.rows, taskOf(id, more))
+        record = (isDead && id > 2 ? addDeadLetter : addTask)(
+          record,
+          host.rows,
+          taskOf(id, more),
+          mayInline,
+        )
       host.keepRows()
       highest = Math.max(highest, id)
-      const [tasks, dead] = [host.tasks(), host.deadLetters()]
+      const [tasks, dead] = [allTasks(), host.deadLetters()]
+      const { inlineTask } = record
+      const inlineEntries = inlineTask?.dueMs === undefined ? 0 : 1
+      assert.ok(
+        !inlineTask ||
+          (inlineTask.type === 'effect' &&
+            (inlineTask.input + inlineTask.data).length <= INLINE_TASK_LENGTH),
+      )
       const counted = tasks.filter((task) => task.id > 2)
       const sizes = [...counted, ...dead].map(
         ({ input, data, trace = '' }) => 256 + (input + data + trace).length,
@@ -59,7 +75,10 @@ test("the record's counters and queues agree with the rows, and leave out a form
       assert.ok(dead.every(({ dueMs }) => dueMs === undefined))
       const due = tasks.filter(({ dueMs }) => dueMs !== undefined)
       const queues = Map.groupBy(due, ({ type, handler }) => (type === 'effect' ? handler : ''))
-      assert.deepEqual([host.valuesOf('q').length, record.queues.length], [due.length, queues.size])
+      assert.deepEqual(
+        [host.valuesOf('q').length, record.queues.length],
+        [due.length - inlineEntries, queues.size],
+      )
       for (const { name, count, firstMs, firstId, wakeMs } of record.queues) {
         const members = queues.get(name) ?? []
         assert.equal(count, members.length)
@@ -68,12 +87,15 @@ test("the record's counters and queues agree with the rows, and leave out a form
         )
         for (const { id, dueMs = 0 } of members)
           assert.ok(
-            dueMs >= Math.max(firstMs, wakeMs) && host.stored.has(queueRow(ROW, name, dueMs, id)),
+            dueMs >= Math.max(firstMs, wakeMs) &&
+              (id === inlineTask?.id
+                ? count === 1 && firstId === id
+                : host.stored.has(queueRow(ROW, name, dueMs, id))),
           )
       }
     }
   })
-  fc.assert(property, { numRuns: 40 })
+  fc.assert(property, { numRuns: 100 })
 })
 
 test('of two tasks with one due time the older stays first, and a former dead letter is gone', () => {
