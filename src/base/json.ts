@@ -85,6 +85,7 @@ const pathOf = (steps: readonly (string | number | undefined)[]): string =>
 
 /** The same for all texts of one value, whatever their spaces and the order of their keys. Other text is unchanged. */
 export function canonicalJson(text: string): string {
+  if (text === '') return text
   try {
     return JSON.stringify(withSortedKeys(JSON.parse(text)))
   } catch {

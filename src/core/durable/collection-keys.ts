@@ -17,6 +17,9 @@ const [NUMBER, STRING, TUPLE] = ['n', 's', 't']
 /** Above every tag, and not in UTF-8. After a zero byte, it means that the string goes on. */
 const LAST = '\xff'
 const PARTS = /n(.{8})|s((?:[^\0]|\0\xff)*)\0/gs
+/** A new buffer for each number would cost more than the rest of a key. */
+const FLOAT_BYTES = new Uint8Array(8)
+const FLOAT = new DataView(FLOAT_BYTES.buffer)
 
 /** Throws a `TypeError` or a `RangeError`. */
 export function encodeRowKey(key: RowKey): KeyText {
@@ -52,16 +55,20 @@ function encodePart(part: unknown): KeyText {
       "a row's key must be a string of valid Unicode, a finite number, or an array of those",
     )
   }
-  const bytes = new Uint8Array(8)
   // Adding zero turns -0 into 0.
-  new DataView(bytes.buffer).setFloat64(0, part + 0)
-  return NUMBER + keyText(flip(bytes, part < 0))
+  FLOAT.setFloat64(0, part + 0)
+  flip(part < 0)
+  return NUMBER + keyText(FLOAT_BYTES)
 }
 
 function decodeNumber(text: KeyText): number {
-  return new DataView(flip(keyBytes(text), text < '\x80').buffer).getFloat64(0)
+  FLOAT_BYTES.set(keyBytes(text))
+  flip(text < '\x80')
+  return FLOAT.getFloat64(0)
 }
 
 /** IEEE 754 sorts as bytes once the sign, or every bit of a negative number, is inverted. */
-const flip = (bytes: Uint8Array, isNegative: boolean): Uint8Array =>
-  bytes.map((byte, index) => (isNegative ? ~byte : index === 0 ? byte ^ 0x80 : byte))
+function flip(isNegative: boolean): void {
+  FLOAT.setInt32(0, FLOAT.getInt32(0) ^ (isNegative ? -1 : 1 << 31))
+  if (isNegative) FLOAT.setInt32(4, ~FLOAT.getInt32(4))
+}
