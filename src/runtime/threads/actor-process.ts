@@ -16,6 +16,7 @@ import { logOutput } from './process-output.ts'
 import {
   ControlClient,
   type ControlResponse,
+  MAX_BACKLOG_BYTES,
   PROCESS_FDS,
   type ToMain,
   type ToWorker,
@@ -49,8 +50,6 @@ const CHECKS_PER_LIMIT = 10
 const MAX_CHECK_MS = 100
 /** Between activities, the cause of a stall may also be a long garbage collection. */
 const HEARTBEAT_MARGIN_MS = 5000
-/** What waits for a thread that is in a long handler. */
-const MAX_BACKLOG_BYTES = 32 * 1024 * 1024
 /** A third of the node's share of a busy core. */
 const NICENESS = 5
 /** A process that it has started may keep the pipes open. */

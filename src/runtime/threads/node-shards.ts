@@ -327,6 +327,9 @@ export class NodeShards implements LinkEvents {
       case 'batch':
         this.#relay(message)
         break
+      case 'shortcut':
+        this.#threadOf(message.shard)?.send(message)
+        break
       case 'frames':
         this.#sendFrames(shard, message.frames)
         break

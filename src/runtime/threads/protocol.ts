@@ -1,6 +1,6 @@
 /**
  * The control protocol between the main thread and a worker or user thread. Workers send each other actors'
- * messages through the mesh. Those of a user thread go through the main thread, as `batch`.
+ * messages through the mesh. Those of a user thread go through the main thread, as `batch`, or through a shortcut.
  */
 
 import type { MessagePort } from 'node:worker_threads'
@@ -53,6 +53,18 @@ export interface Batch {
   readonly batch: Bytes
 }
 
+/** Offers `shard` a shortcut, or takes it. See `shortcuts.ts`. */
+export interface ShortcutMessage {
+  readonly type: 'shortcut'
+  readonly shard: number
+  readonly from: number
+  readonly path: string
+  readonly isTaken: boolean
+}
+
+/** What one thread has waiting for a user thread that is in a long handler. */
+export const MAX_BACKLOG_BYTES = 32 * 1024 * 1024
+
 interface ControlRequest {
   readonly type: 'request'
   readonly id: number
@@ -62,6 +74,7 @@ interface ControlRequest {
 
 export type ToWorker =
   | Batch
+  | ShortcutMessage
   | ControlRequest
   /** Only to a user thread. */
   | { readonly type: 'start'; readonly task: ShardTask }
@@ -75,6 +88,7 @@ export type ToWorker =
 
 export type ToMain =
   | Batch
+  | ShortcutMessage
   | { readonly type: 'ready' }
   | { readonly type: 'heartbeat'; readonly residentBytes: number }
   /** Only from a user thread. */

@@ -22,6 +22,7 @@ import {
   type ToWorker,
   TRANSFER_BYTES,
 } from './protocol.ts'
+import { Shortcuts } from './shortcuts.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
 
 type CreateDeps = (task: WorkerTask) => ShardDeps | Promise<ShardDeps>
@@ -41,6 +42,7 @@ class WorkerShard {
   readonly #main: WorkerTask['main']
   readonly #peers: Map<NodeName, ShardLayout>
   readonly #control = new ControlServer()
+  readonly #shortcuts: Shortcuts
   #mesh: Mesh | undefined
   #runner: ShardRunner | undefined
   #frames: ShardDeps['frames'] | undefined
@@ -50,6 +52,11 @@ class WorkerShard {
     this.#task = task
     this.#main = task.main
     this.#peers = new Map(task.peers)
+    this.#shortcuts = new Shortcuts(
+      task.shard,
+      (message) => this.#send(message),
+      (batch) => this.#mesh?.receive(batch),
+    )
   }
 
   async run(deps: ShardDeps): Promise<void> {
@@ -57,6 +64,7 @@ class WorkerShard {
       this.#resolveStopped = resolve
     })
     const store = await deps.openStore()
+    if (isUserThread(this.#task)) await this.#shortcuts.offer(this.#task.workers)
     this.#frames = deps.frames
     const mesh = new Mesh(
       deps.frames,
@@ -92,6 +100,7 @@ class WorkerShard {
   /** Between two threads of one process, a missing channel means that the other one is down. */
   #relay(batch: Batch): void {
     const task = this.#task
+    if (this.#shortcuts.post(batch)) return
     if (isUserThread(task) || isUserThread({ ...task, shard: batch.shard }))
       this.#main.postMessage(batch, [batch.batch.buffer as ArrayBuffer])
   }
@@ -115,6 +124,9 @@ class WorkerShard {
     switch (message.type) {
       case 'batch':
         this.#mesh?.receive(message.batch)
+        break
+      case 'shortcut':
+        this.#shortcuts.onMessage(message)
         break
       case 'channel':
         this.#mesh?.connect(message.shard, message.port)

@@ -76,9 +76,12 @@ class HostActor implements Actor<HostProtocol> {
   readonly #meter: WorkMeter
   readonly #date = new DateVerification()
   readonly #regions = new Map<RegionId, Opening>()
+  #hasHandedOver = false
 
   readonly handlers: Handlers<HostProtocol> = {
     open: ({ descriptor, token }, caller) => {
+      // A worker may not have heard of the new process yet.
+      if (this.#hasHandedOver) return caller.replyNow(false)
       const isNew = this.#regions.get(descriptor.id)?.token !== token
       if (isNew) this.#open(descriptor, token, 0)
       caller.replyNow(isNew)
@@ -190,6 +193,7 @@ class HostActor implements Actor<HostProtocol> {
     const deployer = deployerActor.ref(this.#context.self.node, '')
     effects.retire()
     if (effects.unstarted > 0) return effects.unstarted
+    this.#hasHandedOver = true
     for (const region of [...this.#regions.keys()]) this.#close(region)
     effects.reportThrough((report) => this.#context.sendNow(deployer, { kind: 'report', report }))
     return 0
