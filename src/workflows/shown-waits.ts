@@ -20,12 +20,12 @@ export function storeWaits(state: RunState, steps: StepTable, context: RunContex
   const delayed = mayEndSoon ? delayedSteps(state, indexed) : undefined
   if (delayed && !state.indexedSteps) context.setTimer('index', INDEX_DELAY_MS)
   if (!delayed && state.indexedSteps) context.cancelTimer('index')
-  state.indexedSteps = delayed
+  if (delayed?.length !== state.indexedSteps?.length) state.indexedSteps = delayed
 }
 
 /** Steps that have ended leave the index at once. Undefined if no new one waits to enter it. */
 function delayedSteps(state: RunState, indexed: Named[]): Named[] | undefined {
-  if (indexed.length === 0) return []
+  if (indexed.length === 0) return indexed
   const present = new Map(stepsOf(state))
   const kept = indexed.filter(([name]) => present.has(name))
   const isWhole =
@@ -43,7 +43,7 @@ function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
     return target === undefined ? [type] : [type, target]
   })
   const isDerived = all.length <= SHOWN_STEPS && steps.names.size <= MAX_NAMES
-  state.steps = isDerived ? undefined : steps.names.list(nowMs)
+  if (!isDerived || state.steps) state.steps = isDerived ? undefined : steps.names.list(nowMs)
   for (const limiter of Object.keys(state.heldBy ?? {}))
     if (!shown.some(({ command }) => command?.target === limiter)) delete state.heldBy?.[limiter]
 }

@@ -29,9 +29,9 @@ export const runState = z.object({
   isLegacy: z.boolean().optional(),
   /** Of a child: the step that has started it. */
   owner: z.custom<Owner>().optional(),
-  waitingFor: z.array(z.string()).default([]),
+  waitingFor: z.custom<string[]>().default(() => []),
   /** For each of those: when it has begun, and its type with its target or its due time. */
-  sinceMs: z.array(z.number()).optional(),
+  sinceMs: z.custom<number[]>().optional(),
   awaited: z.custom<[type: string, detail?: string | number][]>().optional(),
   /** By the names of the limiters that have stopped giving out places. */
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),

@@ -29,8 +29,12 @@ export function encodeRowKey(key: RowKey): KeyText {
 }
 
 /** Like `encodeRowKey`, without its limit. */
-export const encodeLongKey = (key: RowKey): KeyText =>
-  Array.isArray(key) ? TUPLE + Array.from(key, encodePart).join('') : encodePart(key)
+export function encodeLongKey(key: RowKey): KeyText {
+  if (!Array.isArray(key)) return encodePart(key)
+  let text = TUPLE
+  for (const part of key) text += encodePart(part)
+  return text
+}
 
 export function decodeRowKey(text: KeyText): RowKey {
   const parts = Array.from(text.matchAll(PARTS), ([, number, string = '']) =>

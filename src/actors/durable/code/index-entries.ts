@@ -1,7 +1,7 @@
 /** Runs the functions of a kind's indexes. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
-import { encodeValue, type IndexIds, type IndexValue } from '../../../core/durable/indexes.ts'
+import { encodeValue, type IndexIds } from '../../../core/durable/indexes.ts'
 import { actorOfRow } from '../../../core/durable/keys.ts'
 import { MAX_INDEX_ENTRIES } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
@@ -79,7 +79,7 @@ function encoded(name: string, run: () => unknown, onError: typeof raise): strin
   try {
     const result = run()
     const values = result instanceof Set ? [...result] : [result]
-    return values.flatMap((value) => (value == null ? [] : encodeValue(value as IndexValue)))
+    return values.filter((value) => value != null).map(encodeValue)
   } catch (error) {
     // Not an `ApplicationError`, which would tell the caller that its request was wrong.
     const message = exceptionOf(error).message.replace("a row's key", 'its value')

@@ -83,17 +83,23 @@ function first(actions: Iterable<HistoryAction>, values?: Excerpts): HistoryActi
   return kept
 }
 
-function* changeActions({ actor, record, omitsState }: Run, after: Returned, values: Excerpts) {
-  function* changes(from: unknown, to: unknown, root = '', of?: string): Generator<HistoryAction> {
-    for (const { path, name, before, after } of changesOf(from, to, root, values.omit, of)) {
-      const shown = { before: values.of(before, name), after: values.of(after, name) }
-      yield { type: 'change', path: abbreviate(path, MAX_PATH_LENGTH), ...shown }
-    }
+function* changes(
+  values: Excerpts,
+  [from, to]: readonly unknown[],
+  root = '',
+  of?: string,
+): Generator<HistoryAction> {
+  for (const { path, name, before, after } of changesOf(from, to, root, values.omit, of)) {
+    const shown = { before: values.of(before, name), after: values.of(after, name) }
+    yield { type: 'change', path: abbreviate(path, MAX_PATH_LENGTH), ...shown }
   }
+}
+
+function* changeActions({ actor, record, omitsState }: Run, after: Returned, values: Excerpts) {
   const [from, to] = [record.stateVersion, after.record.stateVersion]
   if (from > 0 && to > from) yield { type: 'migrate', from, to } as const
   if (to === 0) yield { type: 'delete' } as const
-  else if (actor.state !== undefined && !omitsState) yield* changes(...actor.state.change)
+  else if (actor.state !== undefined && !omitsState) yield* changes(values, actor.state.change)
   // Those with `$` are the runtime's.
   const own = ({ collections }: ActorRecord) => collections.filter(({ name }) => name[0] !== '$')
   for (const { name, id } of own(record)) {
@@ -106,7 +112,7 @@ function* changeActions({ actor, record, omitsState }: Run, after: Returned, val
       if (!row.startsWith(from)) continue
       const key = quote(decodeRowKey(row.slice(from.length)))
       const path = values.omit.includes(name) ? name : `${name}[${key}]`
-      yield* changes(parseRowValue(old), parseRowValue(value), path, name)
+      yield* changes(values, [parseRowValue(old), parseRowValue(value)], path, name)
     }
   }
 }
