@@ -441,6 +441,20 @@ deployments:
         (added): { swept: count, first: count, half: count, next: count, bytes: count }
       indexed: { (added): { signature: text 63, entries: { (list 64): text 2048 } } }
       eventFloor: { (added): count }
+      inlineTask:
+        (added):
+          id: count
+          type: { (one of): { effect: 0, request: 1, result: 2, message: 3, timer: 4 } }
+          handler: text 63
+          input: text 1081344
+          data: text 16384
+          peer: { (optional): { kind: text 63, key: text 512 } }
+          attempts: count
+          error: text 500
+          createdMs: count
+          dueMs: { (optional): count }
+          failed: { (added): { count: count, last: count } }
+          trace: { (added): text 72 }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
