@@ -163,7 +163,7 @@ groups:
         expr: max by (job, effect) (plasma_actor_backlog_age_seconds) > 15 * 60
         labels: { severity: warning }
         annotations:
-          summary: "Work has waited for 15 minutes: {{ or $labels.effect \"timers and tasks\" }}"
+          summary: 'Work has waited for 15 minutes: {{ or $labels.effect "timers and tasks" }}'
           description: Raise the effect's concurrency, or add nodes or user threads.
 
       - alert: PlasmaDeploymentFailed

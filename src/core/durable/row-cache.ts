@@ -111,7 +111,7 @@ export class RowCache {
       yield [key, old ?? undefined, this.#entries.get(key) ?? undefined]
   }
 
-  /** Keeps the changes of `set`, and passes on each row's new value. */
+  /** Keeps the changes of `set`, and passes on each row's new value, unless it stays absent. */
   commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
     for (const [key, old] of this.#undo) {
       if (!this.#batchUndo.has(key)) this.#batchUndo.set(key, old)

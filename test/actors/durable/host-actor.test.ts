@@ -16,7 +16,6 @@ import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
 import {
   headerRow,
-  numberOf,
   parseRow,
   presenceRow,
   taskRow,
@@ -525,7 +524,7 @@ test('a pass follows the earlier of two clocks, and reports the oldest message',
   context.advance(1500)
   assert.deepEqual(floors().low, {
     timeMs: 5000,
-    reason: 'k/to has not taken a message from k/from',
+    reason: '"k/to" has not taken a message from "k/from"',
   })
 })
 
@@ -561,8 +560,10 @@ test('actors that wait for a place are not written, and take their turns in orde
 
   const started: string[] = []
   const tokens: number[] = []
-  const startAttempt: NodeActorDeps['startAttempt'] = ({ actor }, _, token) => {
+  const ids: number[] = []
+  const startAttempt: NodeActorDeps['startAttempt'] = ({ actor, task }, _, token) => {
     started.push(actor.key)
+    ids.push(task.id)
     tokens.push(token)
     return () => {}
   }
@@ -572,9 +573,6 @@ test('actors that wait for a place are not written, and take their turns in orde
   // Another epoch has the backlog rebuilt.
   second.open(descriptorOf(1, '', '', 2))
   for (let n = 18; n >= 0; n--) {
-    const [{ id: task } = assert.fail()] = second.region
-      .keys(`k/${n}\0t`)
-      .map((row) => ({ id: numberOf(row) }))
     second.handlers['attempt-ended'](
       {
         kind: 'attempt-ended',
@@ -586,7 +584,7 @@ test('actors that wait for a place are not written, and take their turns in orde
     const reports = [
       {
         actor: { kind: 'k', key: `${n}` },
-        task,
+        task: ids.at(-1) ?? 0,
         attempt: 1,
         afterMs: undefined,
         text: '{"ok":true,"value":""}',

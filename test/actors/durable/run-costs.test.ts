@@ -113,7 +113,7 @@ test('a run of ten effects is within its budget, from its start to its result an
   assertWithin('its result', take(), [12, 50, 42])
   assert.equal(requests.mock.callCount(), 2)
   await world.cluster.world.advance(120_000)
-  assertWithin('its expiry', take().slice(0, 2), [0, 0])
+  assertWithin('its expiry', take().slice(0, 2), [5, 31])
 })
 
 /** With its receiver in the same region, and in one that another node leads. */

@@ -66,7 +66,9 @@ test('a read has the rows of a plain map, and misses exactly what was never load
         } else if (each.type === 'commit') {
           const written = new Map<string, number | undefined>()
           cache.commit((row, bytes) => written.set(row, bytes?.length))
-          assert.deepEqual(written, pending)
+          const isIdle = (row: string) =>
+            known.has(row) && (stored.get(row) ?? pending.get(row)) === undefined
+          assert.deepEqual(written, new Map([...pending].filter(([row]) => !isIdle(row))))
           for (const [row, size] of pending) stored.set(row, size)
           for (const row of pending.keys()) known.add(row)
           pending.clear()

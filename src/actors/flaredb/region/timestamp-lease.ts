@@ -9,7 +9,7 @@
 
 import { laterTs, NO_TS, nextTs } from '../../../core/flaredb/region/timestamps.ts'
 import { type RegionClock, type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
-import type { Timer } from '../../../runtime/actor.ts'
+import type { Timer } from '../../../runtime/index.ts'
 import type { Replica } from './replica.ts'
 
 const BLOCK_SIZE = 2048
