@@ -85,7 +85,8 @@ export class Observer implements Surroundings {
     if (expected !== undefined) assert.equal(answer, expected, `${handler} has answered ${answer}`)
     if (result.type === 'threw') return
     if (result.record.stateVersion === 0) {
-      this.#onExpiry(key, nowMs)
+      // A cancellation without a run leaves no actor.
+      if (this.runs.has(key) || this.#early.has(key)) this.#onExpiry(key, nowMs)
       return
     }
     const run = this.runs.get(key)

@@ -32,7 +32,7 @@ testBug(
   'nested-limit',
   /is parked by .* has a place at encoders\/main already.*hd start\('[\w.-]+'\) from video/s,
 )
-testBug('interruptible-cleanup', /folders are left.*step "sleep" is stopped/s)
+testBug('interruptible-cleanup', /folders are left.*step "sleep" is (stopped|refused)/s)
 testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s, {
   faults: ['delay-messages'],
 })
@@ -40,7 +40,7 @@ testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s,
 test('a simulation finds the bug swallowed-cancellation', async () => {
   // A cancellation rarely meets this step. This is the first seed of the default search that fails.
   await assert.rejects(
-    simulate({ ...studio('swallowed-cancellation'), directory, shrinkMs: 0, seed: 43 }),
+    simulate({ ...studio('swallowed-cancellation'), directory, shrinkMs: 0, seed: 2 }),
     /has caught a cancellation, so its step "premiere" was refused/,
   )
 })

@@ -16,16 +16,10 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
-import { taskRow } from '../../../src/core/durable/keys.ts'
 import { nextSequence } from '../../../src/core/durable/outbox.ts'
-import {
-  isFormer,
-  type OutboxMessage,
-  snapshotOf,
-  taskRecord,
-} from '../../../src/core/durable/record.ts'
+import { isFormer, type OutboxMessage, snapshotOf } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
-import { awaitsOutcome } from '../../../src/core/durable/tasks.ts'
+import { awaitsOutcome, readTask } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
 import { type History, outcomeOf, type Step } from './history.ts'
@@ -38,10 +32,7 @@ const isOfApplication = (frame: string): boolean => frame.includes('application.
 const pairOf = (from: ActorId | undefined, to: ActorId): string =>
   `${from && nameOf(from)} to ${nameOf(to)}`
 
-function taskOf({ active }: ModelActor, id = 0) {
-  const stored = active.rows.get(taskRow(active.row, id))
-  return stored && taskRecord.decode(stored)
-}
+const taskOf = ({ active, record }: ModelActor, id = 0) => readTask(record, active.ownRows, id)
 
 function identify({ kind, key, source, handler, input, caller, task, dueMs }: Invocation) {
   return { kind, key, source, handler, input, from: caller.actor, task, dueMs }

@@ -38,14 +38,23 @@ export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
   const state = record.stateVersion === 0 ? '' : actor.state?.text
   // A timer that was loaded has its absent members as undefined.
   const timers = record.timers.map((timer) => ({ trace: undefined, ...timer }))
-  return { type, reply, state, rows, sends, events, timers }
+  return { type, reply, state, rows, sends, events, timers, inlineTask: record.inlineTask?.id }
 }
 
-const attemptedBy = ({ actor }: Parameters<WatchRun>[0]): number[] =>
-  [...actor.rows.changes()].flatMap(([row, old]) => {
-    const task = old && parseRow(keyBytes(row)).type === 'task' ? taskRecord.decode(old) : undefined
-    return task?.type === 'effect' && task.attempts > 0 ? task.id : []
-  })
+function attemptedBy(...[{ actor, record, invocation }, result]: Parameters<WatchRun>): number[] {
+  const ended = [...actor.rows.changes()].flatMap(([row, old]) =>
+    old && parseRow(keyBytes(row)).type === 'task' ? taskRecord.decode(old) : [],
+  )
+  // The actor's record is as before the job, which has taken the task of a result from `record`.
+  const inline = actor.record.inlineTask
+  const after = result.type === 'returned' ? result.record : record
+  if (
+    inline &&
+    (inline.id === invocation.task || (inline === record.inlineTask && inline !== after.inlineTask))
+  )
+    ended.push(inline)
+  return ended.filter(({ type, attempts }) => type === 'effect' && attempts > 0).map(({ id }) => id)
+}
 
 class RecordingSuite extends UserSuite<unknown> {
   readonly #recording: { steps: Step[]; after: Step['after'] }
@@ -56,7 +65,14 @@ class RecordingSuite extends UserSuite<unknown> {
       const { invocation, nowMs } = run
       const outcome = outcomeOf(run, result)
       const sequence = nextSequence(run.record, nowMs)
-      const step = { invocation, nowMs, sequence, outcome, attempted: attemptedBy(run), after: {} }
+      const step = {
+        invocation,
+        nowMs,
+        sequence,
+        outcome,
+        attempted: attemptedBy(run, result),
+        after: {},
+      }
       recording.after = step.after
       return () => recording.steps.push(step)
     })
