@@ -137,6 +137,6 @@ export const WORKFLOWS = [
   mutant(
     'workflows-step-not-indexed',
     'a search finds a run in a step that has lasted',
-    edit('workflows/shown-waits.ts', 'if (delayed && !state.indexedSteps)', 'if (false)'),
+    edit('workflows/shown-waits.ts', 'if (kept && !indexed)', 'if (false)'),
   ),
 ]

@@ -121,7 +121,7 @@ export function timersOf(workflow: Settings) {
     wake: proceed,
     proceed,
     index(state: RunState, _: string, context: RunContext): void {
-      state.indexedSteps = undefined
+      state.indexed = undefined
       advance(workflow, state, context)
     },
     'retry-parked'(state: RunState, _: string, context: RunContext): void {

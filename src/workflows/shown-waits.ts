@@ -13,21 +13,24 @@ const INDEX_DELAY_MS = 1000
 const LASTING_TYPES = ['sleep', 'signal']
 
 export function storeWaits(state: RunState, steps: StepTable, context: RunContext): void {
-  const indexed = indexedStepsOf(state)
-  showSteps(state, steps, context.nowMs)
+  const { nowMs } = context
+  const before = indexedStepsOf(state)
+  const { indexed } = state
+  const untilMs = indexed?.untilMs ?? nowMs + INDEX_DELAY_MS
+  showSteps(state, steps, nowMs)
   const mayEndSoon =
     state.status === 'running' && state.awaited?.some(([type]) => !LASTING_TYPES.includes(type))
-  const delayed = mayEndSoon ? delayedSteps(state, indexed) : undefined
-  if (delayed && !state.indexedSteps) context.setTimer('index', INDEX_DELAY_MS)
-  if (!delayed && state.indexedSteps) context.cancelTimer('index')
-  if (delayed?.length !== state.indexedSteps?.length) state.indexedSteps = delayed
+  const kept = mayEndSoon && nowMs < untilMs ? keptSteps(state, before) : undefined
+  if (kept && !indexed) context.setTimer('index', INDEX_DELAY_MS)
+  if (!kept && indexed) context.cancelTimer('index')
+  if (kept?.length !== indexed?.steps.length) state.indexed = kept && { steps: kept, untilMs }
 }
 
-/** Steps that have ended leave the index at once. Undefined if no new one waits to enter it. */
-function delayedSteps(state: RunState, indexed: Named[]): Named[] | undefined {
-  if (indexed.length === 0) return indexed
+/** A name that no step has any more leaves the index at once. Undefined if the rest is up to date. */
+function keptSteps(state: RunState, before: Named[]): Named[] | undefined {
+  if (before.length === 0) return before
   const present = new Map(stepsOf(state))
-  const kept = indexed.filter(([name]) => present.has(name))
+  const kept = before.filter(([name]) => present.has(name))
   const isWhole =
     kept.length === present.size && kept.every(([name, ms]) => present.get(name) === ms)
   return isWhole ? undefined : kept
@@ -55,7 +58,7 @@ export function hideWaits(state: RunState): void {
     waitingFor: [],
     sinceMs: undefined,
     awaited: undefined,
-    indexedSteps: undefined,
+    indexed: undefined,
   })
 }
 
@@ -69,7 +72,7 @@ export function waitsOf({ waitingFor, sinceMs, awaited, heldBy }: RunState): Run
 }
 
 export const indexedStepsOf = (state: RunState): Named[] =>
-  state.indexedSteps?.map(([name, ms]) => [name, ms]) ?? stepsOf(state)
+  state.indexed?.steps.map(([name, ms]) => [name, ms]) ?? stepsOf(state)
 
 /** Each name once, with its earliest time. */
 function stepsOf({ steps, waitingFor, sinceMs }: RunState): Named[] {

@@ -37,8 +37,8 @@ export const runState = z.object({
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
   /** The values of the index `step`, if those are not all the steps in progress. */
   steps: z.custom<[name: string, sinceMs: number][]>().optional(),
-  /** The values that it has instead, until the timer `index` brings it up to date. */
-  indexedSteps: z.custom<[name: string, sinceMs: number][]>().optional(),
+  /** The values that it has instead, and when the timer `index` brings it up to date. */
+  indexed: z.custom<{ steps: [name: string, sinceMs: number][]; untilMs: number }>().optional(),
   /** The attempts of its effects that were repeated. */
   retries: z.int().optional(),
   /** The longest of its effects, if that took a second or more. */

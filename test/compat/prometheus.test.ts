@@ -41,8 +41,8 @@ const panelQueries: readonly string[] = JSON.parse(read('contrib/grafana/plasma.
 /** These depend on the speed and the free space of the machine. */
 const HOST_ALERTS =
   /SlowDisk|SlowHandlers|TimersLate|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing|BackupFailed/
-/** It appears only once the audit log is damaged. */
-const ABSENT_METRICS = ['plasma_audit_changes_damaged_total']
+/** They appear only once the audit log is damaged, and with a workflow, which `test/cluster/lifetime.test.ts` has. */
+const ABSENT_METRICS = ['plasma_audit_changes_damaged_total', 'plasma_workflow_parked_runs']
 
 describe('the alert rules', { skip: unlessInstalled(PROMTOOL) }, () => {
   it('each fire in their case, and no other does', async (t) => {

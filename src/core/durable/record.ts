@@ -342,6 +342,9 @@ export const numberRecord: RecordCodec<number> = recordCodec(count)
 /** Of the texts in an inline task, which every commit of its actor writes again. */
 export const INLINE_TASK_LENGTH = 512
 
+export const textLengthOf = ({ input, data, error, trace = '' }: Task): number =>
+  input.length + data.length + error.length + trace.length
+
 export const sumBytes = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0)
 
@@ -349,7 +352,8 @@ export const sumBytes = (items: readonly { readonly bytes: number }[]): number =
 export function recordBytes(record: ActorRecord): number {
   const { timers, outbox, failures, sessions, collections, queues, sweepFrom = '' } = record
   let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
-  bytes += 2 * sweepFrom.length + (record.inlineTask ? 512 + 3 * INLINE_TASK_LENGTH : 0)
+  bytes += 2 * sweepFrom.length
+  if (record.inlineTask) bytes += 256 + 3 * textLengthOf(record.inlineTask)
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
   for (const entry of record.indexed?.entries ?? []) bytes += 32 + 2 * entry.length
   for (const { id, repeat, trace = '' } of timers)

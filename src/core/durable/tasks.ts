@@ -10,7 +10,14 @@ import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { backlogRow, deadLetterRow, queueRow, taskRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
-import { type ActorRecord, INLINE_TASK_LENGTH, isFormer, type Task, taskRecord } from './record.ts'
+import {
+  type ActorRecord,
+  INLINE_TASK_LENGTH,
+  isFormer,
+  type Task,
+  taskRecord,
+  textLengthOf,
+} from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
@@ -77,9 +84,8 @@ export function addTask(
   return { ...record, ...countTask(record, task, 1), queues, inlineTask, lastSequence }
 }
 
-const fitsInline = ({ type, input, data, error, trace = '' }: Task): boolean =>
-  type === 'effect' &&
-  input.length + data.length + error.length + trace.length <= INLINE_TASK_LENGTH
+const fitsInline = (task: Task): boolean =>
+  task.type === 'effect' && textLengthOf(task) <= INLINE_TASK_LENGTH
 
 function writeRows(rows: TaskRows, task: Task, isPresent: boolean): void {
   const { id, dueMs } = task

@@ -285,7 +285,12 @@ export class NodeShards implements LinkEvents {
       shard,
       restart,
       log: deps.log,
-      createTask: (config) => this.#createTask(shard, config),
+      createTask: (config) => {
+        // The new process may be unable to offer shortcuts.
+        for (const [to, worker] of this.#supervisors)
+          worker.send({ type: 'shortcut', shard: to, from: shard, path: '', isTaken: false })
+        return this.#createTask(shard, config)
+      },
       onMessage: (message) => this.#onMessage(shard, message),
     })
   }

@@ -53,7 +53,7 @@ export interface Batch {
   readonly batch: Bytes
 }
 
-/** Offers `shard` a shortcut, or takes it. See `shortcuts.ts`. */
+/** Offers `shard` a shortcut, or takes it. An empty path ends the use of the present one. See `shortcuts.ts`. */
 export interface ShortcutMessage {
   readonly type: 'shortcut'
   readonly shard: number

@@ -82,6 +82,7 @@ export class Shortcuts {
   /** That of a retired process stays open for what it still sends. */
   #take(shard: number, path: string): void {
     this.#open.delete(shard)
+    if (path === '') return
     const socket = connect(path).on('error', () => {})
     socket.unref().once('connect', () => {
       this.#relay({ type: 'shortcut', shard, from: this.#shard, path, isTaken: true })

@@ -10,7 +10,7 @@ import { linkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { keyBytes, keyText } from '../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
-import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
+import { DURABLE_LIMITS, REQUEST_BYTES } from '../../../src/core/durable/limits.ts'
 import { NEW_RECORD, type OutboxMessage } from '../../../src/core/durable/record.ts'
 import { type RoutedRegion, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { descriptorOf, KIB, TimedContext, times } from './scripted-host.ts'
@@ -180,6 +180,7 @@ test('an acknowledgement takes no commit, unless its sender has more to send or 
     { first: fresh(8), applied: 8, jobs: 0 },
     { first: fresh(9), applied: 9, jobs: 1 },
     { first: fresh(2), applied: 1, jobs: 1 },
+    { first: fresh(2).map((each) => ({ ...each, bytes: REQUEST_BYTES })), applied: 1, jobs: 1 },
     { first: fresh(1), later: fresh(2), applied: 1, jobs: 1 },
     { first: fresh(1, nowMs - DURABLE_LIMITS.retryMs), applied: 1, jobs: 1 },
     { first: fresh(1), record: { overflowTo: 1 }, applied: 1, jobs: 1 },

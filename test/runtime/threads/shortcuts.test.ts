@@ -69,8 +69,16 @@ test('a worker sends to the newest process, hears a retired one, and relays afte
   assert.ok(old.post(1) && worker.post(2))
   await until(() => worker.received.length + next.received.length === 2)
   assert.deepEqual([worker.received, old.received, next.received], [[1], [], [2]])
+  worker.shortcuts.onMessage({
+    type: 'shortcut',
+    shard: WORKER,
+    from: USER,
+    path: '',
+    isTaken: false,
+  })
+  assert.equal(worker.post(3), false)
   closeAll()
-  await until(() => !worker.post(3) && !next.post(4))
+  await until(() => !next.post(4))
 })
 
 test('a user thread starts without a worker that does not answer', async () => {

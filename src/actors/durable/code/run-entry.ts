@@ -130,7 +130,7 @@ export function changedTasks(
   for (const [row, , value] of actor.usedRows?.changes() ?? [])
     if (value !== undefined && parseRow(keyBytes(row)).type === 'task')
       tasks.push(taskRecord.decode(value))
-  return tasks
+  return tasks.sort((a, b) => a.id - b.id)
 }
 
 function* workActions(run: Run, result: Returned, values: Excerpts): Generator<HistoryAction> {

@@ -80,8 +80,8 @@ class HostActor implements Actor<HostProtocol> {
 
   readonly handlers: Handlers<HostProtocol> = {
     open: ({ descriptor, token }, caller) => {
-      // A worker may not have heard of the new process yet.
-      if (this.#hasHandedOver) return caller.replyNow(false)
+      // The region's worker has not heard of the new process yet, and will ask that.
+      if (this.#hasHandedOver) return
       const isNew = this.#regions.get(descriptor.id)?.token !== token
       if (isNew) this.#open(descriptor, token, 0)
       caller.replyNow(isNew)

@@ -48,7 +48,7 @@ export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
     items: readonly P[],
     to: { node: NodeName; region: RegionId },
   ): MessageOf<LinkProtocol, K>
-  /** The request for a region that has its host on this thread, which then gets it directly. */
+  /** The request for a region that has its host on this thread, which then gets the first attempt directly. */
   direct?(
     region: RegionDescriptor,
     items: readonly P[],
@@ -132,7 +132,8 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
       else if (error?.reason !== 'busy') this.#routes.remove(id)
       this.#retry(items)
     }
-    const own = direct?.(descriptor, items)
+    // That host may have missed that its region has closed it.
+    const own = items.some(({ attempts }) => attempts > 0) ? undefined : direct?.(descriptor, items)
     const to = own ? this.#context.self : (through ?? hostedRegion.ref(node, String(id)))
     const message = own ?? request(epoch, items, { node, region: id })
     this.#context.ask<LinkProtocol, Kind>(to as never, message as never, ASK_OPTIONS, onResult)

@@ -9,7 +9,7 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
 import { actorOfRow } from '../../../core/durable/keys.ts'
 import { sumStoredBytes, withInput } from '../../../core/durable/large-messages.ts'
-import type { DurableLimits } from '../../../core/durable/limits.ts'
+import { type DurableLimits, REQUEST_BYTES } from '../../../core/durable/limits.ts'
 import {
   acknowledge,
   type Delivery,
@@ -26,7 +26,6 @@ import { runAcknowledgement } from './jobs.ts'
 
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
-/** They fit in one delivery. */
 const FEW_MESSAGES = 8
 
 /** A delivery, from the offer until its acknowledgement is committed. */
@@ -125,7 +124,8 @@ export class MessageSender {
   /** An older message may be here again because its sender was evicted with the acknowledgement. */
   #isFewAndNew(outbox: readonly OutboxMessage[]): boolean {
     const sinceMs = this.#context.wallMs - this.#limits.retryMs
-    return outbox.length <= FEW_MESSAGES && outbox.every(({ sentMs }) => sentMs > sinceMs)
+    const fitsOneDelivery = outbox.length <= FEW_MESSAGES && sumBytes(outbox) < REQUEST_BYTES
+    return fitsOneDelivery && outbox.every(({ sentMs }) => sentMs > sinceMs)
   }
 
   #sendWithInputs(transfer: Transfer, stored: readonly OutboxMessage[]): void {
