@@ -30,7 +30,9 @@ function setUp(nodes = 1) {
     history: true,
     state: z.object({ text: z.string().default(''), done: z.int().default(0) }),
     handlers: {
-      fill: handler(z.int(), (state, length) => void (state.text = 'x'.repeat(length))),
+      fill: handler(z.int(), (state, length) => {
+        state.text = 'x'.repeat(length)
+      }),
       start: handler(z.array(z.tuple([z.enum(['one', 'two']), z.int()])), (state, all, { run }) => {
         state.text = ''
         return all.map(([onResult, length]) => run(work, 'x'.repeat(length), { onResult }))
