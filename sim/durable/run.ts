@@ -66,6 +66,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     | 'resultsMs'
     | 'retentionMs'
     | 'waitGraceMs'
+    | 'codeWaitMs'
     | 'attachmentBytes'
     | 'keepsHistory'
     | 'sharedEntriesMs'
@@ -90,7 +91,9 @@ function generateLimits(random: RandomStream): DurableLimits {
     leaseMs: random.pick([300, 1500]),
   }
   const chosen = Object.entries(small).filter(() => random.below(2) === 0)
-  const limits = { ...DURABLE_LIMITS, ...Object.fromEntries(chosen), sharedEntriesMs: 1000 }
+  // Faults prolong the upgrade, and the checkers expect that messages wait for its end.
+  const fixed = { sharedEntriesMs: 1000, codeWaitMs: Infinity }
+  const limits = { ...DURABLE_LIMITS, ...Object.fromEntries(chosen), ...fixed }
   if (limits.sessions === DURABLE_LIMITS.sessions) return limits
   return { ...limits, inlineSessionBytes: random.pick([0, 40]), resultsMs: random.pick([20, 1000]) }
 }

@@ -6,21 +6,25 @@ import { Counters, requiredMarks } from '../../sim/engine/coverage.ts'
 import { formatFailure } from '../../sim/engine/report.ts'
 import { runSchedule, type Suite, scheduleForSeed } from '../../sim/suites.ts'
 
-/** Returns the required marks that none of the first seeds reaches. */
-async function missedBy(suite: Suite, seeds: number): Promise<string[]> {
+/**
+ * Runs the first `seeds`, and returns the required marks that they miss. Any change of timing changes what a seed
+ * reaches, so it runs up to three times as many while a mark is missing.
+ */
+async function missedBy(suite: Suite, seeds: number, except: string[] = []): Promise<string[]> {
   const marks = new Counters()
-  for (let seed = 1; seed <= seeds; seed++) {
+  const missed = () => marks.missing(requiredMarks(suite)).filter((mark) => !except.includes(mark))
+  for (let seed = 1; seed <= seeds || (seed <= 3 * seeds && missed().length > 0); seed++) {
     const report = await runSchedule(scheduleForSeed(suite, seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
     marks.merge(report.marks)
   }
-  return marks.missing(requiredMarks(suite))
+  return missed()
 }
 
 it('actors keep their guarantees with tiny limits, where effects lose their leases', async () => {
-  // Few seeds reach it.
-  const missed = (await missedBy('actors', 12)).filter((mark) => mark !== 'durable.load-failed')
-  assert.deepEqual(missed, [])
+  // Few seeds reach these. The mutant `actor-commit-not-fenced` has a schedule for the second.
+  const rare = ['durable.load-failed', 'durable.commit-fenced']
+  assert.deepEqual(await missedBy('actors', 12, rare), [])
 })
 
 it('actors that come and go leave nothing, also across a restore', async () => {

@@ -132,6 +132,8 @@ export interface DurableLimits {
   readonly waitGraceMs: number
   /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
   readonly retryMs: number
+  /** Work without code waits this long, in order, because a deployment may be in progress. It then becomes a dead letter. */
+  readonly codeWaitMs: number
   /** After a split, the left part keeps the entries of the right part's actors for this long. */
   readonly sharedEntriesMs: number
   /** Per end user and thread: the milliseconds of each second in which its requests may run. */
@@ -167,6 +169,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   leaseMs: 10_000,
   waitGraceMs: 15_000,
   retryMs: 1000,
+  codeWaitMs: 30_000,
   userMsPerSecond: 250,
   userStoredBytes: 16 * MIB,
 }

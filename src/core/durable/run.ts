@@ -147,8 +147,6 @@ const OUTBOX_FULL: Rejected = {
 export const HANDLER_STUCK = 'HandlerStuck'
 /** The same for work that the code has long been unable to take. */
 export const HANDLER_UNAVAILABLE = 'HandlerUnavailable'
-/** Such work first waits for this many times `retryMs`, in order, because a deployment may be in progress. */
-const CODE_WAIT_RETRIES = 30
 const CODE_PROBLEMS: readonly ActorProblem['code'][] = ['not-found', 'incompatible', 'unavailable']
 
 /** Whether another attempt would end in the same way. */
@@ -157,8 +155,7 @@ export const isFinal = ({ name, code }: Threw): boolean =>
 
 /** Whether work that cannot run since then should become a dead letter. */
 export const hasWaitedForCode = (sinceMs: number, environment: Environment): boolean =>
-  Math.min(environment.nowMs - sinceMs, environment.codeAgeMs()) >=
-  CODE_WAIT_RETRIES * environment.limits.retryMs
+  Math.min(environment.nowMs - sinceMs, environment.codeAgeMs()) >= environment.limits.codeWaitMs
 
 /** Runs the code. Work that has waited for long enough for a handler, or for a state that fits, counts as having thrown. */
 function invoke(

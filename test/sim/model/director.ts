@@ -16,13 +16,15 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
+import { parseQueueRow, queueRow } from '../../../src/core/durable/keys.ts'
 import { nextSequence } from '../../../src/core/durable/outbox.ts'
+import type { Task } from '../../../src/core/durable/record.ts'
 import { isFormer, type OutboxMessage, snapshotOf } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
-import { awaitsOutcome, readTask } from '../../../src/core/durable/tasks.ts'
+import { awaitsOutcome, BLOCKED, findQueue, readTask } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
-import { type History, outcomeOf, type Step } from './history.ts'
+import { EFFECT_QUEUE, type History, outcomeOf, type Step } from './history.ts'
 
 const PAUSED = { type: 'rejected', code: 'unavailable', text: 'another timer is first' } as const
 
@@ -33,6 +35,18 @@ const pairOf = (from: ActorId | undefined, to: ActorId): string =>
   `${from && nameOf(from)} to ${nameOf(to)}`
 
 const taskOf = ({ active, record }: ModelActor, id = 0) => readTask(record, active.ownRows, id)
+
+/** The tasks of a queue, in its order. */
+function queueOf(actor: ModelActor, name: string): Task[] {
+  const { active, record } = actor
+  const ids =
+    findQueue(record, name)?.firstId === record.inlineTask?.id ? [record.inlineTask?.id] : []
+  const [from, to] = [queueRow(active.row, name, 0, 0), queueRow(active.row, name, BLOCKED, 0)]
+  active.rows.scan({ from, to, limit: 1000, reverse: false }, (row) =>
+    ids.push(parseQueueRow(row).id),
+  )
+  return ids.flatMap((id) => taskOf(actor, id) ?? [])
+}
 
 function identify({ kind, key, source, handler, input, caller, task, dueMs }: Invocation) {
   return { kind, key, source, handler, input, from: caller.actor, task, dueMs }
@@ -111,6 +125,7 @@ class Director {
     const actor = this.#model.actor(invocation)
     this.#nowMs = after.nowMs ?? nowMs
     this.#deliverLateReplies()
+    this.#endFormerEffects(actor, step)
     for (const id of step.attempted) this.#startAttempt(actor, id)
     const { deadLetters } = actor.record
     this.#nowMs = nowMs
@@ -182,12 +197,20 @@ class Director {
   /** Withdrawals, and the tasks of a former life, run no handler, so a history does not have them. */
   #runHiddenTasks(actor: ModelActor): void {
     for (;;) {
-      const { record } = actor
-      const first = record.queues.find(({ name }) => name === '')
-      const task = first && first.firstMs <= this.#nowMs ? taskOf(actor, first.firstId) : undefined
-      if (task === undefined || !(isOwnTask(task) || isFormer(record, task.id))) return
+      const [task] = queueOf(actor, '')
+      if (task === undefined || Number(task.dueMs) > this.#nowMs) return
+      if (!isOwnTask(task) && !isFormer(actor.record, task.id)) return
       actor.wake('')
     }
+  }
+
+  /** The effects of a former life end without a handler. A history shows only that fewer are left. */
+  #endFormerEffects(actor: ModelActor, step: Step): void {
+    const effects = queueOf(actor, EFFECT_QUEUE).filter(({ id }) => id !== step.invocation.task)
+    const former = effects.filter(({ id }) => isFormer(actor.record, id))
+    const text = JSON.stringify({ ok: true })
+    for (const { id } of former.slice(0, Math.max(0, effects.length - step.effects)))
+      actor.report({ actor: actor.id, task: id, attempt: 1, afterMs: undefined, text })
   }
 
   #deliver(pair: string, kind: string): string {

@@ -12,7 +12,11 @@ import { parseRow } from '../../../src/core/durable/keys.ts'
 import { nextSequence } from '../../../src/core/durable/outbox.ts'
 import { taskRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
+import { findQueue } from '../../../src/core/durable/tasks.ts'
 import { type ActorDefinition, ScopedContext } from '../../../src/runtime/index.ts'
+
+/** The application has one result handler for effects. */
+export const EFFECT_QUEUE = 'charged'
 
 export interface Step {
   readonly invocation: Invocation
@@ -21,6 +25,8 @@ export interface Step {
   /** The number that the actor would give out next. */
   readonly sequence: number
   readonly outcome: ReturnType<typeof outcomeOf>
+  /** The actor's effects that have no outcome, before the run. */
+  readonly effects: number
   /** The effects that it has ended or cancelled after an attempt. */
   readonly attempted: readonly number[]
   /** What its host read next: the time, which is later if the handler had to load rows, and a retry's jitter. */
@@ -70,6 +76,7 @@ class RecordingSuite extends UserSuite<unknown> {
         nowMs,
         sequence,
         outcome,
+        effects: findQueue(run.record, EFFECT_QUEUE)?.count ?? 0,
         attempted: attemptedBy(run, result),
         after: {},
       }
