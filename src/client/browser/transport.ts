@@ -27,7 +27,7 @@ export interface SocketOptions {
   readonly token?: string | (() => string | Promise<string>) | undefined
 }
 
-/** A node answers within `ATTEMPT_MS` of getting a request. */
+/** A node answers within `ATTEMPT_MS` of getting a request, and writes something within a second. */
 const PATIENCE_MS = ATTEMPT_MS + 500
 const SLOW_UPLOAD_BYTES_PER_MS = 50
 /** A timer may end this much too early. */

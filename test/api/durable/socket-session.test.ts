@@ -99,7 +99,7 @@ describe("an end user's socket", { timeout: 60_000 }, () => {
       assert.partialDeepStrictEqual(await next(), { id, type: 'value' })
     }
     assert.equal((await logIn(claims)).type, 'ready')
-    return { send, next, logIn, watch, closed }
+    return { socket, send, next, logIn, watch, closed }
   }
 
   it('renews the same claims for free, and closes if they change faster than the rate', async (t) => {
@@ -122,6 +122,17 @@ describe("an end user's socket", { timeout: 60_000 }, () => {
     assert.equal((await logIn({ isAdmin: false })).type, 'ready')
     await operator.actor(room, 'private').write('a secret')
     assert.partialDeepStrictEqual(await next(), { id: 1, problem: { code: 'denied' } })
+  })
+
+  it('gets a sign of life when nothing answers its message', async (t) => {
+    const { socket, send } = await open(t, 'dee')
+    const order: string[] = []
+    socket.on('ping', () => order.push('heartbeat'))
+    for (let i = 0; i < 2; i++) {
+      send({ type: 'cancel', id: 1 })
+      order.push(`${(await once(socket, 'message'))[0]}`)
+    }
+    assert.deepEqual(order, ['[]', '[]'])
   })
 
   it('does not pass on the body of a connect', async (t) => {

@@ -28,6 +28,8 @@ const FRAME_BYTES = 6
 /** The memory of a message that waits for its turn, besides its bytes. */
 const INPUT_BYTES = 256
 const POLICY_VIOLATION = 1008
+/** A client leaves a node that stays silent after a request. One that is only busy must not wait for its deadline. */
+const SIGN_OF_LIFE_MS = 1000
 
 const BINARY = { code: 'invalid', text: 'messages must be text' } as const
 const TOO_LONG = { code: 'invalid', text: 'the message is too long' } as const
@@ -50,6 +52,7 @@ export class ClientSocket implements SocketOutput, Holder {
   readonly #services: SocketLogin
   readonly #session: SocketSession
   #slot: Slot | undefined
+  #signOfLife: NodeJS.Timeout | undefined
   /** The messages of this turn, which share a frame. */
   #unsent: string[] = []
   #unsentBytes = 0
@@ -122,8 +125,14 @@ export class ClientSocket implements SocketOutput, Holder {
     this.#isHeard = false
     this.#socket.cork()
     this.#webSocket.ping()
-    this.#webSocket.send('[]')
+    this.#sendFrame('[]')
     this.#socket.uncork()
+  }
+
+  #sendFrame(text: string): void {
+    clearTimeout(this.#signOfLife)
+    this.#signOfLife = undefined
+    this.#webSocket.send(text)
   }
 
   measure(): number {
@@ -159,6 +168,8 @@ export class ClientSocket implements SocketOutput, Holder {
     const isMessage = type === 'text' || type === 'binary'
     this.#partialBytes = isMessage ? 0 : Math.max(0, this.#partialBytes - FRAME_BYTES - data.length)
     if (this.#isReleased) return
+    if (type === 'text' && this.#session.isReady)
+      this.#signOfLife ??= setTimeout(() => this.#sendFrame('[]'), SIGN_OF_LIFE_MS)
     this.#inputs.push({ type, data })
     this.#inputBytes += INPUT_BYTES + data.length
     this.#read()
@@ -194,7 +205,7 @@ export class ClientSocket implements SocketOutput, Holder {
     if (this.#unsent.length === 0) return
     if (this.#session.isReady) this.#slot ??= this.#slots.acquire(this.#peer.connection)
     const wasCongested = this.isCongested
-    this.#webSocket.send(`[${this.#unsent.join(',')}]`)
+    this.#sendFrame(`[${this.#unsent.join(',')}]`)
     this.#unsent = []
     this.#unsentBytes = 0
     this.#account()
@@ -209,6 +220,7 @@ export class ClientSocket implements SocketOutput, Holder {
 
   #release(): void {
     this.#isReleased = true
+    clearTimeout(this.#signOfLife)
     while (this.#inputs.size > 0) this.#inputs.shift()
     this.#inputBytes = 0
     // The client's confirmation of a close must be read.
