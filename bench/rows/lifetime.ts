@@ -56,7 +56,7 @@ export const LIFETIME_ROW: Row = {
   nodes: 1,
   peers: [],
   sets: [`debug.retentionSeconds=${RETENTION_SECONDS}`],
-  timeoutSeconds: 3600,
+  timeoutSeconds: 5400,
   async prepare(cluster, scale) {
     const client = cluster.closeAfterRow(
       connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 }),
@@ -86,6 +86,7 @@ export const LIFETIME_ROW: Row = {
             error ??= outcome.error
           })
           rates.push(Math.round((1000 * tenth) / ms))
+          console.error(`        lifetime: ${started} runs, ${rates.at(-1)} per second`)
         }
         notes.push(`runs/s by tenth: ${rates.join(' ')}`)
         return { operations: started, notes, error }

@@ -17,6 +17,7 @@ import type {
   TransportReplies,
 } from '../../src/client/actors/transport.ts'
 import { decodeAnswer } from '../../src/client/actors/transport.ts'
+import { SESSION_MS } from '../../src/core/durable/limits.ts'
 import type { CallRequest, RequestName, Requests } from '../../src/core/durable/operations.ts'
 import type { CallResult } from '../../src/core/durable/types.ts'
 import { SESSION_BYTES } from '../../src/formats/actors.ts'
@@ -122,6 +123,18 @@ describe('the actor client', () => {
     await ada.add('1')
     assert.equal((await client.inspect(counter, 'ada'))?.state.count, 7)
     assert.deepEqual(await collect(client.list(counter)), ['a', 'b', 'c'])
+  })
+
+  it('keeps its session, until that is old', async () => {
+    const { ada, ids, clock } = scripted(SEVEN)
+    for (const ms of [0, SESSION_MS, SESSION_MS + 1]) {
+      clock.ms = ms
+      await ada.add(1)
+    }
+    assert.deepEqual(
+      ids().map((id) => id.split('/')[0]),
+      ['1', '1', '2'],
+    )
   })
 
   it('retries with the same ID', async () => {

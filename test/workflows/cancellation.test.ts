@@ -272,3 +272,16 @@ it('a group that a cancellation has not cut short returns its values', () =>
       assert.equal(await notes(), 'kept')
     },
   ))
+
+it('a cancellation before the start makes no actor, and drops no early signal', () =>
+  play(
+    (flow) => flow.signal('go'),
+    async ({ run, job, states }) => {
+      assert.equal(await run.cancel(), false)
+      assert.equal(states(job).size, 0)
+      await run.go('early')
+      assert.equal(await run.cancel(), false)
+      await run.start()
+      assert.equal(await run.result(), 'early')
+    },
+  ))

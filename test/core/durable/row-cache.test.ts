@@ -144,3 +144,14 @@ test('misses that are taken back join the later ones', () => {
   cache.addMisses({ rows: new Set(['b']), scans: [scan] })
   assert.deepEqual(cache.takeMisses(), { rows: new Set(['a', 'b']), scans: [scan] })
 })
+
+test('of earlier misses, those are left that no load has served', () => {
+  const cache = new RowCache()
+  const scan = (from: string, to: string) => ({ from, to, reverse: false, limit: 1 })
+  const misses = { rows: new Set(['a', 'b']), scans: [scan('c', 'd'), scan('e', 'f')] }
+  cache.load('a', undefined)
+  cache.markComplete(scan('c', 'd'))
+  assert.deepEqual(cache.stillMissing(misses), { rows: new Set(['b']), scans: [scan('e', 'f')] })
+  cache.markComplete(scan('a', 'z'))
+  assert.equal(cache.stillMissing(misses), undefined)
+})

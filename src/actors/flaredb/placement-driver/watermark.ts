@@ -14,13 +14,17 @@ export interface StalledWatermark {
   readonly reason: string
 }
 
+interface WatermarkState extends Pick<LeaderState, 'cluster'> {
+  readonly context: Pick<LeaderState['context'], 'wallMs' | 'meter'>
+}
+
 export class Watermark {
   stalled: StalledWatermark | undefined
-  readonly #state: LeaderState
+  readonly #state: WatermarkState
   /** The watermark when it was last known, or else when this leader first looked. */
   #knownMs: number | undefined
 
-  constructor(state: LeaderState) {
+  constructor(state: WatermarkState) {
     this.#state = state
   }
 

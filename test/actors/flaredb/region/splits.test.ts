@@ -75,6 +75,19 @@ test('after a split both regions serve their keys, and the right one keeps the i
   )
 })
 
+test('a pass of the garbage collector corrects the estimated size of a child', async () => {
+  const cluster = await populatedCluster()
+  const whole = cluster.peer(await cluster.waitForServing())?.state.size ?? assert.fail()
+  await cluster.sendStep(SPLIT)
+  const leader = await cluster.waitForServing(CHILD)
+  const size = () => cluster.peer(leader, CHILD)?.state.size
+  assert.equal(size()?.rows, whole.rows)
+  const safePoint = await cluster.timestamp()
+  cluster.send(regionActor.ref(leader, String(CHILD)), { kind: 'safe-point', safePoint })
+  await cluster.world.advance(2000)
+  assert.deepEqual(size(), { rows: whole.rows / 2, bytes: whole.bytes / 2 })
+})
+
 test('a child garbage-collects versions that it inherited', async () => {
   const cluster = await populatedCluster()
   const old = await cluster.put('a', 'old')
