@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { defineLimiter, defineWorkflow, type RunStatus } from 'plasma-cluster/workflows'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
 import { type Commit, RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { defineDurableActor, defineEffect, handler, z } from '../../../src/actors/index.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
@@ -114,6 +115,39 @@ test('a run of ten effects is within its budget, from its start to its result an
   assert.equal(requests.mock.callCount(), 2)
   await world.cluster.world.advance(120_000)
   assertWithin('its expiry', take().slice(0, 2), [5, 31])
+})
+
+test('after a restart, the timers and waiting effects of runs miss no rows', async (t) => {
+  let isUp = false
+  const run = () => (isUp ? Promise.resolve() : new Promise<void>(() => {}))
+  const mail = defineEffect({
+    name: 'mail',
+    input: z.void(),
+    output: z.void(),
+    concurrency: 1,
+    run,
+  })
+  const reminder = defineWorkflow({
+    kind: 'reminder',
+    input: z.boolean(),
+    effects: [mail],
+    *run(sleeps, flow) {
+      yield* sleeps ? flow.sleep('rest', 20_000) : flow.run('mail', mail)
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [reminder] })
+  const keys = [0, 1, 2, 3]
+  for (const key of keys) await world.call(`reminder/${key}`, 'start', key === 0)
+  await world.cluster.world.advance(2000)
+  isUp = true
+  const marks = t.mock.method(HostEnvironment.prototype, 'mark')
+  await world.restartAll()
+  await world.cluster.world.advance(120_000)
+  assert.ok(marks.mock.calls.every(({ arguments: [name] }) => name !== 'durable.rows-missed'))
+  for (const key of keys)
+    assert.partialDeepStrictEqual(await world.call(`reminder/${key}`, 'status'), {
+      status: 'completed',
+    })
 })
 
 /** With its receiver in the same region, and in one that another node leads. */

@@ -139,6 +139,7 @@ export class Line implements WaitingLine {
       actor,
       bytes: 0,
       isBackground: true,
+      loadsAhead: true,
       run: (batch, loaded) => this.#takeTurn(entry, batch, loaded),
       done: (error) => {
         if (error !== undefined && !this.#isClosed) this.#retry(entry)

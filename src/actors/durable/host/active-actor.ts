@@ -32,6 +32,8 @@ export interface Job {
   readonly isQuery?: boolean
   /** It is one of many that the host starts by itself, and calls may pass them. */
   readonly isBackground?: boolean
+  /** A handler will soon run, and nobody waits for it. So a small actor's collections are loaded first. */
+  readonly loadsAhead?: boolean
   /** If it misses rows of the actor, it is run again once they are loaded. */
   run(batch: Batch, actor: ActiveActor): void
   /** Is asked after a run that has missed no rows. If it is true, the job runs again after `resume`. */

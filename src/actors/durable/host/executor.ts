@@ -28,7 +28,7 @@ import type { Context } from '../../../runtime/index.ts'
 import { ActiveActor, type Job, type QueuedJob } from './active-actor.ts'
 import type { ActorCache, ActorTable } from './cache.ts'
 import type { HostEnvironment } from './environment.ts'
-import { loadRows } from './loader.ts'
+import { lacksSmallCollections, loadRows } from './loader.ts'
 import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
 import type { Runnable, Scheduler } from './scheduler.ts'
 
@@ -225,9 +225,13 @@ export class Executor implements Runnable {
   #run(queued: QueuedJob, batch: Batch): boolean {
     const { environment, scheduler, onWork } = this.#options
     const { actor, job } = queued
-    const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
-    onWork(actor.row, us)
-    queued.misses = actor.usedRows?.takeMisses()
+    if (job.loadsAhead && lacksSmallCollections(actor))
+      queued.misses = { rows: new Set(), scans: [] }
+    else {
+      const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
+      onWork(actor.row, us)
+      queued.misses = actor.usedRows?.takeMisses()
+    }
     queued.loadedBytes = 0
     if (queued.misses !== undefined) this.#repeating.add(queued)
     else if (!job.isHeld?.(() => this.#resume(queued))) queued.status = 'finished'

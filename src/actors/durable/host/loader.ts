@@ -137,3 +137,7 @@ function isSmall({ collections, tasks }: ActorRecord): boolean {
   const rows = collections.reduce((sum, { count }) => sum + count, 2 * tasks)
   return rows > 0 && rows < SMALL_ACTOR.limit
 }
+
+/** Whether its next load would bring the rows of all its collections. */
+export const lacksSmallCollections = ({ isCold, record }: ActiveActor): boolean =>
+  isCold && isSmall(record) && record.collections.some(({ count }) => count > 0)

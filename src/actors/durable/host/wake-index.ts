@@ -149,6 +149,7 @@ export class WakeIndex {
         actor,
         bytes: 0,
         isBackground: true,
+        loadsAhead: true,
         run: (batch, loaded) => runWakeUp(environment, batch, loaded, dueMs),
         done,
       })
