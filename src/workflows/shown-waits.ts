@@ -10,6 +10,8 @@ type Named = [name: string, sinceMs: number]
 const SHOWN_STEPS = 10
 /** Most steps end sooner, and then cost no entry in the index. */
 const INDEX_DELAY_MS = 1000
+/** After so long a step, the next probably lasts too, and its entry costs less than the timer. */
+const SLOW_STEP_MS = 250
 const LASTING_TYPES = ['sleep', 'signal']
 
 export function storeWaits(state: RunState, steps: StepTable, context: RunContext): void {
@@ -17,9 +19,10 @@ export function storeWaits(state: RunState, steps: StepTable, context: RunContex
   const before = indexedStepsOf(state)
   const { indexed } = state
   const untilMs = indexed?.untilMs ?? nowMs + INDEX_DELAY_MS
+  const wasSlow = state.sinceMs?.length && nowMs - Math.max(...state.sinceMs) >= SLOW_STEP_MS
   showSteps(state, steps, nowMs)
-  const mayEndSoon =
-    state.status === 'running' && state.awaited?.some(([type]) => !LASTING_TYPES.includes(type))
+  const isWorking = state.awaited?.some(([type]) => !LASTING_TYPES.includes(type))
+  const mayEndSoon = state.status === 'running' && isWorking && !wasSlow
   const kept = mayEndSoon && nowMs < untilMs ? keptSteps(state, before) : undefined
   if (kept && !indexed) context.setTimer('index', INDEX_DELAY_MS)
   if (!kept && indexed) context.cancelTimer('index')

@@ -219,11 +219,11 @@ it('a result has null for a branch without a value', async () => {
   assert.deepEqual(result, { all: [null, 1] })
 })
 
-it('a step enters the index within a second, and leaves it at once', () =>
+it('a step enters the index within a second, or at once after a slow one, and leaves it at once', () =>
   play(
     function* (flow) {
       yield* flow.signal('go')
-      yield* flow.run('quick', work, { ms: 300 })
+      yield* flow.run('quick', work, { ms: 150 })
       yield* flow.run('slow', work, { ms: 2000 })
       yield* flow.run('slow', work, { ms: 2000 })
       yield* flow.run('last', work, { ms: 500 })
@@ -242,8 +242,8 @@ it('a step enters the index within a second, and leaves it at once', () =>
       assert.equal(await indexed(0), 'go 0')
       await run.go()
       const seen = []
-      for (const ms of [100, 500, 600, 1400, 1000, 900]) seen.push(await indexed(ms))
-      assert.deepEqual(seen, ['', '', 'slow 0', 'slow 0', 'slow 2', ''])
+      for (const ms of [100, 500, 600, 700, 1400, 1000]) seen.push(await indexed(ms))
+      assert.deepEqual(seen, ['', '', 'slow 0', 'slow 0', 'slow 2', 'last 4'])
     },
   ))
 
