@@ -95,7 +95,7 @@ class Trial {
     const rounds = this.#rounds
     const median = rounds.toSorted((a, b) => rateOf(a) - rateOf(b))[rounds.length >> 1]
     let elections: number | undefined
-    await this.#step(RUN_TIMEOUT_SECONDS, async (cluster) => {
+    await this.#step(this.#row.timeoutSeconds ?? RUN_TIMEOUT_SECONDS, async (cluster) => {
       for (const [group, term] of (await cluster.terms()) ?? []) {
         elections = (elections ?? 0) + Math.max(0, term - (this.#termsBefore?.get(group) || term))
       }

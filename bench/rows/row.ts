@@ -22,7 +22,7 @@ export interface Row extends RowSettings {
   readonly peers?: readonly Peer[]
   /** Measures the load generator's own process, once, as a baseline for other rows. */
   readonly withoutNodes?: boolean
-  /** The limit of one round at scale 1. Default: 60. Above 300, it is also that of `prepare`. */
+  /** The limit of one round, and of `verify`, at scale 1. Default: 60. Above 300, it is also that of `prepare`. */
   readonly timeoutSeconds?: number
   /** For a point of a growth curve, the number of keys. */
   readonly keys?: (scale: number) => number
