@@ -90,8 +90,8 @@ export async function buildProgram(directory: string): Promise<void> {
 export async function buildLibraries(directory = import.meta.dirname): Promise<void> {
   await build({
     ...COMMON,
-    // The benchmark deploys the last one, as a user would.
-    entryPoints: [...LIBRARIES, 'bench/orders.ts'],
+    // A worker starts its thread by path, and the benchmark deploys the last one, as a user would.
+    entryPoints: [...LIBRARIES, 'src/worker/thread.ts', 'bench/orders.ts'],
     external: [manifest.name, ...DEPENDENCIES],
     chunkNames: 'libraries/[name]-[hash]',
     outdir: join(directory, 'dist'),

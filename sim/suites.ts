@@ -26,6 +26,7 @@ import {
   generateRealtimeSchedule,
 } from './realtime/suite.ts'
 import { withActors } from './user/generate.ts'
+import { generateWorkersSchedule, WorkersSuite } from './workers/suite.ts'
 
 export const SUITES = [
   'chainfire',
@@ -41,6 +42,7 @@ export const SUITES = [
   'realtime',
   'calls',
   'workflows',
+  'workers',
   'expiry',
   'lifetime',
   'maintenance',
@@ -61,6 +63,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   realtime: generateRealtimeSchedule,
   calls: generateCallsSchedule,
   workflows: (seed, operations = 40) => generateMixedSchedule('workflows', seed, operations),
+  workers: generateWorkersSchedule,
   expiry: generateExpirySchedule,
   lifetime: generateLifetimeSchedule,
   maintenance: generateMaintenanceSchedule,
@@ -78,6 +81,8 @@ export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.workflows) return runWorkflows(schedule, options)
   if (schedule.workload.calls)
     return runSuite((sim) => new CallsSuite(sim), withActors(schedule), options)
+  if (schedule.workload.workers)
+    return runSuite((sim) => new WorkersSuite(sim), withActors(schedule), options)
   if (schedule.workload.expiry)
     return runSuite((sim) => new ExpirySuite(sim), withActors(schedule), options)
   if (schedule.workload.lifetime) return runLifetime(withActors(schedule), options)

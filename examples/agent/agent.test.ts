@@ -14,23 +14,22 @@ test('each call of a tool has one result, and only an approved email is sent', a
     seeds: 200,
     setup: () => ({ calls: 0, drafts: 0, approved: new Set<string>(), sent: new Set<string>() }),
     effects: {
-      complete(_messages, { shared, random, publish }) {
-        if (random() < 0.4) {
-          for (const word of ['An ', 'answer']) publish(word)
-          return { content: 'An answer' }
+      async answer(history, { shared, random, publish, once }) {
+        const approved = history.at(-1)?.call
+        if (approved) await once('email', () => void shared.sent.add(approved.id))
+        const results = approved ? [{ role: 'tool', content: 'Sent.' } as const] : []
+        if (await once('model', () => random() < 0.5)) {
+          const call = { id: `${shared.calls++}`, name: 'send_email', arguments: '{}' }
+          return [...results, { role: 'assistant', content: '', call } as const]
         }
-        const name = random.pick(['get_time', 'send_email'])
-        return { content: '', call: { id: `${shared.calls++}`, name, arguments: '{}' } }
-      },
-      'run-tool'({ id, name }, { shared }) {
-        if (name === 'send_email') shared.sent.add(id)
-        return 'Done.'
+        for (const word of ['An ', 'answer']) publish(word)
+        return [...results, { role: 'assistant', content: 'An answer' } as const]
       },
     },
     async workload({ browser, client, random, running, shared, sleep }) {
       const tab = browser('ada')
       if (client === 0) {
-        for await (const { chunks } of tab.stream<string>('agent', 'ada', 'complete')) {
+        for await (const { chunks } of tab.stream<string>('agent', 'ada', 'answer')) {
           assert.ok('An answer'.startsWith(chunks.join('')), 'a token was repeated')
           shared.drafts++
         }
@@ -72,14 +71,14 @@ test("a user cannot reach another's agent", async () => {
   await scenario({ actors: [agent] }, async ({ browser }) => {
     const eve = browser('eve')
     await assert.rejects(eve.actor<typeof agent>('agent', 'ada').view(), { code: 'denied' })
-    await assert.rejects(eve.stream('agent', 'ada', 'complete').next(), { code: 'denied' })
+    await assert.rejects(eve.stream('agent', 'ada', 'answer').next(), { code: 'denied' })
   })
 })
 
 test('a long conversation stays within the limits, and can be read page by page', async () => {
   const PROMPTS = 40
   const content = 'x'.repeat(99_000)
-  const effects = { complete: () => ({ content }) }
+  const effects = { answer: () => [{ role: 'assistant', content } as const] }
   await scenario({ actors: [agent], effects }, async ({ cluster, sleep }) => {
     const ada = cluster.actor(agent, 'ada')
     for (let i = 0; i < PROMPTS; i++) {

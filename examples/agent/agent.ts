@@ -10,8 +10,7 @@ import {
   z,
 } from 'plasma-cluster/actors'
 import { latest, type Message, message, text } from './history.ts'
-import { complete } from './model.ts'
-import { describeFailure, needsApproval, runTool } from './tools.ts'
+import { answer } from './model.ts'
 
 const collections = { history: collection(message, { key: z.int() }) }
 const state = z.object({
@@ -19,25 +18,22 @@ const state = z.object({
   running: z.int().nullable().default(null),
   /** The message whose tool call waits for the user. */
   waiting: z.int().nullable().default(null),
-  /** How often the model may still be asked for this prompt, so that it cannot call tools forever. */
-  stepsLeft: z.int().default(0),
 })
 type Context = DurableContext<never, typeof collections>
 
-/** Stores a message, and starts what follows from it. */
-function add(agent: z.output<typeof state>, context: Context, { role, content, call }: Message) {
-  const { history } = context.collections
-  const id = history.count()
-  history.put(id, { role, content, call })
-  agent.running = agent.waiting = null
-  if (call !== undefined) {
-    if (agent.stepsLeft === 0) add(agent, context, { role: 'tool', content: 'Stopped.' })
-    else if (needsApproval(call)) agent.waiting = id
-    else agent.running = context.run(runTool, call, { onResult: 'toolRan' })
-  } else if ((role === 'user' || role === 'tool') && agent.stepsLeft > 0) {
-    agent.stepsLeft--
-    agent.running = context.run(complete, latest(history), { onResult: 'answered' })
-  }
+function add({ collections: { history } }: Context, ...messages: Message[]): void {
+  for (const each of messages) history.put(history.count(), each)
+}
+
+function goOn(agent: z.output<typeof state>, context: Context): void {
+  agent.waiting = null
+  agent.running = context.run(answer, latest(context.collections.history), { onResult: 'answered' })
+}
+
+/** The ID of the last message, if that is a call without a result. */
+function openCall({ collections: { history } }: Context): number | null {
+  const id = history.count() - 1
+  return history.get(id)?.call ? id : null
 }
 
 export const agent = defineDurableActor({
@@ -48,21 +44,19 @@ export const agent = defineDurableActor({
   handlers: {
     ask: handler(text, (state, content, context) => {
       if (state.running !== null || state.waiting !== null) throw new ApplicationError('busy')
-      state.stepsLeft = 10
-      add(state, context, { role: 'user', content })
+      add(context, { role: 'user', content })
+      goOn(state, context)
     }),
     /** It names the message, so that a late click cannot approve another call. */
     decide: handler(z.object({ id: z.int(), approve: z.boolean() }), (state, input, context) => {
-      const call = context.collections.history.get(input.id)?.call
-      if (input.id !== state.waiting || !call) throw new ApplicationError('already-decided')
-      state.waiting = null
-      if (input.approve) state.running = context.run(runTool, call, { onResult: 'toolRan' })
-      else add(state, context, { role: 'tool', content: 'The user has declined.' })
+      if (input.id !== state.waiting) throw new ApplicationError('already-decided')
+      if (!input.approve) add(context, { role: 'tool', content: 'The user has declined.' })
+      goOn(state, context)
     }),
     cancel: handler(z.void(), (state, _, context) => {
-      state.stepsLeft = 0
       if (state.running !== null) context.cancel(state.running)
-      if (state.waiting !== null) add(state, context, { role: 'tool', content: 'Stopped.' })
+      if (state.waiting !== null) add(context, { role: 'tool', content: 'Stopped.' })
+      state.waiting = null
     }),
     view: query(z.int().optional(), ({ running, waiting }, before, { collections }) => {
       return { running, waiting, messages: latest(collections.history, before) }
@@ -70,17 +64,17 @@ export const agent = defineDurableActor({
   },
   results: {
     answered: {
-      of: complete,
+      of: answer,
       run(state, result, context) {
-        if (result.ok) add(state, context, { role: 'assistant', ...result.value })
-        else add(state, context, { role: 'error', content: `No answer: ${result.error.message}` })
-      },
-    },
-    toolRan: {
-      of: runTool,
-      run(state, result, context) {
-        const content = result.ok ? result.value : describeFailure(result.error)
-        add(state, context, { role: 'tool', content })
+        state.running = null
+        if (result.ok) add(context, ...result.value)
+        else {
+          // The model must not assume that no email was sent.
+          if (openCall(context) !== null)
+            add(context, { role: 'tool', content: 'The outcome is unknown.' })
+          add(context, { role: 'error', content: `No answer: ${result.error.message}` })
+        }
+        state.waiting = openCall(context)
       },
     },
   },

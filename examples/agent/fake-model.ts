@@ -1,4 +1,4 @@
-/** A stand-in for an OpenAI-compatible API. It calls a tool if the prompt has the word "time" or an email address. */
+/** A stand-in for an OpenAI-compatible API. It calls a tool for each word "time" in the prompt, or for an email address. */
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -16,7 +16,8 @@ interface Message {
 /** `pace` is awaited before each piece of an answer. */
 export async function startFakeModel(
   port: number,
-  pace: (piece: number, closed: AbortSignal) => Promise<unknown> = () => sleep(60),
+  pace: (piece: number, closed: AbortSignal, messages: Message[]) => Promise<unknown> = () =>
+    sleep(60),
 ) {
   const server = createServer(async (request, response) => {
     const { messages = [] } = (await json(request).catch(() => ({}))) as { messages?: Message[] }
@@ -24,10 +25,13 @@ export async function startFakeModel(
     const closed = new AbortController()
     response.on('close', () => closed.abort())
     response.writeHead(200, { 'content-type': 'text/event-stream' })
-    for (const [i, delta] of answerTo(messages.at(-1) as Message).entries()) {
-      await pace(i, closed.signal)
+    const deltas = answerTo(messages)
+    for (const [i, delta] of deltas.entries()) {
+      await pace(i, closed.signal, messages)
       if (closed.signal.aborted) return
-      response.write(`data: ${JSON.stringify({ choices: [{ index: 0, delta }] })}\n\n`)
+      const reason = 'tool_calls' in delta ? 'tool_calls' : 'stop'
+      const choice = { index: 0, delta, finish_reason: i === deltas.length - 1 ? reason : null }
+      response.write(`data: ${JSON.stringify({ choices: [choice] })}\n\n`)
     }
     response.end('data: [DONE]\n\n')
   })
@@ -43,11 +47,14 @@ const isValid = (messages: Message[]): boolean =>
     (message, i) => message?.tool_call_id === messages[i - 1]?.tool_calls?.[0]?.id,
   )
 
-function answerTo({ role, content }: Message): object[] {
-  if (role === 'tool') return say(`The tool says: ${content}`)
+function answerTo(messages: Message[]): object[] {
+  const [prompt, ...since] = messages.slice(messages.findLastIndex(({ role }) => role === 'user'))
+  const { content } = prompt as Message
+  const results = since.filter(({ role }) => role === 'tool').map((each) => each.content)
   const to = content.split(/\s/).find((word) => word.includes('@'))
+  if (results.length < (content.match(/\btime\b/gi)?.length ?? 0)) return call('get_time', {})
+  if (results.length > 0) return say(`The tool says: ${results.join(', and then ')}`)
   if (to !== undefined) return call('send_email', { to, body: 'Hello!' })
-  if (/\btime\b/i.test(content)) return call('get_time', {})
   return say(
     `You wrote ${content.length} characters. I am only a stand-in for a model, so this is all ` +
       'that I can say about them. But ask me for the time, or to write to bob@example.com, ' +

@@ -19,7 +19,7 @@ export const toolCall = z.object({
 })
 export type ToolCall = z.output<typeof toolCall>
 
-/** An assistant's message with a `call` is followed by the tool's. The model does not see errors. */
+/** An assistant's message with a `call` is followed by the tool's. */
 export const message = z.object({
   role: z.enum(['user', 'assistant', 'tool', 'error']),
   content: text,

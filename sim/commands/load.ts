@@ -72,8 +72,8 @@ export function readSchedule(path: string, suite?: string): Schedule {
   }
   const schedule = parseSchedule(path, text)
   // The built-in actors would run it, and pass.
-  const { custom, realtime, calls, workflows, expiry } = schedule.workload
-  if (custom && !realtime && !calls && !workflows && !expiry && isBuiltIn(suite)) {
+  const { custom, realtime, calls, workflows, workers, expiry } = schedule.workload
+  if (custom && !realtime && !calls && !workflows && !workers && !expiry && isBuiltIn(suite)) {
     throw new UsageError(
       `${path} needs your own simulation; add --suite MODULE, or run your test with PLASMA_SIM_SCHEDULE=${shellCommand(path)}`,
     )

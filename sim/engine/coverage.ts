@@ -150,11 +150,19 @@ const CALLS_MARKS = [
   'region.split',
 ] as const
 
+const WORKERS_MARKS = [
+  'durable.effect-timeout',
+  'durable.late-report',
+  'durable.lease-extended',
+  'region.split',
+] as const
+
 export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'actors') return ACTOR_MARKS
   if (suite === 'realtime') return REALTIME_MARKS
   if (suite === 'workflows') return WORKFLOWS_MARKS
   if (suite === 'calls') return CALLS_MARKS
+  if (suite === 'workers') return WORKERS_MARKS
   if (suite === 'expiry')
     return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']
   if (suite === 'lifetime') return LIFETIME_MARKS

@@ -12,6 +12,7 @@ import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
 import { REALTIME } from './realtime.ts'
+import { WORKERS } from './workers.ts'
 import { WORKFLOWS } from './workflows.ts'
 
 export interface ListedMutant extends Mutant {
@@ -35,6 +36,7 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('realtime', REALTIME),
   ...inSuite('calls', CALLS),
   ...inSuite('workflows', WORKFLOWS),
+  ...inSuite('workers', WORKERS),
   ...inSuite('expiry', EXPIRY),
   ...inSuite('lifetime', LIFETIME),
 ]

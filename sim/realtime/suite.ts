@@ -10,13 +10,13 @@ import { UserSuite } from '../user/suite.ts'
 import { NODE_FAULTS } from '../user/types.ts'
 import { realtime } from './simulation.ts'
 
-/** Of four seeds, one runs on the model, and one has only splits, merges and new leaders. */
+/** Of four seeds, one runs on the model, unless it needs workers, and one has only splits, merges and new leaders. */
 export function generateMixedSchedule(
-  name: 'realtime' | 'calls' | 'workflows',
+  name: 'realtime' | 'calls' | 'workflows' | 'workers',
   seed: number,
   operations: number,
 ): Schedule {
-  const [hasNodes, isCalm] = [seed % 4 !== 0, seed % 4 === 1]
+  const [hasNodes, isCalm] = [seed % 4 !== 0 || name === 'workers', seed % 4 === 1]
   const shape = { name, nodes: hasNodes ? 3 : 0, clients: 4, operations, intensity: 5 }
   const base = generateActorSchedule(seed, {
     ...shape,

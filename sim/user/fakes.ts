@@ -4,14 +4,14 @@ import { describeIssues } from '../../src/actors/durable/code/values.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../src/actors/durable/effects/attempt.ts'
-import { hostActor } from '../../src/actors/durable/protocol.ts'
-import type { AttemptResult } from '../../src/core/durable/types.ts'
 import { formatTime, show } from '../../src/formats/history.ts'
-import { runAttempt } from '../../src/node/actors/effects.ts'
+import { type AttemptLink, runAttempt } from '../../src/node/actors/effects.ts'
+import { linkToHost } from '../../src/node/actors/host-link.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { FaultyServices } from './faulty-transport.ts'
+import { MADE_UP_SECRETS, Saves } from './saves.ts'
 import { simulatedServices } from './services.ts'
 import { nameOf } from './states.ts'
 import { childId } from './story/journal.ts'
@@ -26,11 +26,11 @@ export interface AttemptContext<Shared> extends FakeContext<Shared> {
   readonly thread: string
 }
 
-const MADE_UP_SECRETS = new Proxy({}, { get: (_, name) => `made-up-secret-${String(name)}` })
 /** The tokens of one `EffectRunner` differ only below this. */
 const TOKENS_PER_RUNNER = 2 ** 26
 /** More than the attempts of most effects, unless they retry forever. */
 const MAX_LOST_RESULTS = 10
+const MAX_INTERRUPTIONS = 3
 /** A fake throws any other exception on purpose, to fail its attempt. */
 const MISTAKES = ['AssertionError', 'TypeError', 'ReferenceError', 'RangeError', 'SyntaxError']
 
@@ -79,28 +79,20 @@ export class Fakes<Shared> {
     const node = this.#options.sim.world.node(host.node)
     const shard = node.shards[Number(host.key)]
     const thread = `${host.node}/${host.key}/${Math.floor(token / TOKENS_PER_RUNNER)}`
-    const to = hostActor.ref(host.node, host.key)
     const external = () => (node.shards[Number(host.key)] === shard ? shard?.external : undefined)
-    const done = (result: AttemptResult): void =>
-      external()?.send(to, { kind: 'attempt-ended', token, result })
-    const onPublished = (): void => external()?.send(to, { kind: 'attempt-published', token })
-    return this.start(claim, done, onPublished, thread)
+    const onSaved = (): void => this.#options.sim.world.microtasks.requestDrain()
+    return this.start(claim, linkToHost({ external, onSaved }, claim, host, token), thread)
   }
 
-  start(
-    claim: Claim,
-    done: (result: AttemptResult) => void,
-    onPublished: () => void,
-    thread = '',
-  ): ReturnType<StartAttempt> {
+  start(claim: Claim, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
     const { microtasks } = sim.world
-    const abort = runAttempt(claim, done, {
+    const abort = runAttempt(claim, link, {
       runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,
-      onPublished,
       stackOf: (error) => userFrames(error).join('\n'),
-      run: (_, input, context) => this.#attempt(claim, input, { ...context, thread }),
+      run: (_, input, context) =>
+        this.#attempt(claim, input, { ...context, thread }, new Saves(claim, link)),
     })
     microtasks.requestDrain()
     return (reason) => {
@@ -109,7 +101,7 @@ export class Fakes<Shared> {
     }
   }
 
-  async #attempt(claim: Claim, input: unknown, context: Context): Promise<unknown> {
+  async #attempt(claim: Claim, input: unknown, context: Context, saves: Saves): Promise<unknown> {
     const { tasks, faults, journal, runs } = this.#options
     const { effect, task } = claim
     const { name } = effect
@@ -146,15 +138,28 @@ export class Fakes<Shared> {
     if (twice) {
       note('repeat-effects', 'runs twice, as after the crash of a node')
       // Both runs share one attempt and its chunks. Those of the first are lost with its node.
-      const unheard = { ...context, publish() {} }
+      const unheard = { ...context, ...saves.begin(context), publish() {} }
       const first = this.#run(claim, childId(id, 'first'), input, unheard).catch(() => {})
       if (twice.below(3) > 0) await first
     }
-    const result = this.#run(
-      claim,
-      id,
-      input,
-      twice ? { ...context, attempt: context.attempt + 1 } : context,
+    const ending = Promise.withResolvers<unknown>()
+    const interrupts = (save: number, isCommitted: boolean): boolean => {
+      const strike =
+        task.attempts <= MAX_INTERRUPTIONS &&
+        faults.strike('lose-results', childId(id, 'save', save))
+      if (!strike || (strike.below(2) === 0) !== isCommitted) return false
+      note(
+        'lose-results',
+        `is interrupted just ${isCommitted ? 'after' : 'before'} its save ${save}`,
+      )
+      ending.reject(new Error('the process has ended'))
+      return true
+    }
+    const attempt = context.attempt + (twice ? 1 : 0)
+    const result = ending.promise
+    this.#run(claim, id, input, { ...context, ...saves.begin(context, interrupts), attempt }).then(
+      ending.resolve,
+      ending.reject,
     )
     // Losing every result makes the outcome undetermined, so the fault strikes the whole effect.
     const lost = faults.strike('lose-results', origin.id)

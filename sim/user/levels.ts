@@ -71,7 +71,8 @@ export function actorLevel(options: LevelOptions): Level {
     ...{ ...code, scheduler, randomness, transmit },
     startMs: exported?.timeMs,
     kindsOf: (actor, record) => upgrade.kindsOf(actor, record),
-    startAttempt: (claim, done, onPublished) => fakes.start(claim, done, onPublished),
+    startAttempt: (claim, link) => fakes.start(claim, link),
+    onSaved: () => sim.world.microtasks.requestDrain(),
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
   })
   const service = serviceOf(new ModelRouter(model, scheduler, upgrade.merged), upgrade.merged)

@@ -6,6 +6,7 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
+import type { ActorTransport, ClientClock } from '../../src/client/actors/transport.ts'
 import { abbreviate, MAX_STACK_BYTES } from '../../src/core/durable/limits.ts'
 import type { Rejected } from '../../src/core/durable/outcomes.ts'
 import type { Invocation } from '../../src/core/durable/run.ts'
@@ -186,6 +187,18 @@ export class UserSuite<Shared> implements Suite {
     return this.#upgrade.merged
   }
 
+  /** A connection without a client, and without the faults that strike clients' calls. */
+  protected connectDirectly(name: string): Pick<ActorTransport, 'clock' | 'request'> {
+    const { scheduler, randomness } = this.sim.world
+    const random = randomness.stream('client', name)
+    const clock: ClientClock = {
+      nowMs: () => scheduler.nowUs / 1000,
+      after: (ms, callback) => this.#tasks.after(Math.ceil(ms * 1000), 'timer', callback),
+      random: () => random.uint32() / 2 ** 32,
+    }
+    return { clock, request: this.#level.connect(name, () => random).request }
+  }
+
   protected anyRouter(): FlareRouter | undefined {
     const target = this.sim.pickShard(this.#random)
     const timeoutMs = 5000
@@ -213,6 +226,7 @@ export class UserSuite<Shared> implements Suite {
       durableActors: actors,
       ...(this.#isCustom && hooks),
       runUserCode,
+      fakesWorkers: deps.fakesWorkers ?? true,
       startAttempt,
     }
     return defineActors(options, all).map((each) =>

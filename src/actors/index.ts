@@ -50,6 +50,9 @@ export {
   type StateOf,
 } from './durable/definition.ts'
 export {
+  type DeclaredEffect,
+  type DeclaredEffectOptions,
+  declareEffect,
   defineEffect,
   type Effect,
   type EffectContext,
@@ -66,6 +69,7 @@ export {
   type Messages,
   type None,
   type QueryContext,
+  type QueueOption,
   query,
   type Repeat,
   type RequestOptions,

@@ -14,6 +14,7 @@ import type { Intercept, UserCode } from './durable/code/invoke.ts'
 import type { DurableActor } from './durable/definition.ts'
 import type { StartAttempt } from './durable/effects/attempt.ts'
 import type { Telemetry } from './durable/host/run-reports.ts'
+import type { SaveConfirmation } from './durable/protocol.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {
@@ -75,6 +76,9 @@ export interface NodeActorDeps {
   codeStatus?(): CodeStatus
   /** Starts a step of a deployment, and then sends `done` to the deployer. */
   deploy?(step: DeployStep, token: number): void
+  /** Takes the reply to a save to the retired threads. */
+  confirmSave?(confirmation: SaveConfirmation): void
+  readonly fakesWorkers?: UserCode['fakesWorkers']
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
   /** For how long earlier processes of this shard have had the same code. */

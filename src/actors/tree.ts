@@ -16,6 +16,7 @@ import { watchClientPort } from './chainfire/watch-server/protocol.ts'
 import { defineDeployer } from './deployer/actor.ts'
 import { defineDurableHost } from './durable/host/actor.ts'
 import { durableCoprocessor } from './durable/host/region-link.ts'
+import { defineMatcher } from './durable/matcher/actor.ts'
 import { defineFailureDetector } from './failure-detector/actor.ts'
 import type { ResubscribeProtocol } from './failure-detector/protocol.ts'
 import { defineClock } from './flaredb/clock/actor.ts'
@@ -58,6 +59,7 @@ export function defineActors(
     flare && defineRegion(options, nodeDeps, coprocessor),
     flare && defineRegionSupervisor(),
     flare && defineDurableHost(options, nodeDeps),
+    flare && defineMatcher(options, nodeDeps),
     options.hasDeployer ? defineDeployer(nodeDeps) : undefined,
     audit && defineAudit(options, nodeDeps, audit),
   ].filter((definition) => definition !== undefined)

@@ -81,6 +81,8 @@ interface PortRules {
   readonly onCompleted?: GrpcServerOptions['onCompleted']
 }
 
+const POLL = methodOf('poll').name
+
 type PortGrpcOptions = GrpcServerOptions & { readonly slots: ConnectionSlots }
 
 export function grpcOptionsOf(
@@ -95,6 +97,8 @@ export function grpcOptionsOf(
     messageInterceptor: gate,
     callInterceptor,
     onCompleted(call, nowMs) {
+      // A poll is meant to wait.
+      if (call.method.name === POLL) return
       slowLog.record(call, nowMs)
       onCompleted?.(call, nowMs)
       latency.record(call)

@@ -14,6 +14,12 @@ export const sha256OfText = (text: string): string => hash('sha256', text, 'base
 /** 132 bits of `sha256OfText`. */
 export const shortDigest = (text: string): string => sha256OfText(text).slice(0, 22)
 
+/** A UUID of version 8, from a name (RFC 9562, appendix B.2). */
+export function uuidOf(name: string): string {
+  const hex = hash('sha256', name)
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`
+}
+
 /** The DER prefixes of a 32-byte Ed25519 seed and public key (RFC 8410). */
 const PRIVATE_KEY_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const PUBLIC_KEY_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')

@@ -37,6 +37,8 @@ export const MARKS = [
   'durable.kind-indexed',
   'durable.late-outcome',
   'durable.lease-expired',
+  'durable.late-report',
+  'durable.lease-extended',
   'durable.load-failed',
   'durable.message-postponed',
   'durable.message-stored',

@@ -88,13 +88,17 @@ export class MetricsRegistry implements Meter {
     const snapshot = this.snapshot()
     this.#counters.clear()
     this.#histograms.clear()
+    for (const [name, value] of this.#gauges) if (Number.isNaN(value)) this.#gauges.delete(name)
     return snapshot
   }
 
   /** Adds a snapshot drained from another registry. */
   merge({ counters, gauges, histograms }: MetricsSnapshot): void {
     for (const [name, amount] of counters) this.count(name, amount)
-    for (const [name, value] of gauges) this.gauge(name, value)
+    for (const [name, value] of gauges) {
+      if (Number.isNaN(value)) this.#gauges.delete(name)
+      else this.gauge(name, value)
+    }
     for (const [name, { counts, sum }] of histograms) {
       const histogram = this.#histogram(name)
       for (const [bucket, count] of counts.entries()) {

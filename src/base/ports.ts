@@ -31,7 +31,7 @@ export const NOOP_LOG: Log = { debug: discard, info: discard, warn: discard, err
 export interface Meter {
   /** Adds to a counter. */
   count(name: string, amount?: number): void
-  /** Sets a gauge. */
+  /** Sets a gauge. NaN removes it. */
   gauge(name: string, value: number): void
   /** Adds a sample to a histogram, in the unit that ends its name (`_seconds`, `_bytes`). */
   observe(name: string, value: number): void

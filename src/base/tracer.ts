@@ -35,6 +35,6 @@ export interface Span {
 export interface Tracer {
   /** For a client's call. An invalid `traceparent` is ignored. One that is not trusted becomes a link of a new trace. */
   accept(name: string, traceparent: string | undefined, isTrusted: boolean): Span | undefined
-  /** Continues a trace, or begins one. */
-  start(name: string, trace: string | undefined): Span | undefined
+  /** Continues a trace, or begins one. The work may have begun `ageMs` ago. */
+  start(name: string, trace: string | undefined, ageMs?: number): Span | undefined
 }

@@ -104,6 +104,10 @@ async function addNodeCommands(program: Command): Promise<void> {
     .description('Run one node, and deploy a file of actors to it after every change')
     .argument('[file]', 'the file that exports the actors', 'actors.ts')
     .option('--port <port>', 'client port, from which the others are derived', '2379')
+    .option(
+      '--worker <file>',
+      'the program that serves the queues (default: worker.ts beside the file)',
+    )
     .option('--set <key=value>', 'override a config key (repeatable)', collect)
     .action(async (file: string, options) => {
       process.exitCode = await (await import('./dev/command.ts')).runDev(file, options)
@@ -263,6 +267,7 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
   ['deploy', 'Deploy actors to a running cluster', () => import('./deploy/command.ts')],
   ['actor', 'Call, inspect and repair actors', () => import('./actors/command.ts')],
   ['workflow', 'Start, signal and follow workflows', () => import('./actors/workflow.ts')],
+  ['queue', 'Show the queues of workers', () => import('./actors/queue.ts')],
   [
     'flare',
     'Use and manage FlareDB: keys, namespaces, regions and stores',

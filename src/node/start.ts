@@ -117,7 +117,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const started = Promise.withResolvers<DeploymentFollower>()
   const deploy = (step: DeployStep, token: number): void =>
     void started.promise.then((follower) => follower.step(step, token))
-  const thread = setUpThread(spec, 0, rosterAccess, deploy, telemetry)
+  const deployer = { deploy, confirmSave: processes.confirmSave.bind(processes) }
+  const thread = setUpThread(spec, 0, rosterAccess, deployer, telemetry)
   const shards = await startShards(spec, thread, processes)
   shards.attach(links)
   membership.closeServers = () => shards.closeServers()

@@ -58,7 +58,7 @@ export function setUpThread(
   shard: number,
   rosterAccess: RosterAccess,
   /** Only on the main thread. */
-  deploy?: NodeActorDeps['deploy'],
+  deployer?: Pick<NodeActorDeps, 'deploy' | 'confirmSave'>,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec
@@ -71,7 +71,7 @@ export function setUpThread(
     disk,
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
-    ...(deploy && { deploy }),
+    ...deployer,
     codeStatus: () => spec.deployed.status,
   })
   return {

@@ -49,6 +49,8 @@ export interface Command {
   readonly name: string
   readonly type: StepType
   readonly target?: string
+  /** The one that it has chosen for its effect. */
+  readonly queue?: string | undefined
   readonly input?: unknown
   /** Of its value. */
   readonly schema?: z.ZodType
@@ -109,14 +111,16 @@ export const effectCommand = (
   effect: Effect,
   copy: Effect,
   input: unknown,
+  queue?: string,
 ): Command => ({
   name,
   type: 'run',
   target: effect.name,
+  queue,
   input,
   schema: effect.output,
   begin: (context, { data, repeats }) => ({
-    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats }),
+    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats, queue }),
   }),
 })
 

@@ -96,7 +96,7 @@ export class Faults {
       const error = this.#errorOf(fault)
       if (error !== undefined) this.ends.push({ entry: 'end', id: fault.step, atMs, error })
       const mayHelp = retry?.isForced || fault.deployment !== deployment
-      if (step === undefined || error !== undefined) faults.delete(task)
+      if (step === undefined || error !== undefined) this.#drop(task, fault)
       else if (retry !== undefined && isIdle(fault) && mayHelp) {
         if (!repeater.hasSpaceFor()) return
         repeater.repeat(step, { id: task, retries: fault.retries })
@@ -105,6 +105,12 @@ export class Faults {
       if (retry !== undefined) retry.from = task + 1
     }
     if (retry !== undefined && page.length < PAGE) this.#state.retry = undefined
+  }
+
+  #drop(task: number, fault: Fault): void {
+    this.#context.collections.faults.delete(task)
+    // That deletes what its effect has saved.
+    if (isIdle(fault)) this.#context.cancel(task)
   }
 
   /** Why its step ends after all. */

@@ -1,6 +1,12 @@
 /** The `flow` that a workflow's function gets. Each of its steps becomes a command, or a group of branches. */
 
-import { type Effect, type Logger, stringifyJson, type z } from 'plasma-cluster/actors'
+import {
+  type Effect,
+  type Logger,
+  type QueueOption,
+  stringifyJson,
+  type z,
+} from 'plasma-cluster/actors'
 import {
   type Call,
   type Command,
@@ -90,14 +96,16 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     }
   }
 
-  readonly run = (name: string, effect: Effect, value?: unknown) => {
+  readonly run = (name: string, effect: Effect, value?: unknown, options?: QueueOption) => {
     const copy = this.#workflow.effects.get(effect)
     this.#require(
       copy !== undefined,
       name,
       `needs an effect that is listed in the workflow's "effects"`,
     )
-    return this.#command(effectCommand(name, effect, copy as Effect, this.#copy(name, value)))
+    return this.#command(
+      effectCommand(name, effect, copy as Effect, this.#copy(name, value), options?.queue),
+    )
   }
 
   readonly request = (

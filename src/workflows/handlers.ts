@@ -256,7 +256,13 @@ function status(workflow: Settings, state: RunState, _: unknown, context: Reader
   const common = { status, id, ...values, startedMs, endedMs, lastEvent }
   if (caller.user) return { ...common, waitingFor: [], waits: [], error: errorForUser(state, self) }
   const parent = owner && { kind: owner.kind, key: owner.key }
-  return { ...common, waitingFor, waits: waitsOf(state), parent, error }
+  return {
+    ...common,
+    waitingFor,
+    waits: waitsOf(state, [...workflow.effects.keys()], context),
+    parent,
+    error,
+  }
 }
 
 function steps(

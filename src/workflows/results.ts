@@ -62,6 +62,7 @@ function onResult(
     // The work is done, so the same code would only do it again.
     const code = error.reason === 'invalid-output' && { deployment }
     faults.put(task, { step: id, error, retries, ...code })
+    context.keepSaved()
     advance(workflow, state, context)
     return
   }

@@ -1,5 +1,6 @@
 /** What the state says of the steps in progress, for the status and the index `step`. Every step writes it, so it is terse. */
 
+import type { Effect, QueryContext } from 'plasma-cluster/actors'
 import type { RunContext, RunState } from './state.ts'
 import type { RunWait } from './status.ts'
 import { MAX_NAMES, stepNamesOf } from './step-names.ts'
@@ -45,7 +46,8 @@ function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
   state.waitingFor = shown.map(({ id }) => id)
   state.sinceMs = shown.map(({ start }) => start?.atMs ?? nowMs)
   state.awaited = shown.map(({ command, start }) => {
-    const { type = '', target = start?.dueMs } = command ?? {}
+    const { type = '', target = start?.dueMs, queue } = command ?? {}
+    if (target !== undefined && queue !== undefined) return [type, target, queue]
     return target === undefined ? [type] : [type, target]
   })
   const isDerived = all.length <= SHOWN_STEPS && steps.names.size <= MAX_NAMES
@@ -65,11 +67,25 @@ export function hideWaits(state: RunState): void {
   })
 }
 
-export function waitsOf({ waitingFor, sinceMs, awaited, heldBy }: RunState): RunWait[] {
+export function waitsOf(
+  { waitingFor, sinceMs, awaited, heldBy }: RunState,
+  effects: readonly Effect[],
+  context: Pick<QueryContext, 'lacksWorker'>,
+): RunWait[] {
   return waitingFor.map((step, i) => {
-    const [type = '', detail] = awaited?.[i] ?? []
+    const [type = '', detail, chosen] = awaited?.[i] ?? []
     const common = { step, type, sinceMs: sinceMs?.[i] ?? 0 }
     if (typeof detail !== 'string') return { ...common, dueMs: detail }
+    const effect = type === 'run' ? effects.find(({ name }) => name === detail) : undefined
+    if (effect?.queue !== undefined) {
+      const queue = chosen ?? effect.queue
+      return {
+        ...common,
+        target: detail,
+        queue,
+        lacksWorker: context.lacksWorker(effect, { queue }),
+      }
+    }
     return { ...common, target: detail, heldBy: type === 'limit' ? heldBy?.[detail] : undefined }
   })
 }

@@ -30,9 +30,9 @@ export const runState = z.object({
   /** Of a child: the step that has started it. */
   owner: z.custom<Owner>().optional(),
   waitingFor: z.custom<string[]>().default(() => []),
-  /** For each of those: when it has begun, and its type with its target or its due time. */
+  /** For each of those: when it has begun, and its type with its target or its due time, and a chosen queue. */
   sinceMs: z.custom<number[]>().optional(),
-  awaited: z.custom<[type: string, detail?: string | number][]>().optional(),
+  awaited: z.custom<[type: string, detail?: string | number, queue?: string][]>().optional(),
   /** By the names of the limiters that have stopped giving out places. */
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
   /** The values of the index `step`, if those are not all the steps in progress. */

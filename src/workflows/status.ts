@@ -34,6 +34,9 @@ export interface RunWait {
   readonly target?: string | undefined
   readonly sinceMs: number
   readonly dueMs?: number | undefined
+  /** Of an effect that runs in workers: its queue, and whether no worker of that runs it. */
+  readonly queue?: string | undefined
+  readonly lacksWorker?: boolean | undefined
   /** The oldest holders of a limiter that has stopped giving out places. */
   readonly heldBy?: readonly ActorId[] | undefined
 }

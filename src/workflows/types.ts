@@ -9,6 +9,7 @@ import type {
   Indexed,
   Logger,
   None,
+  QueueOption,
   z,
 } from 'plasma-cluster/actors'
 import type { Suspension } from './fiber.ts'
@@ -105,7 +106,7 @@ export interface Flow<
   run<In extends z.ZodType, Out extends z.ZodType>(
     name: string,
     effect: Effect<In, Out, Listed['name']>,
-    ...input: Arguments<In>
+    ...input: [...Arguments<In>, options?: QueueOption]
   ): Step<z.output<Out>>
   /**
    * Asks an actor, as in `flow.request('reserve', stock, sku).reserve(1)`. The request is applied once. After `timeoutMs`

@@ -94,6 +94,9 @@ function scripted(...script: (Step | Promise<Step>)[]) {
       }),
     search: () => assert.fail('not used'),
     listKinds: () => assert.fail('not used'),
+    poll: () => assert.fail('not used'),
+    report: () => assert.fail('not used'),
+    listQueues: () => assert.fail('not used'),
     list: async ({ after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
   }

@@ -67,10 +67,12 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
   let hold: PromiseWithResolvers<void> | undefined
   /** For each request to the model, whether it has ended. */
   const requests: AbortSignal[] = []
+  const prompts: string[] = []
 
   before(async () => {
-    const model = await startFakeModel(0, async (piece, closed) => {
+    const model = await startFakeModel(0, async (piece, closed, messages) => {
       if (piece === 0) requests.push(closed)
+      if (piece === 0) prompts.push(JSON.stringify(messages))
       if (piece === HELD_AFTER) await hold?.promise
     })
     const server = await startSite(0, join(directory, 'key.pem'), TOKEN_SECONDS)
@@ -199,6 +201,21 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
         await endsWith(result)
       }
       assert.equal((await textsOf(ada, '.tool')).filter((text) => /^Sent/.test(text)).length, 1)
+    })
+
+    it('repeats no tool and no finished call of the model after the death of its node', async () => {
+      const first = prompts.length
+      hold = Promise.withResolvers()
+      await ask('Tell me the time, and then the time again')
+      await ada.page.locator('.draft', { hasText: /^The tool says:/ }).waitFor()
+      const host = await hostOf('agent')
+      await cluster.kill(host)
+      await Promise.all([cluster.startNode(host), becomes(() => prompts.length, first + 4)])
+      hold.resolve()
+      await endsWith(/^The tool says: .* GMT, and then .* GMT$/)
+      // The lease has taken seconds to end, so a tool that ran again would have told a later time.
+      const [, , interrupted, repeated, ...more] = prompts.slice(first)
+      assert.deepEqual([repeated, more], [interrupted, []])
     })
 
     it('cancels an answer, and then goes on', async () => {
@@ -335,7 +352,7 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
       eve.actor<typeof agent>('agent', 'ada').ask('Hello'),
       eve.actor<typeof agent>('agent', 'ada').view(),
       eve.watch<typeof agent>('agent', 'ada').view().next(),
-      eve.stream('agent', 'ada', 'complete').next(),
+      eve.stream('agent', 'ada', 'answer').next(),
       eve.actor<typeof text>('text', 'ada').load(),
       eve.actor<typeof text>('text', 'ada').invite('eve'),
       eve.watch<typeof text>('text', 'ada').people().next(),

@@ -99,7 +99,12 @@ export class AudienceHost {
     this.environment = new HostEnvironment(
       context,
       shared,
-      new Claims(effects, { add: unused, isResumed: () => false }),
+      new Claims(effects, {
+        add: unused,
+        isResumed: () => false,
+        take: undefined,
+        lacksWorker: () => false,
+      }),
     )
     const { environment, memberBudget, pushBudget } = this
     this.audiences = new Audiences({ context, environment, code, memberBudget, pushBudget, submit })

@@ -25,7 +25,8 @@ import type {
 import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
-import { attemptStarter } from '../../src/node/actors/effects.ts'
+import { runAttempt } from '../../src/node/actors/effects.ts'
+import { linkToHost } from '../../src/node/actors/host-link.ts'
 import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { FlareWorld } from './flare-world.ts'
 import type { RegionClusterOptions } from './region-cluster.ts'
@@ -64,7 +65,7 @@ export class DurableWorld extends FlareWorld {
           const external = this?.cluster.node(name).external(Number(args[1].key))
           const runUserCode: RunUserCode = (_, run) => run()
           const thread = { runUserCode, environment, userLog: telemetry?.userLog }
-          return attemptStarter({ external: () => external, ...thread })(...args)
+          return runAttempt(args[0], linkToHost({ external: () => external }, ...args), thread)
         },
       }),
       ...options,

@@ -7,8 +7,7 @@ import type { agent } from '../agent.ts'
 import { useLatest } from './use-latest.ts'
 
 const actor = client.actor<typeof agent>('agent', user)
-const answers = (signal: AbortSignal) =>
-  client.stream<string>('agent', user, 'complete', { signal })
+const answers = (signal: AbortSignal) => client.stream<string>('agent', user, 'answer', { signal })
 
 function Agent() {
   const [before, setBefore] = useState<number>()

@@ -143,6 +143,8 @@ export interface WorkloadSpec {
   readonly calls?: boolean
   /** Likewise, of the `workflows` suite. */
   readonly workflows?: boolean
+  /** Likewise, of the `workers` suite. */
+  readonly workers?: boolean
   /** Likewise, of the `expiry` suite. */
   readonly expiry?: boolean
   /** Likewise, of the `lifetime` suite. */

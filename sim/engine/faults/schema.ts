@@ -188,6 +188,7 @@ const workload = mapping<WorkloadSpec>({
   realtime: optional('realtime', flag, 'With custom: the simulation is the realtime suite'),
   calls: optional('calls', flag, 'With custom: the simulation is the calls suite'),
   workflows: optional('workflows', flag, 'With custom: the simulation is the workflows suite'),
+  workers: optional('workers', flag, 'With custom: the simulation is the workers suite'),
   expiry: optional('expiry', flag, 'With custom: the simulation is the expiry suite'),
   lifetime: optional('lifetime', flag, 'With custom: the simulation is the lifetime suite'),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),

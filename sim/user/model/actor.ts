@@ -31,8 +31,9 @@ import type { RowScan } from '../../../src/core/durable/row-cache.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
 import { BLOCKED } from '../../../src/core/durable/tasks.ts'
-import type { ActorId, AttemptResult } from '../../../src/core/durable/types.ts'
+import type { ActorId } from '../../../src/core/durable/types.ts'
 import { withdrawWait } from '../../../src/core/durable/withdrawals.ts'
+import { ATTEMPT_OVER, type AttemptLink } from '../../../src/node/actors/effects.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
@@ -54,11 +55,9 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
   /** The code that runs an actor's next job. */
   kindsOf(actor: ActorId, record: ActorRecord): UserCode['kinds']
   /** Returns a function that aborts the attempt. */
-  startAttempt(
-    claim: Claim,
-    done: (result: AttemptResult) => void,
-    onPublished: () => void,
-  ): (reason: 'timeout' | 'cancelled') => void
+  startAttempt(claim: Claim, link: AttemptLink): (reason: 'timeout' | 'cancelled') => void
+  /** The promise of a save has been settled. */
+  onSaved(): void
   onCommit(actor: ModelActor, writes: RowWrites): void
 }
 
@@ -82,12 +81,22 @@ export class ModelActor {
   constructor(id: ActorId, services: ModelServices, random: RandomStream) {
     const { run, stackOf, intercept, onAuthorizeThrew } = services
     const context = new ModelContext(services.scheduler, random, services.startMs)
-    const start = (claim: Claim, _: unknown, token: number) =>
-      services.startAttempt(
-        claim,
-        (result) => context.later(() => effects.onEnded(token, result)),
-        () => context.later(() => effects.onPublished(token)),
-      )
+    const start = (claim: Claim, _: unknown, token: number) => {
+      let number = 0
+      return services.startAttempt(claim, {
+        end: (result) => context.later(() => effects.onEnded(token, result)),
+        onPublished: () => context.later(() => effects.onPublished(token)),
+        save: (name, json) =>
+          new Promise((resolve, reject) => {
+            const done = (isSaved: boolean) =>
+              isSaved ? resolve() : reject(new Error(ATTEMPT_OVER))
+            context.later(() => {
+              effects.save(token, { name, json, number: ++number }, done)
+              services.onSaved()
+            })
+          }),
+      })
+    }
     const effects: EffectRunner = new EffectRunner(context, LIMITS, start, ({ onReply }) => ({
       send: (reports) => {
         for (const each of reports) onReply(each, this.report(each.content))
@@ -102,6 +111,7 @@ export class ModelActor {
       kinds: services.kindsOf(id, NEW_RECORD),
       run,
       stackOf,
+      fakesWorkers: true,
       intercept,
       onAuthorizeThrew,
     }

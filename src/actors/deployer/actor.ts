@@ -19,7 +19,7 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
     placement: 'main',
     keys: [''],
     create(context) {
-      const relay = new ReportRelay(context)
+      const relay = new ReportRelay(context, deps.confirmSave)
       const callers = new Map<number, Caller<NodeReport, never>>()
       let lastToken = 0
       const begin = (step: DeployStep, caller: Caller<NodeReport, never>): void => {

@@ -5,6 +5,7 @@ import { actorRow } from '../../core/durable/keys.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import type { Context } from '../../runtime/index.ts'
 import { type BatchItem, BatchSender } from '../durable/host/batch-sender.ts'
+import type { SaveConfirmation } from '../durable/protocol.ts'
 
 /** Beyond this, reports are dropped, and their effects are repeated. */
 const MAX_BYTES = 64 * 1024 * 1024
@@ -21,15 +22,18 @@ export class ReportRelay {
   readonly #latest = new Map<string, Item>()
   #bytes = 0
 
-  constructor(context: Context) {
+  constructor(context: Context, confirmSave?: (confirmation: SaveConfirmation) => void) {
     this.#sender = new BatchSender<Item, 'report-attempts'>(context, {
       request: (epoch, items) => {
         const reports = items.map(({ report }) => report)
         return { kind: 'report-attempts', epoch, reports }
       },
       onReply: (item, isWanted) => {
-        if (isWanted !== undefined) this.#forget(item)
-        return isWanted !== undefined
+        if (isWanted === undefined) return false
+        const { actor, task, attempt, saved } = item.report
+        this.#forget(item)
+        if (saved) confirmSave?.({ actor, task, attempt, number: saved.number, isSaved: isWanted })
+        return true
       },
       shouldRetry: (item) => this.#latest.get(item.id) === item,
     })
@@ -41,8 +45,8 @@ export class ReportRelay {
 
   send(report: AttemptReport): void {
     const row = actorRow(report.actor)
-    const id = `${row}\0${report.task}${report.chunks ? ' chunks' : ''}`
-    const texts = report.chunks?.texts ?? [report.text]
+    const id = `${row}\0${report.task}${report.chunks ? ' chunks' : ''}${report.saved ? ' saved' : ''}`
+    const texts = report.chunks?.texts ?? [report.saved?.json ?? report.text]
     const bytes = texts.reduce((sum, text) => sum + 3 * text.length, REPORT_BYTES + 2 * row.length)
     const item = { id, report, receiver: keyBytes(row), bytes, attempts: 0 }
     const earlier = this.#latest.get(id)

@@ -72,6 +72,8 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly rawInput: unknown
   /** The number of the deployment that runs, or 0. */
   readonly deployment: number
+  /** Whether work of this kind waits for the effect, and no worker runs it. It can be a few seconds out of date. */
+  lacksWorker(effect: Effect, options?: QueueOption): boolean
   /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
   nextTime(repeat: Repeat, afterMs: number): number | undefined
 }
@@ -87,6 +89,11 @@ export interface ResultOptions {
    * idempotency key, and goes on counting its attempts, but gets at least one.
    */
   readonly repeats?: { readonly id: number; readonly retries?: number | undefined } | undefined
+}
+
+export interface QueueOption {
+  /** For an effect of `declareEffect`: the queue to use instead of its own. */
+  readonly queue?: string | undefined
 }
 
 export interface RequestOptions extends ResultOptions {
@@ -167,8 +174,10 @@ export interface DurableContext<
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
     input: z.input<Input>,
-    options: ResultOptionsFor<R, Name>,
+    options: ResultOptionsFor<R, Name> & QueueOption,
   ): number
+  /** In the result handler of an effect: keeps what that has saved, until it `repeats` or you `cancel` its ID. */
+  keepSaved(): void
   /**
    * Stops an effect, or withdraws a request. Its result handler then gets the reason `cancelled`. Does
    * nothing if it has a result already.

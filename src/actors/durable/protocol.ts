@@ -37,11 +37,15 @@ import {
   MAX_CLAIMS_BYTES,
   MAX_DELIVERIES_PER_REQUEST,
   MAX_EVENT_BYTES,
+  MAX_INPUT_BYTES,
   MAX_MESSAGES_PER_DELIVERY,
   MAX_PRINCIPAL_BYTES,
+  MAX_SAVED_BYTES,
+  MAX_SAVED_NAME_BYTES,
 } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
 import type { CallOutcome } from '../../core/durable/outcomes.ts'
+import { REPORT_TYPES, type ReportOutcome, type RoutedReport } from '../../core/durable/queues.ts'
 import {
   actorIdSchema,
   callResults,
@@ -51,12 +55,14 @@ import {
   inputSchema,
   messageFields,
   nameSchema,
+  queueSchema,
   resultSchema,
   traced,
   traceSchema,
   waitSchema,
 } from '../../core/durable/record.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
+import type { SavedValue } from '../../core/durable/saved.ts'
 import type { ActorErrorCode, AttemptResult } from '../../core/durable/types.ts'
 import {
   commandResult,
@@ -73,9 +79,10 @@ import {
   writeOps,
 } from '../../core/flaredb/region/types.ts'
 import { watermarks } from '../../core/flaredb/region/watermarks.ts'
-import { declareActor, message, request } from '../../runtime/index.ts'
+import { declareActor, type MessageOf, message, request } from '../../runtime/index.ts'
 import { watermarkReply } from '../flaredb/placement-driver/protocol.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
+import { lineSchema, workerSchema } from './matcher/protocol.ts'
 
 const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool }))
 const principal = optional(text(MAX_PRINCIPAL_BYTES))
@@ -134,6 +141,12 @@ const delivery = struct<Delivery>({
   messages: list(traced({ sequence: count, ...messageFields }), MAX_MESSAGES_PER_DELIVERY),
 })
 
+const savedValue = struct<SavedValue>({
+  name: text(MAX_SAVED_NAME_BYTES),
+  json: text(MAX_SAVED_BYTES),
+  number: count,
+})
+
 export const report = struct<AttemptReport>({
   actor: actorIdSchema,
   task: count,
@@ -152,6 +165,31 @@ export const report = struct<AttemptReport>({
   durationMs: added(count),
   endedMs: added(count),
   causes: added(causesSchema),
+  saved: added(savedValue),
+})
+
+const saveConfirmation = {
+  actor: actorIdSchema,
+  task: count,
+  attempt: count,
+  number: count,
+  isSaved: bool,
+}
+export type SaveConfirmation = Omit<MessageOf<HostProtocol, 'save-confirmed'>, 'kind'>
+
+const workerReport = struct<RoutedReport>({
+  id: struct({ actor: actorIdSchema, task: count, attempt: count, startedMs: count }),
+  queue: queueSchema,
+  type: oneOf(...REPORT_TYPES),
+  body: inputSchema,
+  name: text(MAX_SAVED_NAME_BYTES),
+  number: count,
+  hasEarlier: bool,
+})
+
+const reportOutcome: Schema<ReportOutcome> = union('type', {
+  accepted: struct({ renewMs: count, needsEarlier: bool }),
+  rejected: struct({ code: errorCode, text: errorSchema }),
 })
 
 const attachmentChange: Schema<AttachmentChange> = union('change', {
@@ -206,6 +244,11 @@ const clock = optional(regionClock)
 const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
 /** For each report, whether its effect still had no outcome, or its chunks fit. Undefined if the report must be sent again. */
 const wanted = { reply: list(optional(bool), MAX_DELIVERIES_PER_REQUEST), error: writeError }
+const take = { line: lineSchema, queue: queueSchema, worker: workerSchema, max: count }
+/** As JSON text. The last may have the largest input and saved values. */
+const assignments = { reply: text(4 * MAX_INPUT_BYTES), error: writeError }
+/** It has one outcome, unless the report must be sent again. */
+const reported = { reply: list(optional(reportOutcome), 1), error: writeError }
 const poll = { after: optional(noticePosition), waitMs: count }
 const notices = { reply: noticeReply, error: writeError }
 
@@ -260,6 +303,9 @@ export const linkProtocol = {
   ),
   /** Asks the placement driver. */
   'get-watermark': request({}, { reply: watermarkReply, error: regionError }),
+  /** From a worker's node. The attempts of a reply that is lost begin again after their leases. */
+  'take-attempts': request({ epoch, ...take }, assignments),
+  'report-work': request({ epoch, report: workerReport }, reported),
 }
 export type LinkProtocol = typeof linkProtocol
 
@@ -288,6 +334,12 @@ const hostProtocol = {
   'hand-over': request({}, { reply: count }),
   /** From the node's other user threads: their milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
+  'take-attempts': request({ region, ...take }, assignments),
+  'report-work': request({ region, report: workerReport }, reported),
+  /** From `StartAttempt`. The reply is whether it is committed, and the error why nothing can be saved yet. */
+  save: request({ token: count, value: savedValue }, { reply: bool, error: errorSchema }),
+  /** From the node, to a retired thread. */
+  'save-confirmed': message(saveConfirmation),
 }
 export type HostProtocol = typeof hostProtocol
 

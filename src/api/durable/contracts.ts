@@ -15,6 +15,8 @@ export interface ActorRouter
     | ('timeoutMs' | 'after' | 'openSession' | 'call' | 'attach')
     | ('readRecord' | 'readEvents' | 'inspect' | 'list' | 'search')
   > {
+  /** The model has no workers. */
+  readonly queues?: DurableRouter['queues']
   within(timeoutMs: number): ActorRouter
 }
 

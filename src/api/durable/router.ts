@@ -51,6 +51,7 @@ import { checkList, listKeys, STALE_POLICY } from './list.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type CallDeps, PendingCall } from './pending-call.ts'
+import { QueueRouter } from './queue-router.ts'
 import type { ClientCall } from './requests.ts'
 import { accessOf, checkActor, checkAttachment, checkCall, routedCall } from './requests.ts'
 
@@ -69,7 +70,9 @@ export interface DurableRouterOptions {
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading' | 'isBefore0_4'> {
+interface Shared
+  extends CallDeps,
+    Pick<DurableRouterOptions, 'node' | 'isUpgrading' | 'isBefore0_4'> {
   known(): KnownKinds<Kind>
   readonly events: EventReader
   readonly attachments: Attachments
@@ -113,13 +116,23 @@ export class DurableRouter {
     const batcher = new CallBatcher(clients)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { clients, catalog, known, batcher, events, attachments, isUpgrading, isBefore0_4 },
+      { node, clients, catalog, known, batcher, events, attachments, isUpgrading, isBefore0_4 },
       timeoutMs,
     )
   }
 
   get timeoutMs(): number {
     return this.#timeoutMs
+  }
+
+  get queues(): QueueRouter {
+    const { clients, node, isBefore0_4 } = this.#shared
+    return new QueueRouter({
+      clients,
+      node,
+      timeoutMs: this.#timeoutMs,
+      isFinalized: !isBefore0_4?.(),
+    })
   }
 
   get #known(): KnownKinds<Kind> {

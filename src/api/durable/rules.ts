@@ -10,13 +10,20 @@ import {
   parseProjectKey,
   STEPS,
 } from '../../core/durable/iam.ts'
+import { checkQueue } from '../../core/durable/queues.ts'
 import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import { idPrefixOf } from '../../core/iam/policy/records.ts'
 import type { ResourceRef } from '../../core/iam/types.ts'
 import { MAX_EXPORT_SELECTIONS } from '../../formats/actors.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
-import { AUTHENTICATED, type RequiredAccess, rulesFor, SYSTEM_RESOURCE } from '../access/rule.ts'
+import {
+  AUTHENTICATED,
+  onSystem,
+  type RequiredAccess,
+  rulesFor,
+  SYSTEM_RESOURCE,
+} from '../access/rule.ts'
 
 export type KindLookup = Pick<ReadonlyMap<string, KindAccess>, 'get'>
 
@@ -27,6 +34,10 @@ const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
   kind: ACTOR,
   id: `${kind}/${key}`,
 })
+
+/** The host checks that a reported attempt was taken from this queue. The router rejects a malformed name. */
+const working = ({ queue }: { readonly queue: string }): RequiredAccess[] =>
+  checkQueue(queue) ? [] : [{ action: 'actor:queue:work', resource: { kind: 'queue', id: queue } }]
 
 /** Returns undefined for a malformed key. */
 function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {
@@ -112,6 +123,9 @@ export function actorRules(kinds: KindLookup) {
     // The service decides on each entry.
     search: AUTHENTICATED,
     listKinds: AUTHENTICATED,
+    poll: working,
+    report: working,
+    listQueues: onSystem('actor:queue:read'),
     // The router rejects a longer list.
     export: ({ selections }) =>
       selections

@@ -54,7 +54,7 @@ export interface ActorServiceOptions {
   readonly router: ActorRouter | undefined
   readonly sessions: Sessions
   /** Those that the node has loaded. */
-  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds'>>
+  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds' | 'topics'>>
   /** Undefined with `access: open`. */
   readonly projects?: Pick<ProjectAccess, 'lacksProject'> | undefined
   readonly meter: Meter
@@ -101,6 +101,13 @@ export class ActorService {
     search: (request, origin, done) =>
       this.#router(origin, done)?.search(request, this.#filterFor(request.kind, origin), done),
     listKinds: (_request, _origin, done) => done({ ok: true, value: this.#listKinds() }),
+    poll: (request, origin, done) =>
+      this.#queues(origin, done)?.poll(request, () => origin.isClosed, done),
+    report: (request, origin, done) => this.#queues(origin, done)?.report(request, done),
+    listQueues: (_, origin, done) => {
+      const declared = [...this.#options.kinds().values()].flatMap(({ topics = [] }) => topics)
+      this.#queues(origin, done)?.list(declared, done)
+    },
   }
 
   constructor(options: ActorServiceOptions) {
@@ -139,6 +146,13 @@ export class ActorService {
     const { router } = this.#options
     if (router === undefined) done({ ok: false, problem: DISABLED })
     return router?.within(timeoutMs)
+  }
+
+  #queues(origin: Origin, done: Answer<never>): ActorRouter['queues'] {
+    const router = this.#router(origin, done)
+    const queues = router?.queues
+    if (router && !queues) done(problem('invalid', 'this simulation runs fakes instead of workers'))
+    return queues
   }
 
   #openSession(origin: Origin, done: Answer<string>): void {

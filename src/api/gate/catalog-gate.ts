@@ -15,6 +15,7 @@ import { WaitingCalls } from './waiting-calls.ts'
 
 const { fullName, methods } = ActorsDefinition
 
+const LISTING: readonly string[] = [methods.listKinds.name, methods.listQueues.name]
 /** An attachment is put to the gate again. */
 const UNCHECKED: readonly string[] = [methods.callLocal.name, methods.attach.name]
 
@@ -28,7 +29,7 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
   }
   const isKnown = ({ method }: InterceptedCall, request: unknown): boolean => {
     const { kind, key = '', handler } = request as Partial<Record<string, string>>
-    if (method.name === methods.listKinds.name) return catalog.isLoaded
+    if (LISTING.includes(method.name)) return catalog.isLoaded
     if (kind === undefined || UNCHECKED.includes(method.name)) return true
     if (!catalog.isDeployable(kind)) return true
     const known = catalog.isLoaded ? catalog.get(kind) : undefined

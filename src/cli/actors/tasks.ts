@@ -43,16 +43,18 @@ async function deleteActor({ actors, out }: Session, kind: string, key: string) 
 
 /** `title` heads the IDs. Prints nothing if there are no tasks. */
 export function printTasks(out: Output, title: string, tasks: readonly ActorTask[]): void {
-  const rows = tasks.map(({ id, type, handler, input, peer, attempts, createdMs, error }) => [
-    id,
-    type,
-    escapeText(handler),
-    out.cell(Buffer.from(stringifyJson(input))),
-    peer && escapeText(`${peer.kind}/${peer.key}`),
-    attempts,
-    timeOf(createdMs),
-    escapeText(error),
-  ])
+  const rows = tasks.map(
+    ({ id, type, handler, input, peer, worker, attempts, createdMs, error }) => [
+      id,
+      type,
+      escapeText(handler),
+      out.cell(Buffer.from(stringifyJson(input))),
+      escapeText(peer ? `${peer.kind}/${peer.key}` : (worker?.name ?? '')),
+      attempts,
+      timeOf(createdMs),
+      escapeText(error),
+    ],
+  )
   const columns = [title, 'type', 'handler', 'input', 'peer', 'attempts', 'created', 'last error']
   if (rows.length > 0) out.table(columns, rows)
 }

@@ -271,8 +271,11 @@ function describe(kind: string, key: string, run: RunStatus): string {
   return escapeText([`${kind}/${key} ${status}`, detailOf(run)].filter(Boolean).join(': '))
 }
 
-function detailOf({ error, value, waitingFor }: RunStatus): string {
-  if (error === undefined && waitingFor.length > 0) return `waiting for ${waitingFor.join(', ')}`
+function detailOf({ error, value, waitingFor, waits = [] }: RunStatus): string {
+  const unserved = new Set(waits.flatMap(({ queue, lacksWorker }) => (lacksWorker ? queue : [])))
+  const notes = Array.from(unserved, (queue) => `; the queue ${queue} has no worker for it`)
+  if (error === undefined && waitingFor.length > 0)
+    return `waiting for ${waitingFor.join(', ')}${notes.join('')}`
   if (error === undefined) return stringifyJson(value)
   const parts = new Set([error.step && `step "${error.step}"`, error.code, error.message])
   return [...parts].filter(Boolean).join(': ')

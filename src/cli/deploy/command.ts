@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { createLogUpdate } from 'log-update'
+import type { PlasmaClient } from '../../client/connect.ts'
 import {
   type CheckReport,
   type Deployment,
@@ -10,6 +11,7 @@ import {
   type DeployResult,
   describeFinding,
 } from '../../client/deployments.ts'
+import { describeUnserved } from '../actors/queue.ts'
 import { timeOf } from '../actors/session.ts'
 import { parseCount } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
@@ -54,6 +56,7 @@ export function defineCommand(deploy: Command): void {
           warnOfOtherZod(zodOfProject(resolve(file)), result.zod)
           return { ...result, warnings }
         })
+        if (flags.check !== 'only') await warnOfUnserved(client)
       }, uploadOptionsOf),
     )
   deploy
@@ -73,6 +76,7 @@ export function defineCommand(deploy: Command): void {
       withSession<Flags>(async ({ client, out }, flags, given?: string) => {
         const number = given === undefined ? undefined : parseCount('the number', given)
         await run(out, flags, (options) => client.deployments.rollback(number, options))
+        await warnOfUnserved(client)
       }),
     )
 }
@@ -148,6 +152,14 @@ function report(out: Output, result: DeployResult, isOnlyCheck: boolean): void {
     if (state !== 'failed') continue
     console.error(`plasma: ${node} does not run it: ${escapeText(error)}`)
     process.exitCode = EXIT.unavailable
+  }
+}
+
+/** The deployment has succeeded, even if the caller may not list the queues. */
+async function warnOfUnserved({ actors }: PlasmaClient): Promise<void> {
+  for (const queue of await actors.queues().catch(() => [])) {
+    if (queue.unserved.length > 0)
+      console.error(`plasma: warning: ${describeUnserved(queue)}; that work waits until one starts`)
   }
 }
 

@@ -1,12 +1,13 @@
 /** `plasma dev`: runs one node as a child process, and deploys a file to it after every change. */
 
 import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import colors from 'picocolors'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { parseFirstPort, portsOf } from '../../local/ports.ts'
 import { nodeArguments, READY_TIMEOUT_MS, startPlasma } from '../../local/process.ts'
+import { describeUnserved } from '../actors/queue.ts'
 import { bundleActors } from '../deploy/bundle.ts'
 import { describeWarning } from '../deploy/warnings.ts'
 import { CommandError } from '../error.ts'
@@ -14,6 +15,7 @@ import { initCluster } from '../init/command.ts'
 import { onParentExit, onShutdownSignal } from '../shutdown.ts'
 import { printLine, printLog, type Sources } from './log.ts'
 import { FileWatcher } from './watcher.ts'
+import { startWorker } from './worker.ts'
 
 const DIRECTORY = '.plasma/dev'
 const RESET = `stop this command and delete ${DIRECTORY}`
@@ -21,9 +23,14 @@ const RESET = `stop this command and delete ${DIRECTORY}`
 const RETRY_MS = 300
 
 /** Resolves with an exit code when the node has exited. */
-export async function runDev(file: string, options: { port: string; set?: string[] }) {
+export async function runDev(
+  file: string,
+  options: { port: string; set?: string[]; worker?: string },
+) {
   if (!existsSync(file))
     throw new CommandError(`${file} does not exist; name the file of your actors`)
+  if (options.worker !== undefined && !existsSync(options.worker))
+    throw new CommandError(`${options.worker} does not exist; name the program that calls serve`)
   const config = join(DIRECTORY, 'dev.yaml')
   const cluster = { nodes: 'dev', name: 'dev', host: '127.0.0.1', access: 'open' } as const
   if (!existsSync(config)) await initCluster(DIRECTORY, { ...cluster, port: options.port })
@@ -64,12 +71,28 @@ export async function runDev(file: string, options: { port: string; set?: string
   console.log(`Dashboard  http://${http}/dashboard`)
   console.log(`The state is kept between runs. To reset it, ${RESET}.\n`)
   const client = connect({ endpoints: [endpoint] })
-  const deploying = keepDeployed(file, client, sources, ended.signal)
+  const workerFile = options.worker ?? join(dirname(file), 'worker.ts')
+  let stopWorker: (() => Promise<void>) | undefined
+  // Only once a queue is declared, because a project may have a file of that name for something else.
+  const serveQueues = async (): Promise<void> => {
+    const queues = stopWorker ? [] : await client.actors.queues().catch(() => [])
+    const unserved = queues.filter(({ unserved }) => unserved.length > 0)
+    if (unserved.length === 0 || ended.signal.aborted) return
+    if (existsSync(workerFile)) stopWorker = startWorker(workerFile, endpoint)
+    else
+      for (const each of unserved)
+        printLine(
+          colors.yellow('warning:'),
+          `${describeUnserved(each)}; start one, or write ${workerFile} and save again`,
+        )
+  }
+  const deploying = keepDeployed(file, client, sources, ended.signal, serveQueues)
   const { code, signal } = await Promise.race([node.exit, deploying.then(() => node.exit)])
   if (!ended.signal.aborted && code !== 0)
     console.error(`plasma: the node ended (${code ?? signal})`)
   ended.abort()
   client.close()
+  await stopWorker?.()
   return code ?? 1
 }
 
@@ -78,6 +101,7 @@ async function keepDeployed(
   client: PlasmaClient,
   sources: Sources,
   signal: AbortSignal,
+  onDeployed: () => Promise<void>,
 ) {
   const watcher = new FileWatcher(signal)
   /** An error that may end without a change of a watched file. It is printed once. */
@@ -102,6 +126,7 @@ async function keepDeployed(
       const took = colors.dim(`(${Math.round(performance.now() - startMs)} ms)`)
       if (nodes[0]?.error) printLine(colors.red('not running:'), nodes[0].error)
       else printLine(colors.green('running'), `${kinds} ${took}`)
+      await onDeployed()
     } catch (error) {
       if (signal.aborted) return
       if (!(error instanceof CommandError || error instanceof CallFailed)) throw error

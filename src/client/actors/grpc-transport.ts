@@ -67,6 +67,9 @@ export class GrpcTransport implements ActorTransport {
     list: async ({ kind, prefix = '', after, from, withDeadLetters = false }, ms) =>
       ok(await this.#unary(methods.list, { kind, prefix, after, from, withDeadLetters }, ms)),
     search: async (request, ms) => ok(await this.#unary(methods.search, request, ms)),
+    poll: async (request, ms) => ok((await this.#unary(methods.poll, request, ms)).attempts),
+    report: async (request, ms) => ok(await this.#unary(methods.report, request, ms)),
+    listQueues: async (_, ms) => ok((await this.#unary(methods.listQueues, {}, ms)).queues),
     listKinds: async (_, ms) => {
       const { kinds } = await this.#unary(methods.listKinds, {}, ms)
       // A node of version 0.2 also lists its node-local kinds.

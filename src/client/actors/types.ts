@@ -87,4 +87,8 @@ export interface ActorTask {
   readonly createdMs: number
   /** The next attempt, or the timeout. */
   readonly dueMs?: number
+  /** The queue that its caller has chosen. */
+  readonly queue?: string
+  /** The worker that has taken its latest attempt, unless that has ended. */
+  readonly worker?: { readonly name: string; readonly queue: string; readonly startedMs: number }
 }

@@ -17,6 +17,7 @@ import { DELETE, DISCARD } from './reserved-names.ts'
 import { IN_ROW, readResult, writeResult } from './result-rows.ts'
 import type { Applied, Environment, Invocation } from './run.ts'
 import { nextEvictMs, outcomeFor, run } from './run.ts'
+import { forgetLater } from './saved.ts'
 import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import { addTask, takeDeadLetter } from './tasks.ts'
@@ -244,8 +245,11 @@ function repair(before: ActorRecord, call: Invocation, environment: Environment)
   if (rows.hasMissed) return { record: before, outcome: MISSED }
   const outcome = { type: 'returned', reply: `${taken !== undefined}` } as const
   if (taken === undefined) return { record: before, outcome }
-  const task = { ...taken.task, attempts: 0, failed: undefined, dueMs: nowMs }
-  const record = call.handler === DISCARD ? taken.record : addTask(taken.record, rows, task)
+  const task = { ...taken.task, attempts: 0, failed: undefined, worker: undefined, dueMs: nowMs }
+  const record =
+    call.handler === DISCARD
+      ? forgetLater(taken.record, task.id, environment)
+      : addTask(taken.record, rows, task)
   environment.keepRows()
   return { record, outcome }
 }

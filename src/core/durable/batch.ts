@@ -15,7 +15,7 @@ import type { DurableLimits } from './limits.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
-import { BLOCKED, backlogRows } from './tasks.ts'
+import { BLOCKED, backlogEntries, encodeBacklog } from './tasks.ts'
 import { isAttended } from './waits.ts'
 
 /** With the largest changes of one more handler, a commit stays below FlareDB's limit for it. */
@@ -44,6 +44,8 @@ interface ParsedState {
 export class Batch {
   /** The actors that it has changed, with the space that their records take. */
   readonly changed = new Map<LoadedActor, number>()
+  /** The entries of the backlog that it has changed, with their numbers of effects. */
+  readonly backlog = new Map<KeyText, number>()
   /** The lowest key that `finish` has added to the index. */
   firstWakeRow: KeyText | undefined
   /**
@@ -94,10 +96,14 @@ export class Batch {
   }
 
   #updateBacklog({ row, record }: LoadedActor, next: ActorRecord): void {
-    const before = backlogRows(this.#start, row, record)
-    const after = backlogRows(this.#start, row, next)
-    for (const entry of before) if (!after.includes(entry)) this.write(entry, undefined)
-    for (const entry of after) if (!before.includes(entry)) this.write(entry, EMPTY)
+    const before = backlogEntries(this.#start, row, record)
+    const after = backlogEntries(this.#start, row, next)
+    for (const entry of [...before.keys(), ...after.keys()]) {
+      const count = after.get(entry) ?? 0
+      if (count === before.get(entry)) continue
+      this.write(entry, count === 0 ? undefined : encodeBacklog(count))
+      this.backlog.set(entry, count)
+    }
   }
 
   /** For an index that is being built, which may lack the entries that have not changed. */

@@ -7,6 +7,7 @@ import { HISTORY_DEFAULTS } from './history-entry.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_INDEXES, MAX_NAME_LENGTH } from './limits.ts'
+import { checkQueue } from './queues.ts'
 
 /** The part of a zod schema that is used here. */
 interface StateSchema {
@@ -58,6 +59,8 @@ const EFFECT_OPTIONS = [
   'secrets',
   'run',
 ]
+const NODE_OPTIONS = ['concurrency', 'run']
+const DECLARED_OPTIONS = [...EFFECT_OPTIONS.filter((name) => !NODE_OPTIONS.includes(name)), 'queue']
 const DAY_MS = 24 * 60 * 60 * 1000
 const RETRY_LIMITS = { attempts: Infinity, backoffMs: 30 * DAY_MS, maxBackoffMs: 30 * DAY_MS }
 
@@ -161,9 +164,12 @@ export function checkDeclaration(kind: unknown, inputs: unknown): string | undef
   return checkSchemas('inputs', inputs) ?? checkKind(kind)
 }
 
-/** Returns an error message if an option of `defineEffect` is invalid. */
-export function checkEffect(options: Readonly<Record<string, unknown>>): string | undefined {
-  const { name, input, output, secrets, run } = options
+/** Returns an error message if an option of `defineEffect` or `declareEffect` is invalid. */
+export function checkEffect(
+  options: Readonly<Record<string, unknown>>,
+  isDeclared = false,
+): string | undefined {
+  const { name, input, output, secrets } = options
   if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
     return `name must be a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
   }
@@ -175,13 +181,25 @@ export function checkEffect(options: Readonly<Record<string, unknown>>): string 
   if (!Array.isArray(secrets) || !secrets.every((each) => typeof each === 'string')) {
     return "secrets must be names of environment variables, like ['API_KEY']"
   }
-  if (typeof run !== 'function') return 'run must be an async function'
   return (
-    checkKnown(options, EFFECT_OPTIONS) ??
+    (isDeclared ? checkDeclared(options) : checkDefined(options)) ??
     checkInteger('timeoutMs', options.timeoutMs, DAY_MS) ??
-    checkInteger('concurrency', options.concurrency, 1000) ??
     checkRetry(options.retry as object)
   )
+}
+
+function checkDefined(options: Readonly<Record<string, unknown>>): string | undefined {
+  if ('queue' in options) return 'an effect with a queue has no run; use declareEffect'
+  if (typeof options.run !== 'function') return 'run must be an async function'
+  return (
+    checkKnown(options, EFFECT_OPTIONS) ?? checkInteger('concurrency', options.concurrency, 1000)
+  )
+}
+
+function checkDeclared(options: Readonly<Record<string, unknown>>): string | undefined {
+  if (NODE_OPTIONS.some((name) => name in options))
+    return 'run and concurrency belong to its worker; pass them to implement and serve'
+  return checkKnown(options, DECLARED_OPTIONS) ?? checkQueue(options.queue)
 }
 
 function checkKnown(options: object, known: readonly string[], path = ''): string | undefined {

@@ -5,6 +5,7 @@
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { encodeLongKey } from './collection-keys.ts'
+import { collectionRange } from './keys.ts'
 import { newSend } from './outbox.ts'
 import { OWN_VERSION, OwnCollection } from './own-collections.ts'
 import type { Send } from './record.ts'
@@ -43,7 +44,8 @@ export const oldDeferredKey = ({ number }: Requester): KeyText =>
 
 /** The reply that is owed when a sweep deletes this row, if any. */
 export function lastReply(actor: KeyText, row: KeyText, value: Bytes): Send[] {
-  const stored = row.includes(DEFERRED, actor.length) ? rowRecord.decode(value) : undefined
+  const inCollection = row.slice(collectionRange(actor, 0).from.length)
+  const stored = /^t?s\$deferred/.test(inCollection) ? rowRecord.decode(value) : undefined
   if (stored?.version !== OWN_VERSION) return []
   const { kind, key, id } = JSON.parse(stored.json) as Requester
   return [newSend({ kind, key }, '', DELETED, id)]

@@ -2,10 +2,13 @@
 
 import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
+import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
+import { mayHaveSaved, type SavedValues } from './saved.ts'
 import {
   BLOCKED,
   findQueue,
+  queueOf,
   readTask,
   replaceTask,
   setQueue,
@@ -28,7 +31,18 @@ export interface EffectEnvironment {
    * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
    * `running`: this thread still has the last one. `exhausted`: too many attempts were lost.
    */
-  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted' | MissingEffect
+  claim(
+    actor: ActorId,
+    task: Task,
+    saved?: SavedValues,
+  ): 'claimed' | 'blocked' | 'running' | 'exhausted' | MissingEffect
+}
+
+/** A worker that has asked for attempts of an effect. */
+export interface Taker {
+  readonly name: string
+  readonly queue: string
+  readonly timeoutMs: number
 }
 
 export interface MissingEffect {
@@ -39,7 +53,7 @@ export interface MissingEffect {
 }
 
 /** The task with its next attempt. If the process is lost, the end of the lease starts another. */
-export function leased(task: Task, environment: EffectEnvironment): Task {
+export function leased(task: Task, environment: EffectEnvironment, taker?: Taker): Task {
   const { nowMs, limits } = environment
   const { attempts } = task
   const endMs = nowMs + limits.leaseMs
@@ -47,7 +61,17 @@ export function leased(task: Task, environment: EffectEnvironment): Task {
   const first = environment.hasClusterVersion(VERSION_0_3)
     ? { count: attempts, last: attempts }
     : undefined
-  return { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
+  const next = { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
+  if (taker === undefined) return task.worker ? { ...next, worker: undefined } : next
+  const { name, queue, timeoutMs } = taker
+  const worker = { name, queue, startedMs: nowMs, deadlineMs: nowMs + timeoutMs, renewedMs: nowMs }
+  return renewed({ ...next, worker }, environment)
+}
+
+/** A worker's lease also ends at the timeout, which its host enforces. */
+export function renewed(task: LeasedTask, { nowMs, limits }: EffectEnvironment): Task {
+  const dueMs = Math.min(nowMs + limits.leaseMs, task.worker.deadlineMs)
+  return { ...task, dueMs, worker: { ...task.worker, renewedMs: nowMs } }
 }
 
 /** The host resumes the queue when a place is free. Before cluster version 23, a new host finds it only by its wake-ups. */
@@ -76,16 +100,17 @@ export function startEffects(
     const task = readTask(record, rows, id)
     // The handler has also cancelled it.
     if (task?.type !== 'effect') continue
-    const isFirst = (findQueue(record, task.handler)?.firstMs ?? Infinity) > nowMs
+    const isFirst = (findQueue(record, queueOf(task))?.firstMs ?? Infinity) > nowMs
     const attempt = leased(task, environment)
-    const claim = isFirst && environment.claim({ kind, key }, attempt)
+    const claim =
+      isFirst && !mayHaveSaved(record, task) && environment.claim({ kind, key }, attempt)
     record = replaceTask(
       record,
       rows,
       task,
       claim === 'claimed' ? attempt : { ...task, dueMs: nowMs },
     )
-    if (claim === 'blocked') record = block(record, task.handler, nowMs, environment)
+    if (claim === 'blocked') record = block(record, queueOf(task), nowMs, environment)
   }
   return record
 }

@@ -5,6 +5,9 @@ const MIB = 1024 * KIB
 
 /** Kinds, handlers and timers. */
 export const MAX_NAME_LENGTH = 63
+/** The name of a queue of workers. */
+export const MAX_QUEUE_LENGTH = 128
+export const MAX_WORKER_BYTES = 128
 export const MAX_ACTOR_KEY_BYTES = 512
 /** Of calls, messages and effects, as JSON text. */
 export const MAX_INPUT_BYTES = MIB
@@ -30,6 +33,10 @@ export const MAX_BROADCAST_BYTES = 64 * KIB
 export const MAX_HANDLER_BROADCAST_BYTES = MIB
 /** The latest chunks of one attempt. */
 export const MAX_STREAM_BYTES = 512 * KIB
+/** What one effect may save. The bytes are those of the names, and of the values as JSON text. */
+export const MAX_SAVED_VALUES = 1000
+export const MAX_SAVED_BYTES = 1_000_000
+export const MAX_SAVED_NAME_BYTES = 200
 export const MAX_STATE_BYTES = 256 * KIB
 /** Pending timers per actor. */
 export const MAX_TIMERS = 256
@@ -45,7 +52,7 @@ export const MAX_SEND_BYTES = 192 * KIB
 export const MAX_FAILURES = 8
 export const MAX_ERROR_LENGTH = 500
 export const MAX_STACK_BYTES = 1500
-/** The result handlers of one actor that have effects, and one queue for its other tasks. */
+/** The result handlers of one actor that have effects, once for each queue that it has chosen, and one for its other tasks. */
 export const MAX_QUEUES = 64
 /** How long events, and the results of calls with an idempotency key, are kept. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000

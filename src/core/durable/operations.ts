@@ -3,6 +3,7 @@
 import type { Result } from '../../base/result.ts'
 import type { AttachmentRequest } from './attachments.ts'
 import type { SearchPage, SearchRequest } from './indexes.ts'
+import type { PollRequest, QueueStatus, ReportReply, WorkerReport } from './queues.ts'
 import type {
   ActorErrorCode,
   ActorId,
@@ -53,6 +54,9 @@ export interface Requests {
   list: PageOptions & { readonly kind: string }
   search: SearchRequest
   listKinds: object
+  poll: PollRequest
+  report: WorkerReport
+  listQueues: object
 }
 
 export interface Replies {
@@ -64,6 +68,11 @@ export interface Replies {
   list: ActorPage
   search: SearchPage
   listKinds: readonly LoadedKind[]
+  /** An array of `Assignment`s, as JSON text. */
+  poll: string
+  /** The problem `withdrawn` means that the attempt is over. */
+  report: ReportReply
+  listQueues: readonly QueueStatus[]
 }
 
 export type RequestName = keyof Requests

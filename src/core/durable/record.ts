@@ -28,6 +28,7 @@ import {
   MAX_INDEX_ENTRIES,
   MAX_INPUT_BYTES,
   MAX_NAME_LENGTH,
+  MAX_QUEUE_LENGTH,
   MAX_QUEUES,
   MAX_REPEAT_BYTES,
   MAX_REPLY_BYTES,
@@ -40,6 +41,7 @@ import {
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
   MAX_WAIT_LENGTH,
+  MAX_WORKER_BYTES,
   RESULT_EXTRA_BYTES,
 } from './limits.ts'
 import type { ActorId, ActorSnapshot, CallAnswer, Exception } from './types.ts'
@@ -50,13 +52,19 @@ export interface Traced {
 }
 export const traceSchema = text(MAX_TRACE_BYTES)
 
-/** A struct that ends with a trace context. */
-export const traced = <T extends object>(fields: Fields<T>) =>
-  struct({ ...fields, trace: added(traceSchema) } as Fields<T & Traced>)
+/** A struct with a trace context, and then the fields that were added `later`. */
+export const traced = <T extends object, Later = unknown>(
+  fields: Fields<T>,
+  later?: Fields<Later>,
+) =>
+  struct({ ...fields, trace: added(traceSchema), ...later } as Fields<T & Traced & Partial<Later>>)
 
 export type PendingTimer = ActorSnapshot['timers'][number] & Traced
 
 export const nameSchema = text(MAX_NAME_LENGTH)
+export const queueSchema = text(MAX_QUEUE_LENGTH)
+/** The name of a result handler, and perhaps that of a queue of workers. */
+export const taskQueueSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
 export const errorSchema = text(MAX_ERROR_LENGTH)
 export const actorIdSchema: Schema<ActorId> = struct({
@@ -135,28 +143,44 @@ export const sessionRecord = recordCodec(struct({ session, round: count }))
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
 export interface Task extends Infer<typeof task> {}
-const task = traced({
-  id: count,
-  /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
-  type: oneOf('effect', 'request', 'result', 'message', 'timer'),
-  /** The handler that will run. That of an effect also names the effect. */
-  handler: nameSchema,
-  /** Of the effect, or else of the handler. */
-  input: resultSchema,
-  /** What the result handler gets besides the outcome. */
-  data: text(MAX_DATA_BYTES),
-  /** The sender of a message, or the receiver of a request. */
-  peer: optional(actorIdSchema),
-  /** The attempts of the effect that were started, or the runs of the handler that threw. */
-  attempts: count,
-  /** Why the last attempt failed. */
-  error: errorSchema,
-  createdMs: count,
-  /** The next attempt, or the timeout. */
-  dueMs: optional(count),
-  /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
-  failed: added(struct({ count, last: count })),
-})
+const task = traced(
+  {
+    id: count,
+    /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
+    type: oneOf('effect', 'request', 'result', 'message', 'timer'),
+    /** The handler that will run. That of an effect also names the effect. */
+    handler: nameSchema,
+    /** Of the effect, or else of the handler. */
+    input: resultSchema,
+    /** What the result handler gets besides the outcome. */
+    data: text(MAX_DATA_BYTES),
+    /** The sender of a message, or the receiver of a request. */
+    peer: optional(actorIdSchema),
+    /** The attempts of the effect that were started, or the runs of the handler that threw. */
+    attempts: count,
+    /** Why the last attempt failed. */
+    error: errorSchema,
+    createdMs: count,
+    /** The next attempt, or the timeout. */
+    dueMs: optional(count),
+    /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
+    failed: added(struct({ count, last: count })),
+  },
+  {
+    /** The queue of workers that its caller has chosen instead of the effect's own. */
+    queue: added(queueSchema),
+    /** The lease of the attempt that a worker has taken, until that has ended. */
+    worker: added(
+      struct({
+        name: text(MAX_WORKER_BYTES),
+        queue: queueSchema,
+        startedMs: count,
+        deadlineMs: count,
+        renewedMs: count,
+      }),
+    ),
+  },
+)
 export const taskRecord = recordCodec(task)
 
 export interface ActorRecord extends Infer<typeof actorRecord> {}
@@ -212,7 +236,7 @@ export const actorRecord = recordCodec(
      * task that is due then, or 0 if that takes a scan to find.
      */
     queues: list(
-      struct({ name: nameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
+      struct({ name: taskQueueSchema, count, firstMs: count, firstId: count, wakeMs: count }),
       MAX_QUEUES,
     ),
     tasks: count,
@@ -342,8 +366,20 @@ export const numberRecord: RecordCodec<number> = recordCodec(count)
 /** Of the texts in an inline task, which every commit of its actor writes again. */
 export const INLINE_TASK_LENGTH = 512
 
-export const textLengthOf = ({ input, data, error, trace = '' }: Task): number =>
-  input.length + data.length + error.length + trace.length
+export const textLengthOf = ({
+  input,
+  data,
+  error,
+  trace = '',
+  queue = '',
+  worker,
+}: Task): number =>
+  input.length +
+  data.length +
+  error.length +
+  trace.length +
+  queue.length +
+  (worker ? worker.name.length + worker.queue.length : 0)
 
 export const sumBytes = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -353,6 +389,7 @@ export function recordBytes(record: ActorRecord): number {
   const { timers, outbox, failures, sessions, collections, queues, sweepFrom = '' } = record
   let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
   bytes += 2 * sweepFrom.length
+  for (const { name } of queues) bytes += Math.max(0, name.length - MAX_NAME_LENGTH)
   if (record.inlineTask) bytes += 256 + 3 * textLengthOf(record.inlineTask)
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
   for (const entry of record.indexed?.entries ?? []) bytes += 32 + 2 * entry.length

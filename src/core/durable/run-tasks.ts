@@ -2,12 +2,13 @@
 
 import { VERSION_0_4 } from '../../base/versions.ts'
 import type { ChunkRange } from './chunk-log.ts'
-import type { MissingEffect } from './effects.ts'
+import type { MissingEffect, Taker } from './effects.ts'
 import { block, leased } from './effects.ts'
 import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import type { Threw } from './outcomes.ts'
+import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { isFormer } from './record.ts'
 import {
@@ -19,6 +20,7 @@ import {
   isFinal,
   run,
 } from './run.ts'
+import { addSaved, readSaved, type SavedValue } from './saved.ts'
 import {
   addDeadLetter,
   addTask,
@@ -52,7 +54,11 @@ export interface AttemptReport {
   readonly endedMs?: number | undefined
   /** Likewise what it has thrown, as JSON, unless the outcome has that. */
   readonly causes?: string | undefined
+  /** A report with this says nothing else. */
+  readonly saved?: SavedValue | undefined
 }
+
+export type ChunkReport = Pick<AttemptReport, 'actor' | 'task' | 'attempt' | 'chunks'>
 
 /** The tasks of one queue that one job handles. */
 const QUEUE_STEPS = 16
@@ -65,7 +71,7 @@ const REQUEST_TIMEOUT = failedOutcome({
 
 const ATTEMPTS_LOST = failedOutcome({
   reason: 'timeout',
-  message: 'every attempt ended with its thread or node; the effect may have taken place',
+  message: 'every attempt ended with its thread, node or worker; the effect may have taken place',
   isUndetermined: true,
 })
 
@@ -124,6 +130,7 @@ export function applyReport(
   report: AttemptReport,
   environment: Environment,
 ): { readonly record: ActorRecord; readonly isWanted: boolean } | undefined {
+  if (report.saved !== undefined) return applySave(stored, report, report.saved, environment)
   const { rows, nowMs } = environment
   const { actor, task: id, attempt, afterMs, text } = report
   const task = readTask(stored, rows, id)
@@ -136,10 +143,34 @@ export function applyReport(
   if (!isWanted || task.attempts !== attempt) return { record: before, isWanted }
   const isNewFailure = text !== '' && task.failed !== undefined && task.failed.last < attempt
   const failed = isNewFailure ? { count: task.failed.count + 1, last: attempt } : task.failed
-  const next = { ...task, dueMs: nowMs + afterMs, error: text || task.error, failed }
+  const next = {
+    ...task,
+    dueMs: nowMs + afterMs,
+    error: text || task.error,
+    failed,
+    worker: undefined,
+  }
   const record = replaceTask(before, rows, task, next)
   environment.keepRows()
   return { record, isWanted }
+}
+
+/** `isWanted`: the attempt has neither ended nor been replaced, so its value counts. */
+function applySave(
+  before: ActorRecord,
+  { actor, task: id, attempt }: AttemptReport,
+  value: SavedValue,
+  environment: Environment,
+) {
+  const task = readTask(before, environment.rows, id)
+  if (environment.rows.hasMissed) return undefined
+  if (task?.type !== 'effect' || task.attempts !== attempt || task.failed?.last === attempt)
+    return { record: before, isWanted: false }
+  const added = addSaved(before, task, value, environment)
+  if (typeof added !== 'string') return added && { record: added, isWanted: true }
+  const outcome = failedOutcome({ reason: 'invalid-output', message: added, isUndetermined: true })
+  const record = applyOutcome(before, actor, id, outcome, environment)
+  return record && { record, isWanted: false }
 }
 
 /** Adds an attempt that has ended to the history. Its report may arrive twice. */
@@ -159,12 +190,13 @@ function withAttempt(
   return addAttempt(record, actor.kind, task, entry, environment)
 }
 
-/** Handles the first tasks of a queue that are due. */
+/** Handles the first tasks of a queue that are due. Those for workers can start only with a `taker`. */
 export function applyQueue(
   before: ActorRecord,
   actor: ActorId,
   name: string,
   environment: Environment,
+  taker?: Taker,
 ): ActorRecord {
   const { rows, nowMs } = environment
   const first = (record: ActorRecord, limit: number) => {
@@ -196,7 +228,7 @@ export function applyQueue(
       return record
     const task = readTask(record, rows, id)
     if (rows.hasMissed) return record
-    const next = task ? applyDue(record, actor, task, environment) : 'postponed'
+    const next = task ? applyDue(record, actor, task, environment, taker) : 'postponed'
     if (next === undefined) return record
     if (next === 'postponed') return postpone(record, dueMs)
     if (next === 'blocked') return block(record, name, dueMs, environment)
@@ -209,12 +241,17 @@ function applyDue(
   actor: ActorId,
   task: Task,
   environment: Environment,
+  taker: Taker | undefined,
 ): ActorRecord | 'blocked' | 'postponed' | undefined {
   if (isOwnTask(task)) return runOwnTask(record, task, environment)
   if (task.type === 'request') return timeOut(record, actor, task, environment)
   if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
-  const claimed = leased(task, environment)
-  const claim = environment.claim(actor, claimed)
+  const ended = task.worker ? endLease(record, actor, task as LeasedTask, environment) : 'lost'
+  if (ended !== 'lost') return ended
+  const saved = readSaved(record, environment.rows, task)
+  if (environment.rows.hasMissed) return undefined
+  const claimed = leased(task, environment, taker)
+  const claim = environment.claim(actor, claimed, saved)
   if (typeof claim === 'object') return giveUpEffect(record, actor, task, claim, environment)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
@@ -223,8 +260,30 @@ function applyDue(
   environment.keepRows()
   const isLost = claim === 'claimed' && (task.failed?.last ?? Infinity) < task.attempts
   if (!isLost || isFormer(record, task.id)) return after
-  const lost = { attempt: task.attempts, error: 'it was lost with its thread or node' }
+  const place = task.worker ? `the worker ${task.worker.name}` : 'its thread or node'
+  const lost = { attempt: task.attempts, error: `it was lost with ${place}` }
   return addAttempt(after, actor.kind, task, { ...lost, atMs: environment.nowMs }, environment)
+}
+
+/** A worker could not renew while the actor had no host, so a lease also runs from the start of this one. Only once, or new hosts would keep it forever. */
+function endLease(
+  record: ActorRecord,
+  actor: ActorId,
+  task: LeasedTask,
+  environment: Environment,
+): ActorRecord | 'lost' | undefined {
+  const { nowMs, openedMs, limits, rows } = environment
+  const { dueMs = 0, worker } = task
+  const wasExtended = dueMs > worker.renewedMs + limits.leaseMs
+  const graceMs = openedMs + limits.leaseMs
+  if (worker.renewedMs < openedMs && !wasExtended && nowMs < graceMs) {
+    const after = replaceTask(record, rows, task, { ...task, dueMs: graceMs })
+    environment.mark('durable.lease-extended')
+    environment.keepRows()
+    return after
+  }
+  const after = dueMs >= worker.deadlineMs ? environment.timeOut(record, actor, task) : 'missing'
+  return after === 'missing' ? 'lost' : after
 }
 
 function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment: Environment) {

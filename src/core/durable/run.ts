@@ -23,13 +23,16 @@ import {
   placeSends,
 } from './outbox.ts'
 import type { CallOutcome, Missed, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
+import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import { isFormer } from './record.ts'
 import type { RowEnvironment } from './row-environment.ts'
+import { forgetLater } from './saved.ts'
 import { outcomeOf } from './tasks.ts'
 import { tracedRecord, tracedSends } from './traces.ts'
 import type {
   ActorCall,
+  ActorId,
   ActorProblem,
   CallResult,
   DurableCaller,
@@ -79,6 +82,8 @@ export type InvocationResult =
       /** A later handler replies to the request or the call. */
       readonly deferred?: Requester | undefined
       readonly waits?: readonly WaitChange[]
+      /** Its effect's saved values stay. */
+      readonly keepsSaved?: boolean
       /** Although it has deleted its actor. */
       readonly keepsHistory?: boolean
       /** An unexpected exception that it has caught. */
@@ -97,6 +102,14 @@ export type InvocationResult =
 export interface Environment extends EffectEnvironment, HistoryEnvironment, RowEnvironment {
   /** For how long this thread has had its code. 0 if that is known to be out of date. */
   codeAgeMs(): number
+  /** When the host has begun, in cluster time. */
+  readonly openedMs: number
+  /** Fails the attempt of a worker. Returns undefined if rows were missed, and `missing` if the code lacks the effect. */
+  timeOut(
+    record: ActorRecord,
+    actor: ActorId,
+    task: LeasedTask,
+  ): ActorRecord | 'missing' | undefined
   /** As in the region's descriptor. */
   readonly recoveredMs?: number | undefined
   /** False once the current input has done its share of work. */
@@ -300,7 +313,10 @@ function keep(
   invocation: Invocation,
   environment: Environment,
 ): ActorRecord {
-  const record = startEffects(result.record, invocation, result.effects, environment)
+  const { source, caller, task = 0 } = invocation
+  let record = startEffects(result.record, invocation, result.effects, environment)
+  if (source === 'result' && caller.actor === undefined && !result.keepsSaved)
+    record = forgetLater(record, task, environment)
   const isDeleted = record.stateVersion === 0
   const { broadcasts, waits = [] } = result
   writeReplies(waits, environment)

@@ -14,6 +14,7 @@ import {
   type ActorRecord,
   INLINE_TASK_LENGTH,
   isFormer,
+  numberRecord,
   type Task,
   taskRecord,
   textLengthOf,
@@ -44,7 +45,20 @@ export const NEW_TASK = {
   failed: undefined,
 } as const
 
-const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handler : HANDLER_QUEUE)
+/** Effects for different workers must not wait for each other. */
+export function queueOf({
+  type,
+  handler,
+  queue,
+}: Pick<Task, 'type' | 'handler' | 'queue'>): string {
+  if (type !== 'effect') return HANDLER_QUEUE
+  return queue === undefined ? handler : `${handler}@${queue}`
+}
+
+export function parseQueueName(name: string): Pick<Task, 'handler' | 'queue'> {
+  const [handler = '', queue] = name.split('@')
+  return { handler, queue }
+}
 
 const bytesOf = ({ input, data, trace = '' }: Task): number =>
   TASK_BYTES + input.length + data.length + trace.length
@@ -121,11 +135,20 @@ export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task
 export const findQueue = ({ queues }: ActorRecord, name: string) =>
   queues.find((each) => each.name === name)
 
-/** An actor's entries in the backlog of the region that begins at `start`. */
-export const backlogRows = (start: KeyText, actor: KeyText, { queues }: ActorRecord): KeyText[] =>
-  queues
-    .filter(({ wakeMs }) => wakeMs === BLOCKED)
-    .map(({ name, firstMs }) => backlogRow(start, actor, name, firstMs))
+/** An actor's entries in the backlog of the region that begins at `start`, with the number of effects in each. */
+export const backlogEntries = (start: KeyText, actor: KeyText, { queues }: ActorRecord) =>
+  new Map(
+    queues
+      .filter(({ wakeMs }) => wakeMs === BLOCKED)
+      .map(({ name, firstMs, count }) => [backlogRow(start, actor, name, firstMs), count]),
+  )
+
+/** The value of such an entry. Most stand for one effect. */
+export const encodeBacklog = (count: number): Bytes =>
+  count === 1 ? EMPTY : numberRecord.encode(count)
+
+export const decodeBacklog = (value: Bytes): number =>
+  value.length === 0 ? 1 : numberRecord.decode(value)
 
 export const setQueue = (
   record: ActorRecord,
@@ -180,7 +203,8 @@ export function outcomeOf(result: AttemptResult, of: 'effect' | 'request' | 'def
   return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data)}${member('causes', causes)}}}`
 }
 
-const member = (name: string, json: string): string => json && `,"${name}":${json}`
+/** Continues the JSON text of an object, unless the value is undefined. */
+export const member = (name: string, json: string): string => json && `,"${name}":${json}`
 
 /** The task that runs the result handler of an effect or a request. */
 export function resultOf(task: Task, outcome: string, nowMs: number): Task {
@@ -201,6 +225,14 @@ export function retryDelayMs(
   const delayMs = Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(made - 1, 40))
   return delayMs - random(Math.floor(delayMs / 2) + 1)
 }
+
+/** How an attempt has ended, whoever has noticed it. */
+export type AttemptEnd = AttemptResult | { readonly type: 'timeout'; readonly message: string }
+
+export const timedOut = (timeoutMs: number): AttemptEnd => ({
+  type: 'timeout',
+  message: `no response within ${timeoutMs} ms; the effect may still have taken place`,
+})
 
 /** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
 const MAX_WAIT_FACTOR = 30

@@ -274,6 +274,8 @@ export interface UserCodeLabel extends ActorId {
   readonly input?: string
   /** The ID of the end user whose request it serves. */
   readonly user?: string | undefined
+  /** `handler` is the name of an effect, and this is its own function. */
+  readonly isEffect?: boolean
 }
 
 /**

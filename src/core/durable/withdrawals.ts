@@ -10,12 +10,13 @@ import { encodeRowKey } from './collection-keys.ts'
 import type { Requester } from './deferred.ts'
 import { deferredKey, deferredRows, WITHDRAW, WITHDRAWN } from './deferred.ts'
 import { taskRow } from './keys.ts'
-import { enqueue, newSend, nextSequence, placeSends } from './outbox.ts'
+import { enqueue, newSend, placeSends } from './outbox.ts'
+import { addOwnTask, type TaskPlace } from './own-tasks.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { taskRecord } from './record.ts'
 import type { RowEnvironment } from './row-environment.ts'
-import type { TaskRows } from './tasks.ts'
-import { addTask, failedOutcome, NEW_TASK, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
+import { FORGET, forget } from './saved.ts'
+import { failedOutcome, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
 import type { ActorId } from './types.ts'
 import { readWaiter, requesterOf, waitRows } from './waits.ts'
 
@@ -30,22 +31,12 @@ const WITHDRAWN_OUTCOME = failedOutcome({
   isUndetermined: true,
 })
 
-type Place = { readonly nowMs: number; readonly rows: TaskRows }
-
-/** Adds a task that is due now. */
-function addOwnTask(record: ActorRecord, task: Partial<Task> & { handler: string }, place: Place) {
-  const { rows, nowMs } = place
-  const times = { createdMs: nowMs, dueMs: nowMs }
-  const id = nextSequence(record, nowMs)
-  return addTask(record, rows, { ...NEW_TASK, type: 'message', id, ...times, ...task })
-}
-
 /** Call it for a request that ends without its reply, from cluster version 23 on. */
-export const withdrawRequest = (record: ActorRecord, { id, peer }: Task, place: Place) =>
+export const withdrawRequest = (record: ActorRecord, { id, peer }: Task, place: TaskPlace) =>
   addOwnTask(record, { handler: WITHDRAW, input: `${id}`, peer }, place)
 
 /** Call it before the life of a deleted actor ends, likewise. */
-export function abandonRequests(record: ActorRecord, place: Place): ActorRecord {
+export function abandonRequests(record: ActorRecord, place: TaskPlace): ActorRecord {
   if (record.tasks === 0) return record
   const first = (record.formerLife?.lastSequence ?? 0) + 1
   return addOwnTask(record, { handler: ABANDON, input: `${first}` }, place)
@@ -63,13 +54,20 @@ export function confirm(
   return record
 }
 
+const OWN_TASKS = new Map<string, typeof forget>([
+  [WITHDRAW, notifyPeer],
+  [CONFIRM, notifyPeer],
+  [ABANDON, abandon],
+  [FORGET, forget],
+])
+
 /** These run no code, also in a former life. */
 export const isOwnTask = ({ type, handler }: Task): boolean =>
-  type === 'message' && [WITHDRAW, CONFIRM, ABANDON].includes(handler)
+  type === 'message' && OWN_TASKS.has(handler)
 
 /** Returns undefined if rows were missed. */
 export function runOwnTask(before: ActorRecord, task: Task, environment: RowEnvironment) {
-  const record = (task.handler === ABANDON ? abandon : notifyPeer)(before, task, environment)
+  const record = OWN_TASKS.get(task.handler)?.(before, task, environment)
   if (record !== undefined) environment.keepRows()
   return record
 }

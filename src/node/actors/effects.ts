@@ -1,108 +1,143 @@
-/** Runs the asynchronous code of effects, outside of any actor. The simulator uses it too, with fakes. */
+/** Runs the asynchronous code of effects, outside of any actor. Workers use it too, and so does the simulator, with fakes. */
 
-import { hash } from 'node:crypto'
 import { exceptionOf } from '../../actors/durable/code/exception.ts'
 import { parseWith } from '../../actors/durable/code/prototypes.ts'
-import {
-  boundedJson,
-  checkedJson,
-  describeIssues,
-  parseInput,
-} from '../../actors/durable/code/values.ts'
+import { boundedJson, checkedJson, parseInput } from '../../actors/durable/code/values.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
-import type { Claim, StartAttempt } from '../../actors/durable/effects/attempt.ts'
+import {
+  type Claim,
+  encodeOutput,
+  idempotencyKeyOf,
+  type StartAttempt,
+  unstorable,
+} from '../../actors/durable/effects/attempt.ts'
 import { createLogger, type Logger, type UserLog } from '../../actors/durable/logger.ts'
-import { hostActor } from '../../actors/durable/protocol.ts'
-import { strictJson } from '../../base/json.ts'
+import { parseJson, stringifyJson } from '../../base/json.ts'
 import { traceIdOf, traceparentOf } from '../../base/tracer.ts'
 import { causesOf } from '../../core/durable/causes.ts'
-import {
-  abbreviate,
-  checkSize,
-  MAX_BROADCAST_BYTES,
-  MAX_REPLY_BYTES,
-} from '../../core/durable/limits.ts'
-import type { ActorId, AttemptResult, RunUserCode } from '../../core/durable/types.ts'
-import type { ExternalCaller } from '../../runtime/index.ts'
+import type { ChunkLog } from '../../core/durable/chunk-log.ts'
+import { abbreviate, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import type { Task } from '../../core/durable/record.ts'
+import { NOTHING_SAVED } from '../../core/durable/saved.ts'
+import type { AttemptResult, RunUserCode } from '../../core/durable/types.ts'
+import { type Commit, Progress } from './progress.ts'
 import { Secrets } from './secrets.ts'
+
+export interface Attempt extends Pick<Claim, 'effect' | 'actor' | 'saved' | 'trace'> {
+  readonly task: Pick<Task, 'id' | 'attempts' | 'input' | 'queue'>
+  readonly chunks?: Pick<ChunkLog, 'isRead' | 'append'> | undefined
+  /** Of a worker's. Its host applies the schemas to the output and the chunks. */
+  readonly remote?: { readonly idempotencyKey: string }
+}
+
+/** How an attempt reaches its host. */
+export interface AttemptLink {
+  end(result: AttemptResult): void
+  /** It has appended chunks to its log. */
+  onPublished(): void
+  readonly save: Commit
+}
 
 export interface EffectThread {
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly userLog?: UserLog | undefined
   readonly stackOf?: ((error: unknown) => string) | undefined
-  /** The attempt has appended chunks to its log. */
-  onPublished?(): void
   /** Default: the effect's own `run`. */
   run?(effect: Effect, input: unknown, context: EffectContext<string>): Promise<unknown>
 }
+
+export const ATTEMPT_OVER = 'the value was not saved, because the attempt is over'
 
 const REASONS = {
   timeout: () => new DOMException('the attempt has timed out', 'TimeoutError'),
   cancelled: () => new DOMException('the effect is no longer needed', 'AbortError'),
 }
 
-export const attemptStarter =
-  (thread: EffectThread & { external(): Pick<ExternalCaller, 'send'> | undefined }): StartAttempt =>
-  (claim, host, token) => {
-    const to = hostActor.ref(host.node, host.key)
-    const done = (result: AttemptResult): void =>
-      thread.external()?.send(to, { kind: 'attempt-ended', token, result })
-    const onPublished = (): void =>
-      thread.external()?.send(to, { kind: 'attempt-published', token })
-    return runAttempt(claim, done, { ...thread, onPublished })
-  }
-
 /** Returns a function that aborts the attempt's signal. */
 export function runAttempt(
-  claim: Claim,
-  done: (result: AttemptResult) => void,
+  claim: Attempt,
+  link: AttemptLink,
   thread: EffectThread,
 ): ReturnType<StartAttempt> {
   const controller = new AbortController()
-  const label = { ...claim.actor, handler: claim.effect.name, input: claim.task.input }
+  const label = {
+    ...claim.actor,
+    handler: claim.effect.name,
+    input: claim.task.input,
+    isEffect: true,
+  }
   // Like the start, the listeners of the signal must not run within an actor's input.
   const later = <T>(code: () => T | Promise<T>): Promise<T> =>
     Promise.resolve().then(() => thread.runUserCode(label, code))
   const secrets = new Secrets(claim.effect.secrets, thread.environment)
-  void later(() => perform(claim, controller.signal, thread, secrets))
+  void later(() => perform(claim, controller.signal, link, thread, secrets))
     .catch((error: unknown) => failureOf(error, secrets, thread))
-    .then(done)
+    .then(link.end)
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
 
 async function perform(
-  claim: Claim,
+  claim: Attempt,
   signal: AbortSignal,
+  link: AttemptLink,
   thread: EffectThread,
   secrets: Secrets,
 ): Promise<AttemptResult> {
-  const { effect, actor, task } = claim
+  const { effect, actor, task, saved = NOTHING_SAVED } = claim
   const input = parseInput(effect.name, effect.input, task.input)
   if ('error' in input) throw new TypeError(input.error)
+  const idempotencyKey = claim.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task.id)
+  const progress = new Progress(saved, idempotencyKey, link.save, secrets)
   const context = {
-    idempotencyKey: idempotencyKeyOf(actor, task.id),
+    idempotencyKey,
     signal,
     attempt: task.attempts,
     actor: { ...actor },
+    queue: task.queue ?? effect.queue,
     secrets: secrets.values(),
     log: loggerOf(claim, thread, secrets),
     traceparent: traceparentOf(claim.trace),
-    publish: publisher(claim, thread, secrets),
+    publish: publisher(claim, link, secrets),
+    ...progress.methods,
   }
-  const output = await (thread.run?.(effect, input.value, context) ??
-    effect.run(input.value, context))
-  // The work is done, so nothing that fails from here on may cause another attempt.
   try {
-    return { type: 'returned', reply: encodeOutput(effect, output, secrets) }
+    const output = await (thread.run?.(effect, input.value, context) ??
+      effect.run(input.value, context))
+    return resultOf(claim, output, secrets)
   } catch (error) {
-    const { message } = exceptionOf(error, (text) => secrets.hide(text))
-    return invalidOutput(`${effect.name} has returned, but its output cannot be stored: ${message}`)
+    // Such as those of the calls that have succeeded beside the one that threw.
+    await progress.flushed
+    throw error
+  }
+}
+
+/** The work is done, so nothing that fails here may cause another attempt. */
+function resultOf({ effect, remote }: Attempt, output: unknown, secrets: Secrets): AttemptResult {
+  try {
+    const encoded = encodeOutput(effect, output)
+    const isReusable = !remote || isFixedPoint(effect.output, encoded)
+    const reply = isReusable ? encoded : boundedJson(output, 'output', MAX_REPLY_BYTES)
+    const secret = secrets.findIn(reply)
+    if (secret) throw new TypeError(`it contains the secret ${secret}; leave that part out`)
+    return { type: 'returned', reply }
+  } catch (error) {
+    return unstorable(effect, exceptionOf(error, (text) => secrets.hide(text)).message)
+  }
+}
+
+/** Whether the schema leaves its own output as it is. Otherwise a host must get what the schema was given. */
+function isFixedPoint(schema: Effect['output'], json: string): boolean {
+  try {
+    const again = parseWith(schema, parseJson(json))
+    return again.success && stringifyJson(again.data) === json
+  } catch {
+    return false
   }
 }
 
 function loggerOf(
-  { effect, actor, task, trace }: Claim,
+  { effect, actor, task, trace }: Attempt,
   { userLog }: EffectThread,
   secrets: Secrets,
 ): Logger {
@@ -116,30 +151,20 @@ function loggerOf(
   return createLogger(userLog?.level ?? 'error', (line) => userLog?.write(origin, [line]), hide)
 }
 
-function publisher({ effect, chunks }: Claim, thread: EffectThread, secrets: Secrets) {
+function publisher({ effect, chunks, remote }: Attempt, link: AttemptLink, secrets: Secrets) {
   const { name, chunk: schema } = effect
   return (chunk: unknown): void => {
     if (schema === undefined)
       throw new TypeError(`${name} cannot publish; give it a "chunk" schema`)
-    const { value } = checkedJson(chunk, schema, 'chunk', name, MAX_BROADCAST_BYTES)
-    const text = boundedJson(value ?? null, 'chunk', MAX_BROADCAST_BYTES)
+    const given = checkedJson(chunk, schema, 'chunk', name, MAX_BROADCAST_BYTES)
+    const encoded = boundedJson(given.value ?? null, 'chunk', MAX_BROADCAST_BYTES)
+    const text = !remote || isFixedPoint(schema, encoded) ? encoded : given.text || 'null'
     const secret = secrets.findIn(text)
     if (secret) throw new TypeError(`a chunk of ${name} contains the secret ${secret}`)
     // One message until the host has read the log, or a loop would fill its mailbox.
-    if (chunks?.isRead) thread.onPublished?.()
+    if (chunks?.isRead) link.onPublished()
     chunks?.append(text)
   }
-}
-
-function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string {
-  const parsed = parseWith(effect.output, output)
-  if (!parsed.success) throw new TypeError(describeIssues('output', parsed.error))
-  const text = strictJson(parsed.data, 'output')
-  const tooLarge = checkSize('it', text, MAX_REPLY_BYTES)
-  if (tooLarge) throw new RangeError(`${tooLarge}; store it elsewhere, and return a reference`)
-  const secret = secrets.findIn(text)
-  if (secret) throw new TypeError(`it contains the secret ${secret}; leave that part out`)
-  return text
 }
 
 /** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
@@ -171,9 +196,3 @@ const invalidOutput = (message: string): AttemptResult => ({
   type: 'invalid-output',
   message: abbreviate(message),
 })
-
-/** A UUID of version 8, from a name (RFC 9562, appendix B.2). */
-export function idempotencyKeyOf({ kind, key }: ActorId, task: number): string {
-  const hex = hash('sha256', `${kind}/${key}/${task}`)
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`
-}

@@ -12,7 +12,7 @@ import type { ActivityFile } from '../../runtime/threads/activity-file.ts'
 export interface Verdicts {
   /** By *site*, which is a handler or an effect with one actor and one input. */
   readonly stuck: ReadonlyMap<string, string>
-  /** By `handlerOf`, `usersOf` or `userOf`. */
+  /** By `handlerOf`, `usersOf` or `userOf`. These say for how long it is suspended, and why. */
   readonly suspended: ReadonlyMap<string, string>
 }
 
@@ -28,16 +28,22 @@ export const userOf = (id: string): string => `\0${id}`
 const siteOf = (label: UserCodeLabel): string =>
   `${handlerOf(label)}\0${label.key}\0${label.input ? crc32(label.input) : 0}`
 
-/** Reads an activity that `UserCodeGuard` has written. */
+/** Reads an activity that `UserCodeGuard` has written. `effect` tells whether one had returned before in that process. */
 export function parseActivity(activity: string) {
-  const [, site = '', kind = '', handler = '', key, user] =
-    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+))?$/.exec(activity) ?? []
-  return key === undefined ? undefined : { site, kind, handler, key, ...(user && { user }) }
+  const [, site = '', kind = '', handler = '', key, user, effect] =
+    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+)|\0\0(tried|untried))?$/.exec(
+      activity,
+    ) ?? []
+  return key === undefined
+    ? undefined
+    : { site, kind, handler, key, ...(user && { user }), ...(effect && { effect }) }
 }
 
 export class UserCodeGuard {
   readonly #verdicts: () => Verdicts
   readonly #file: Pick<ActivityFile, 'write'>
+  /** The effects of which an attempt has returned, by `handlerOf`. */
+  readonly #returned = new Set<string>()
   /** What the file names. To save writes, it stays there until other code runs or the event loop turns. */
   #site = ''
   /** Tells two runs of a site from one long run. */
@@ -51,16 +57,26 @@ export class UserCodeGuard {
 
   /** Throws an error named `HandlerStuck` instead of running a site that is stuck. */
   readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
-    const { kind, key, handler, user } = label
+    const { kind, key, handler, user, isEffect = false } = label
     const site = siteOf(label)
     const reason = this.#verdicts().stuck.get(site)
     if (reason !== undefined) {
       const error = new Error(`${handler} of ${kind}/${abbreviate(key, 100)} ${reason}`)
       throw Object.assign(error, { name: HANDLER_STUCK })
     }
-    const name = user === undefined ? site : `${site}\0${user}`
-    this.#name(name)
-    return runAs({ kind, key, handler, site: name }, code)
+    const origin = {
+      kind,
+      key,
+      handler,
+      isEffect,
+      site: user === undefined ? site : `${site}\0${user}`,
+    }
+    this.#name(origin)
+    return runAs(origin, code)
+  }
+
+  onReturned(effect: Handler): void {
+    this.#returned.add(handlerOf(effect))
   }
 
   /** A site that is stuck need not wait, because `run` refuses it. */
@@ -72,22 +88,25 @@ export class UserCodeGuard {
     const ofUser = user && suspended.get(userOf(user))
     const reason = ofUser ?? suspended.get(handler) ?? (user && suspended.get(usersOf(handler)))
     const subject = ofUser ? 'this user' : `${code.kind}.${code.handler}`
-    return reason && `${subject} is suspended for a while, because it has repeatedly ${reason}`
+    return reason && `${subject} is suspended ${reason}`
   }
 
   /** Also names the code that runs later, as after an `await`. */
   followCallbacks(): void {
     const before = (): void => {
       const origin = origins.getStore()
-      const site = origin !== undefined && 'site' in origin ? origin.site : ''
-      if (site !== this.#site) this.#name(site)
+      const running = origin !== undefined && 'site' in origin ? origin : undefined
+      if ((running?.site ?? '') !== this.#site) this.#name(running)
     }
     createHook({ before }).enable()
   }
 
-  #name(site: string): void {
+  #name(running: Running | undefined): void {
+    const { site = '' } = running ?? {}
+    const isTried = running?.isEffect && this.#returned.has(handlerOf(running))
+    const effect = running?.isEffect ? `\0\0${isTried ? 'tried' : 'untried'}` : ''
     this.#site = site
-    this.#file.write(site && `${++this.#sequence}\0${site}`)
+    this.#file.write(site && `${++this.#sequence}\0${site}${effect}`)
     if (site === '' || this.#isClearing) return
     this.#isClearing = true
     origins.run(undefined, setImmediate, this.#clear)
@@ -95,7 +114,7 @@ export class UserCodeGuard {
 
   readonly #clear = (): void => {
     this.#isClearing = false
-    if (this.#site !== '') this.#name('')
+    if (this.#site !== '') this.#name(undefined)
   }
 }
 
@@ -124,7 +143,8 @@ export function stackOf(error: unknown): string {
   )
 }
 
-type Origin = (UserCodeLabel & { readonly site: string }) | { readonly file: string }
+type Running = UserCodeLabel & { readonly site: string }
+type Origin = Running | { readonly file: string }
 
 const MAX_LOGGED_STACK_LENGTH = 4096
 

@@ -3,12 +3,15 @@
  * machine may have stalled, or the process may have been killed. Code that was running twice is not run again, so its
  * call fails or its work becomes a dead letter, which no restart or new leader forgets.
  *
+ * An effect that has blocked the thread gets no second chance until the next deployment, because each death repeats the
+ * other effects of its process. If it had never returned, that holds for all its inputs.
+ *
  * The death in an end user's request counts against that user. It takes several users to suspend a handler, and then
  * only for end users.
  */
 
 import type { Log, Meter } from '../../base/ports.ts'
-import type { Death } from '../../runtime/threads/actor-process.ts'
+import { BLOCKED, type Death } from '../../runtime/threads/actor-process.ts'
 import { LEAKED } from '../../runtime/threads/protocol.ts'
 import { handlerOf, parseActivity, userOf, usersOf, type Verdicts } from './guard.ts'
 
@@ -19,6 +22,8 @@ interface Incident {
   readonly reason: string
   /** Otherwise the site is only a suspect. */
   readonly isProven: boolean
+  /** Of an effect that has blocked: another attempt of it had returned. */
+  readonly isTried?: boolean
 }
 
 interface Suspension {
@@ -35,6 +40,8 @@ const DEATHS_OF_USER = 2
 const USERS_OF_HANDLER = 3
 const FIRST_SUSPENSION_MS = 15_000
 const MAX_SUSPENSION_MS = 300_000
+const MOVE_TO_QUEUE =
+  'move it to a worker: give it a queue with declareEffect, and its code to serve of plasma-cluster/worker'
 
 export interface IncidentLogDeps {
   readonly node: string
@@ -70,29 +77,21 @@ export class IncidentLog {
     }
     const running = parseActivity(activity)
     if (running === undefined) return false
-    const { site, ...label } = running
+    const { site, effect, ...label } = running
     const handler = handlerOf(label)
     const { user } = label
-    const earlier = [...this.#incidents].filter((each) =>
-      user === undefined ? each.handler === handler && each.user === undefined : each.user === user,
-    )
-    const excess = earlier.length + 1 - (user === undefined ? DEATHS_OF_HANDLER : DEATHS_OF_USER)
-    const isProven = excess >= 0 || earlier.some((each) => each.site === site)
-    const reason = `ended the actor process of ${node}: ${cause}`
     log.error({ shard, ...label, reason: cause }, 'actor code ended its process')
     meter.count(
       `plasma_actor_stopped_handlers_total{kind="${label.kind}",handler=${JSON.stringify(label.handler)}}`,
     )
     if (this.#incidents.size >= MAX_INCIDENTS)
       this.#incidents.delete([...this.#incidents][0] as Incident)
-    this.#keep(this.#incidents, { site, handler, user, isProven, reason }, KEEP_MS)
+    const incident = { site, handler, user, reason: `ended the actor process of ${node}: ${cause}` }
     const fields = { kind: label.kind, handler: label.handler }
-    if (user === undefined) this.#suspend({ subject: handler, reason }, excess, fields)
-    else if (isProven) {
-      this.#suspend({ subject: userOf(user), reason }, excess, { user })
-      const usersExcess = this.#provenUsers(handler) - USERS_OF_HANDLER
-      this.#suspend({ subject: usersOf(handler), reason }, usersExcess, fields)
-    }
+    if (effect !== undefined && cause.startsWith(BLOCKED)) {
+      const reason = `blocked the thread, and so ${incident.reason}; ${MOVE_TO_QUEUE}`
+      this.#onBlockingEffect({ ...incident, reason }, effect === 'tried', fields)
+    } else this.#onSuspect(incident, fields)
     this.#deps.onChange()
     return true
   }
@@ -103,17 +102,50 @@ export class IncidentLog {
     this.#suspensions.clear()
   }
 
+  #onBlockingEffect(incident: Omit<Incident, 'isProven'>, isTried: boolean, fields: object): void {
+    const { handler: subject, reason } = incident
+    const earlier = [...this.#incidents].filter(({ handler }) => handler === subject)
+    this.#incidents.add({ ...incident, isProven: true, isTried })
+    // The process after a death has tried nothing. One bad input must not stop an effect that works for others.
+    if (isTried || earlier.some((each) => each.isTried)) {
+      this.#suspend({ subject, reason }, earlier.length - 1, fields)
+      return
+    }
+    this.#deps.log.error({ ...fields, reason }, 'effect suspended until the next deployment')
+    this.#suspensions.add({
+      subject,
+      reason: `until the next deployment, because it has ${reason}`,
+    })
+  }
+
+  #onSuspect(incident: Omit<Incident, 'isProven'>, fields: object): void {
+    const { site, handler, user, reason } = incident
+    const earlier = [...this.#incidents].filter((each) =>
+      user === undefined ? each.handler === handler && each.user === undefined : each.user === user,
+    )
+    const excess = earlier.length + 1 - (user === undefined ? DEATHS_OF_HANDLER : DEATHS_OF_USER)
+    const isProven = excess >= 0 || earlier.some((each) => each.site === site)
+    this.#keep(this.#incidents, { ...incident, isProven }, KEEP_MS)
+    if (user === undefined) this.#suspend({ subject: handler, reason }, excess, fields)
+    else if (isProven) {
+      this.#suspend({ subject: userOf(user), reason }, excess, { user })
+      const usersExcess = this.#provenUsers(handler) - USERS_OF_HANDLER
+      this.#suspend({ subject: usersOf(handler), reason }, usersExcess, fields)
+    }
+  }
+
   #provenUsers(handler: string): number {
     const proven = [...this.#incidents].filter((each) => each.handler === handler && each.isProven)
     return new Set(proven.flatMap(({ user }) => user ?? [])).size
   }
 
   /** Does nothing if `excess` is negative. Each further one doubles the time. */
-  #suspend(suspension: Suspension, excess: number, fields: object): void {
+  #suspend({ subject, reason }: Suspension, excess: number, fields: object): void {
     if (excess < 0) return
     const forMs = Math.min(MAX_SUSPENSION_MS, FIRST_SUSPENSION_MS * 2 ** excess)
     const phrase = 'user' in fields ? 'end user suspended' : 'actor handler suspended'
     this.#deps.log.error({ ...fields, forMs }, phrase)
+    const suspension = { subject, reason: `for a while, because it has repeatedly ${reason}` }
     this.#keep(this.#suspensions, suspension, forMs)
   }
 

@@ -19,6 +19,9 @@ export function manifestOf(actor: DurableActor): KindManifest {
     ),
     collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
     indexIds: actor.indexes && indexesOf(actor).ids,
+    topics: Object.values(handlers).flatMap(({ effect }) =>
+      effect?.queue === undefined ? [] : { queue: effect.queue, effect: effect.name },
+    ),
     get openApi() {
       return describeKind(actor)
     },

@@ -9,6 +9,8 @@ import type { Code } from './load.ts'
 export const DEPLOYED = 'deployed'
 /** The request to the user shards that delivers `News`. */
 export const NEWS = 'news'
+/** The request to the retired processes that delivers a `SaveConfirmation`. */
+export const SAVE_CONFIRMED = 'save-confirmed'
 
 export interface News {
   readonly roster: NodeSpec['roster']

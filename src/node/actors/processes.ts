@@ -1,5 +1,6 @@
 /** Starts a node's actor processes, and keeps them informed. They get only what is built here. */
 
+import type { SaveConfirmation } from '../../actors/durable/protocol.ts'
 import type { CodeStatus } from '../../actors/options.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
@@ -22,7 +23,7 @@ import { actorEnvironment } from './environment.ts'
 import { parseActivity } from './guard.ts'
 import { IncidentLog } from './incidents.ts'
 import type { Code, Description } from './load.ts'
-import { DEPLOYED, NEWS, type News, type UserThreadConfig } from './messages.ts'
+import { DEPLOYED, NEWS, type News, SAVE_CONFIRMED, type UserThreadConfig } from './messages.ts'
 
 const LOAD_MS = 20_000
 /** What a step of a check gets beyond the time of one handler. */
@@ -150,6 +151,10 @@ export class ActorProcesses implements UserShardDeps {
     if (this.#node === undefined) return
     const { spec, shards } = this.#node
     for (const shard of userShards(spec.tree)) void shards.request(shard, NEWS, this.#news(spec))
+  }
+
+  confirmSave(confirmation: SaveConfirmation): void {
+    this.#node?.shards.tellRetired(SAVE_CONFIRMED, confirmation)
   }
 
   createProcess(): ActorProcess {

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freezeSharedObjects } from '../../actors/durable/code/prototypes.ts'
-import { hostActor } from '../../actors/durable/protocol.ts'
+import { hostActor, type SaveConfirmation } from '../../actors/durable/protocol.ts'
 import type { NodeActorDeps } from '../../actors/options.ts'
 import { defineActors, PORTS } from '../../actors/tree.ts'
 import { MetricsRegistry } from '../../base/metrics-registry.ts'
@@ -20,10 +20,11 @@ import { warmUp } from '../deploy/bundles.ts'
 import { beginCheck, type CheckTask, checkPage } from '../deploy/check.ts'
 import { serveTelemetry } from '../telemetry/shard-report.ts'
 import { openTracer } from '../telemetry/tracing.ts'
-import { attemptStarter } from './effects.ts'
+import { runAttempt } from './effects.ts'
 import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
+import { linkToHost } from './host-link.ts'
 import { type Code, describeCode, loadCode } from './load.ts'
-import { NEWS, type News, type UserThreadConfig } from './messages.ts'
+import { NEWS, type News, SAVE_CONFIRMED, type UserThreadConfig } from './messages.ts'
 import { NodeUserLog } from './user-log.ts'
 
 const MAX_POLL_MS = 100
@@ -65,6 +66,7 @@ async function createDeps(
   const guard = new UserCodeGuard(() => news.verdicts, file)
   guard.followCallbacks()
   logStrayErrors(log, meter)
+  const effectThread = { runUserCode: guard.run, environment: process.env, userLog, stackOf }
   const deps: NodeActorDeps = {
     roster: () => news.roster.current,
     confirmedRoster: () => news.roster.confirmed,
@@ -76,13 +78,15 @@ async function createDeps(
     isMemoryShort: watchHeap(),
     stackOf,
     telemetry: { userLog, tracer },
-    startAttempt: attemptStarter({
-      external: () => external,
-      runUserCode: guard.run,
-      environment: process.env,
-      userLog,
-      stackOf,
-    }),
+    startAttempt: (claim, host, token) => {
+      const link = linkToHost({ external: () => external }, claim, host, token)
+      const end: typeof link.end = (result) => {
+        if (result.type === 'returned')
+          guard.onReturned({ ...claim.actor, handler: claim.effect.name })
+        link.end(result)
+      }
+      return runAttempt(claim, { ...link, end }, effectThread)
+    },
     disk: unavailable,
     saveRoster: unavailable,
     versions: unavailable,
@@ -100,6 +104,12 @@ async function createDeps(
     },
     async onReady(ready) {
       external = ready.external
+      ready.serve(SAVE_CONFIRMED, (data) =>
+        ready.external.send(hostOf(ready), {
+          ...(data as SaveConfirmation),
+          kind: 'save-confirmed',
+        }),
+      )
       ready.serve(HAND_OVER, () => waitForHost(ready, 'hand-over'))
       ready.serve(FINISH, async () => {
         await waitForHost(ready, 'retire')
@@ -111,11 +121,12 @@ async function createDeps(
   }
 }
 
+const hostOf = ({ platform }: ReadyShard) => hostActor.ref(platform.node, `${platform.shard}`)
+
 /** Repeats the request until the host has nothing left. */
-async function waitForHost({ external, platform }: ReadyShard, kind: 'hand-over' | 'retire') {
-  const host = hostActor.ref(platform.node, `${platform.shard}`)
+async function waitForHost(ready: ReadyShard, kind: 'hand-over' | 'retire') {
   for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, MAX_POLL_MS)) {
-    const left = await askAsync(external, host, { kind }, ASK_MS)
+    const left = await askAsync(ready.external, hostOf(ready), { kind }, ASK_MS)
     if (!left.ok || left.value === 0) return
     await sleep(delayMs)
   }

@@ -12,7 +12,7 @@ export const additionInSource = (source: string): string | undefined =>
   findImport(source, '(bytes|parseJson|strictJson|stringifyJson)')
 
 export const latestAdditionInSource = (source: string): string | undefined =>
-  findImport(source, '(causesOf|checkIndexValue)')
+  findImport(source, '(causesOf|checkIndexValue|declareEffect)')
 
 function findImport(source: string, names: string): string | undefined {
   const named = new RegExp(

@@ -37,7 +37,8 @@ export async function beginCheck(task: CheckTask): Promise<CheckOutput> {
   const findings: Finding[] = []
   for (const { kind, handlers } of begun.kinds.values()) {
     for (const effect of new Set(Object.values(handlers).flatMap(({ effect }) => effect ?? []))) {
-      for (const name of effect.secrets.filter((name) => !process.env[name])) {
+      const needed = effect.queue === undefined ? effect.secrets : []
+      for (const name of needed.filter((name) => !process.env[name])) {
         const { problem, remedy } = explainMissing(name)
         addFinding(findings, {
           kind,

@@ -70,13 +70,13 @@ export class OtelTracer implements Tracer {
     return this.#start(name, SpanKind.SERVER, isTrusted ? { parent: given } : { link: given })
   }
 
-  start(name: string, trace = ''): Span | undefined {
+  start(name: string, trace = '', ageMs = 0): Span | undefined {
     const [traceparent, ...numbers] = trace.split(' ')
     const [depth = 0, sinceSeconds = 0] = numbers.map(Number)
     const parent = parse(traceparent)
     const isOpen = depth < MAX_DEPTH && nowSeconds() - sinceSeconds < MAX_AGE_SECONDS
     const place = isOpen ? { parent, depth, sinceSeconds } : { link: parent }
-    return this.#start(name, SpanKind.INTERNAL, place)
+    return this.#start(name, SpanKind.INTERNAL, place, ageMs)
   }
 
   async flush(): Promise<void> {
@@ -84,10 +84,11 @@ export class OtelTracer implements Tracer {
     await Promise.race([flushed, sleep(FLUSH_MS, undefined, { ref: false })])
   }
 
-  #start(name: string, kind: SpanKind, place: Place): Span | undefined {
+  #start(name: string, kind: SpanKind, place: Place, ageMs = 0): Span | undefined {
     const { parent, link } = place
     const links = link ? [{ context: link }] : []
-    const span = this.#tracer.startSpan(name, { kind, links }, contextOf(parent))
+    const start = ageMs > 0 && { startTime: new Date(Date.now() - ageMs) }
+    const span = this.#tracer.startSpan(name, { kind, links, ...start }, contextOf(parent))
     if (!span.isRecording()) return undefined
     const { depth = 0, sinceSeconds = nowSeconds() } = place
     const { traceId, spanId } = span.spanContext()

@@ -45,6 +45,9 @@ export interface Death {
   readonly activity: string
 }
 
+/** How the reason begins if its thread has not returned to its event loop in time. */
+export const BLOCKED = 'it was blocked'
+
 /** How often an activity must at least be seen before it counts as having exceeded its limit. */
 const CHECKS_PER_LIMIT = 10
 const MAX_CHECK_MS = 100
@@ -197,8 +200,8 @@ export class ActorProcess {
       if (stalledMs === checkMs) waitsAtStall = readWaits()
       // Otherwise load from elsewhere would end the process, and innocent code would be blamed.
       const waitedMs = stalledMs < activityMs ? 0 : longestWaitMs(waitsAtStall, readWaits())
-      if (stalledMs - waitedMs >= activityMs) this.kill(`it was blocked for ${activityMs} ms`)
-      else if (this.#silentMs >= silenceMs) this.kill(`it was blocked for ${silenceMs} ms`)
+      if (stalledMs - waitedMs >= activityMs) this.kill(`${BLOCKED} for ${activityMs} ms`)
+      else if (this.#silentMs >= silenceMs) this.kill(`${BLOCKED} for ${silenceMs} ms`)
     }, checkMs)
   }
 }

@@ -145,6 +145,11 @@ export class NodeShards implements LinkEvents {
     await Promise.all(userShards(this.#options).map(replace))
   }
 
+  /** Makes a request of the user shards' retired processes, and ignores the responses. */
+  tellRetired(name: string, data: unknown): void {
+    for (const user of this.#users.values()) user.tellRetired(name, data)
+  }
+
   /** See `UserShard.finish`. */
   async finishUserThreads(): Promise<void> {
     await Promise.all([...this.#users.values()].map((user) => user.finish()))

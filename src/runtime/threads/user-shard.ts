@@ -69,6 +69,10 @@ export class UserShard {
     return this.#process?.request(name, data) ?? { ok: false, reason: 'the shard is down' }
   }
 
+  tellRetired(name: string, data: unknown): void {
+    for (const process of this.#retired) void process.request(name, data)
+  }
+
   /** Moves the shard to this process, or else to a new one. Rejects if that ends before it is ready. */
   async replace(next: ActorProcess | undefined): Promise<void> {
     const old = this.#process

@@ -35,7 +35,7 @@ function logOf(host: AudienceHost): string {
 
 function publish(host: AudienceHost, text: string, { task = 1, from = 0, name = 'speak' } = {}) {
   const chunks = { name, from, texts: [text], isWhole: false, isDone: false }
-  return host.audiences.publish({ actor: ROOM, task, attempt: 1, afterMs: 0, text: '', chunks })
+  return host.audiences.publish({ actor: ROOM, task, attempt: 1, chunks })
 }
 
 /** Bob is a guest, and these are attached. */

@@ -330,7 +330,9 @@ function setUpClaims() {
   const rig = setUp()
   const waiting: string[] = []
   const claims = new Claims(rig.runner, {
-    add: (...entry) => waiting.push(entry.join(' ')),
+    add: (actor, { name, firstMs }) => waiting.push(`${actor} ${name} ${firstMs}`),
+    take: undefined,
+    lacksWorker: () => false,
     isResumed: () => false,
   })
   const claim = (keys: string) =>

@@ -93,6 +93,8 @@ function setUp(overrides: Partial<UserCode> = {}) {
     new Claims(new EffectRunner(context, limits, undefined, () => ({ send: unused })), {
       add: unused,
       isResumed: () => false,
+      take: undefined,
+      lacksWorker: () => false,
     }),
   )
   const queued: { actor: ActiveActor; replay: Replay | undefined } = {

@@ -147,7 +147,7 @@ export const TRACE_ID = 'a'.repeat(32)
 /** Samples everything. `spans` has those that are finished. */
 export function recordingTracer(): Tracer & { readonly spans: Record<string, unknown>[] } {
   const spans: Record<string, unknown>[] = []
-  const start: Tracer['start'] = (name) => ({
+  const start = (name: string): ReturnType<Tracer['start']> => ({
     trace: `00-${TRACE_ID}-${'b'.repeat(16)}-01`,
     stop() {},
     finish: (attributes, error) => void spans.push({ name, ...attributes, error }),

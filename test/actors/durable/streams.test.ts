@@ -33,7 +33,7 @@ function createStreams(limit = 1_000_000) {
   function add(from: number, digits: string, options: Options = {}) {
     const { key = 'k', task = 1, attempt = 1, ...flags } = options
     const view = streams.add(
-      { actor: { kind: 'a', key }, task, attempt, afterMs: 0, text: '' },
+      { actor: { kind: 'a', key }, task, attempt },
       { name: 'speak', from, texts: [...digits], isWhole: false, isDone: false, ...flags },
     )
     return typeof view === 'object' ? show(view) : view

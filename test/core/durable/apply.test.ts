@@ -29,6 +29,8 @@ beforeEach(takeInputs)
 const environment: Environment & Authorizer = {
   nowMs: 100,
   promiseMs: 0,
+  openedMs: 0,
+  timeOut: () => 'missing',
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
   codeAgeMs: () => 0,

@@ -66,6 +66,7 @@ const emptyCache = () => Object.assign(new RowCache(), { actor: ROW })
 export class TestHost implements Environment, Authorizer {
   nowMs = NOW
   promiseMs = 0
+  openedMs = 0
   limits: DurableLimits
   clusterVersion = VERSIONS.max
   hasBudget = true
@@ -83,6 +84,7 @@ export class TestHost implements Environment, Authorizer {
 
   code: Environment['invoke'] = (_, record) => returned(record)
   claim: Environment['claim'] = () => 'claimed'
+  timeOut: Environment['timeOut'] = () => 'missing'
   codeAgeMs = () => Infinity
   checkAudience = () => true
   iamVersion: Environment['iamVersion'] = () => undefined

@@ -116,6 +116,7 @@ class Director {
       transmit: (from, message, arrive) =>
         this.#inFlight.set(pairOf(from, message.to), { message, arrive }),
       startAttempt: () => () => {},
+      onSaved() {},
       onCommit: ({ id, record }, writes) => this.#committed.add(id, record, writes),
     })
   }

@@ -17,8 +17,9 @@ import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome, WaitChange } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Applied } from '../../../core/durable/run.ts'
-import { type AttemptReport, applyQueue } from '../../../core/durable/run-tasks.ts'
+import { applyQueue, type ChunkReport } from '../../../core/durable/run-tasks.ts'
 import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
 import { withdrawWait } from '../../../core/durable/withdrawals.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
@@ -123,10 +124,18 @@ export class Audiences implements AudienceHooks {
   }
 
   /** Returns false if the host lacks the chunks before these. */
-  publish(report: AttemptReport): boolean {
+  publish(report: ChunkReport): boolean {
     const view = report.chunks && this.#streams.add(report, report.chunks)
     if (typeof view === 'object') this.#audiences.get(actorRow(report.actor))?.publish(view)
     return view !== 'gap'
+  }
+
+  endStream(actor: ActorId, task: number): void {
+    const { stream } =
+      this.#streams.viewsOf(actorRow(actor)).find((view) => view.stream.task === task) ?? {}
+    if (stream === undefined) return
+    const chunks = { name: stream.name, from: 0, texts: [], isWhole: true, isDone: true }
+    this.publish({ actor, task, attempt: stream.attempt, chunks })
   }
 
   checkBeforeChange(actor: ActiveActor, record: ActorRecord): void {

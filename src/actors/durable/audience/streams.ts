@@ -3,7 +3,7 @@
 import type { KeyText } from '../../../base/bytes.ts'
 import type { ChunkRange } from '../../../core/durable/chunk-log.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
-import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
+import type { ChunkReport } from '../../../core/durable/run-tasks.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { HostContext } from '../host/host-context.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
@@ -35,7 +35,7 @@ export class Streams {
   }
 
   /** Returns the stream with these chunks, or `gap` if earlier ones are missing, or undefined if nothing is new. */
-  add({ actor, task, attempt }: AttemptReport, chunks: ChunkRange): StreamView | 'gap' | undefined {
+  add({ actor, task, attempt }: ChunkReport, chunks: ChunkRange): StreamView | 'gap' | undefined {
     const row = actorRow(actor)
     const known = this.#entries.get(row)?.get(task)?.view
     if (known !== undefined && known.stream.attempt > attempt) return undefined

@@ -38,6 +38,7 @@ import {
 } from '../../../core/durable/limits.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
+import { checkQueue } from '../../../core/durable/queues.ts'
 import {
   type ActorRecord,
   eventRecord,
@@ -48,6 +49,7 @@ import {
   type Task,
 } from '../../../core/durable/record.ts'
 import type { Invocation } from '../../../core/durable/run.ts'
+import { forgetLater } from '../../../core/durable/saved.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
 import {
   addTask,
@@ -55,6 +57,7 @@ import {
   failedOutcome,
   NEW_TASK,
   outcomeOf,
+  queueOf,
   readTask,
   replaceTask,
   resultOf,
@@ -81,6 +84,7 @@ import type {
   Connections,
   DurableContext,
   HandlerBudget,
+  QueueOption,
   Receiver,
   Repeat,
   RequestOptions,
@@ -113,6 +117,8 @@ export interface HandlerServices {
   readonly isBefore0_4?: boolean
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
+  /** Gets the name of a line of the backlog. */
+  lacksWorker?(line: string): boolean
   /** Without it, the handler's log is discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
@@ -150,6 +156,7 @@ export class HandlerContext
   #record: ActorRecord
   #isDeleted = false
   #keepsHistory = false
+  #keepsSaved = false
   #deferred: Requester | undefined
   #caught: { readonly error: unknown } | undefined
   #closed = false
@@ -247,6 +254,7 @@ export class HandlerContext
       deferred: this.#deferred,
       waits: this.#waits,
       keepsHistory: this.#keepsHistory,
+      keepsSaved: this.#keepsSaved,
       caught: this.#caught,
       incompatibility,
       excess,
@@ -303,17 +311,37 @@ export class HandlerContext
     return this.#request(newSend({ kind, key }, PROBE, `${id}`), options)
   }
 
-  readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
+  readonly lacksWorker = (effect: Effect, options?: QueueOption): boolean => {
+    const { kind, handlers } = this.#actor
+    const queue = this.#chosenQueue(effect, options?.queue)
+    const lineOf = (handler: string) => `${kind}/${queueOf({ type: 'effect', handler, queue })}`
+    return Object.keys(handlers).some(
+      (name) =>
+        handlers[name]?.effect?.name === effect.name && this.#services.lacksWorker?.(lineOf(name)),
+    )
+  }
+
+  readonly keepSaved = (): void => {
+    this.#checkWritable()
+    this.#keepsSaved = true
+  }
+
+  readonly run = (effect: Effect, input: unknown, options: ResultOptions & QueueOption): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
     this.#rows.checkUpgraded('the input', text)
-    const task = this.#newTask(options, effect)
+    if (effect.queue !== undefined && this.#services.isBefore0_4)
+      throw new TypeError(`${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}`)
+    const queue = this.#chosenQueue(effect, options?.queue)
+    const task = { ...this.#newTask(options, effect), ...(queue && { queue }) }
+    const name = queueOf({ ...task, type: 'effect' })
     const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
-    if (queues.size >= MAX_QUEUES - 1 && !queues.has(task.handler)) {
-      throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} result handlers`)
+    if (queues.size >= MAX_QUEUES - 1 && !queues.has(name)) {
+      const places = queue === undefined ? 'result handlers' : 'result handlers and chosen queues'
+      throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} ${places}`)
     }
-    this.#queues = queues.add(task.handler)
-    this.#rows.charge('write', queueRow(this.#rows.tasks.actor, task.handler, 0, 0), undefined)
+    this.#queues = queues.add(name)
+    this.#rows.charge('write', queueRow(this.#rows.tasks.actor, name, 0, 0), undefined)
     const attempts = options.repeats ? (options.repeats.retries ?? 0) + 1 : 0
     const started = { type: 'effect', input: text, attempts, dueMs: undefined } as const
     this.#effects.push(this.#start({ ...task, ...started }))
@@ -323,6 +351,8 @@ export class HandlerContext
   readonly cancel = (id: number): void => {
     const rows = this.#rows.tasks
     const task = this.#readTask('cancel', id)
+    if (task === undefined)
+      this.#record = forgetLater(this.#record, id, { rows, nowMs: this.nowMs })
     if (!awaitsOutcome(task)) return
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
@@ -406,6 +436,15 @@ export class HandlerContext
   ): void => {
     this.#checkWritable()
     this.#services.notes?.addStep(name, this.nowMs - step.startMs, step.error)
+  }
+
+  /** Undefined for the effect's own. */
+  #chosenQueue(effect: Effect, queue: string | undefined): string | undefined {
+    if (queue === undefined || queue === effect.queue) return undefined
+    const error =
+      effect.queue === undefined ? 'it runs on the nodes; use declareEffect' : checkQueue(queue)
+    if (error === undefined) return queue
+    throw new TypeError(`cannot choose that queue for ${effect.name}: ${error}`)
   }
 
   #deferRequest(number: number): Requester {

@@ -16,6 +16,7 @@ import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
+import type { Effect } from '../effect.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import type { Telemetry } from '../host/run-reports.ts'
 import { exceptionOf } from './exception.ts'
@@ -33,10 +34,19 @@ export interface UserCode extends Telemetry {
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
   deployment?(): number
+  /** The effects that have a queue run on this thread too, as their fakes do in a user's simulation. */
+  readonly fakesWorkers?: boolean | undefined
   suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
   readonly onAuthorizeThrew?: OnAuthorizeThrew | undefined
 }
+
+/** Where the attempts of an effect wait for workers. Undefined if they run on this thread. */
+export const workerQueueOf = (
+  code: UserCode,
+  effect: Pick<Effect, 'queue'>,
+  chosen: string | undefined,
+) => (effect.queue === undefined || code.fakesWorkers ? undefined : (chosen ?? effect.queue))
 
 /** Lets the simulator fail a run. A node only logs the exception. */
 export type OnAuthorizeThrew = (

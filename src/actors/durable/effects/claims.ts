@@ -2,25 +2,33 @@
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { LoadedActor } from '../../../core/durable/batch.ts'
-import { findQueue } from '../../../core/durable/tasks.ts'
+import type { ActorRecord } from '../../../core/durable/record.ts'
+import { type AttemptEnd, findQueue, queueOf } from '../../../core/durable/tasks.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
 import type { Claim } from './attempt.ts'
 import type { EffectRunner } from './effect-runner.ts'
+import type { Take } from './take.ts'
 
 /** An attempt that is lost with its process does not count, but it may be what ends the processes. */
 const MAX_LOST_ATTEMPTS = 20
 
 export interface WaitingQueues {
   /** Call it once it is committed that the queue has found no place. */
-  add(actor: KeyText, queue: string, sinceMs: number): void
+  add(actor: KeyText, queue: ActorRecord['queues'][number]): void
   /** Whether it is the turn of this queue. */
   isResumed(actor: KeyText, queue: string): boolean
+  /** The worker's request for which that queue has its turn. */
+  readonly take: Take | undefined
+  lacksWorker(line: string): boolean
 }
 
 export class Claims {
   readonly #runner: EffectRunner
   readonly #backlog: WaitingQueues
   readonly #claims: Claim[] = []
+  readonly #taken: { readonly take: Take; readonly claim: Claim }[] = []
+  /** The attempts of workers that the batch ends. */
+  readonly #ended: Parameters<EffectRunner['observeRemote']>[] = []
   /** The queues that found no place. If one waited after a failed commit, it would be resumed at once, and fail again. */
   readonly #blocked: { readonly actor: LoadedActor; readonly name: string }[] = []
 
@@ -29,19 +37,28 @@ export class Claims {
     this.#backlog = backlog
   }
 
+  readonly lacksWorker = (line: string): boolean => this.#backlog.lacksWorker(line)
+
   /** See `Environment.claim`. */
-  claim(claim: Claim, loaded: LoadedActor) {
+  claim(claim: Claim, loaded: LoadedActor, needsWorker = false) {
     const { effect, actor, task } = claim
+    const name = queueOf(task)
     // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
     if (this.#runner.has(actor, task.id)) return 'running'
     const allowed = Math.max(effect.retry.attempts, task.failed?.count ?? 0)
     if (task.attempts > allowed + MAX_LOST_ATTEMPTS) return 'exhausted'
-    if (this.#runner.acquire(effect, this.#backlog.isResumed(loaded.row, task.handler))) {
-      this.#claims.push(claim)
+    if (
+      needsWorker
+        ? this.#give(claim)
+        : this.#acquire(claim, this.#backlog.isResumed(loaded.row, name))
+    )
       return 'claimed'
-    }
-    this.#blocked.push({ actor: loaded, name: task.handler })
+    this.#blocked.push({ actor: loaded, name })
     return 'blocked'
+  }
+
+  onRemoteEnd(claim: Claim, end: AttemptEnd, durationMs: number): void {
+    this.#ended.push([claim, end, durationMs])
   }
 
   beforeResult(actor: ActorId, task: number): void {
@@ -52,14 +69,35 @@ export class Claims {
     this.#runner.onResult(actor, task)
   }
 
-  endBatch(isCommitted: boolean): void {
+  /** Returns the attempts of workers that a commit has begun or ended. */
+  endBatch(isCommitted: boolean): { begun: Claim[]; ended: Claim[] } {
+    const [taken, ended] = [this.#taken.splice(0), this.#ended.splice(0)]
     for (const claim of this.#claims.splice(0)) {
       if (isCommitted) this.#runner.start(claim)
       else this.#runner.release(claim.effect)
     }
     for (const { actor, name } of this.#blocked.splice(0)) {
       const queue = isCommitted ? findQueue(actor.record, name) : undefined
-      if (queue !== undefined) this.#backlog.add(actor.row, name, queue.firstMs)
+      if (queue !== undefined) this.#backlog.add(actor.row, queue)
     }
+    if (!isCommitted) {
+      for (const { take, claim } of taken) take.remove(claim)
+      return { begun: [], ended: [] }
+    }
+    for (const each of ended) this.#runner.observeRemote(...each)
+    return { begun: taken.map(({ claim }) => claim), ended: ended.map(([claim]) => claim) }
+  }
+
+  #acquire(claim: Claim, isResumed: boolean): boolean {
+    const isClaimed = this.#runner.acquire(claim.effect, isResumed)
+    if (isClaimed) this.#claims.push(claim)
+    return isClaimed
+  }
+
+  #give(claim: Claim): boolean {
+    const { take } = this.#backlog
+    if (claim.task.worker === undefined || !take?.add(claim)) return false
+    this.#taken.push({ take, claim })
+    return true
   }
 }

@@ -8,22 +8,18 @@ import { LogLimit } from '../../../base/log-limit.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
-import { isFinal } from '../../../core/durable/run.ts'
+import { RENEWALS_PER_LEASE } from '../../../core/durable/queues.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
-import {
-  failedAttempts,
-  failedOutcome,
-  outcomeOf,
-  retryDelayMs,
-} from '../../../core/durable/tasks.ts'
+import type { SavedValue } from '../../../core/durable/saved.ts'
+import { type AttemptEnd, timedOut } from '../../../core/durable/tasks.ts'
 import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { Effect } from '../effect.ts'
 import type { BatchItem, BatchSenderOptions } from '../host/batch-sender.ts'
 import type { HostContext } from '../host/host-context.ts'
-import type { Claim, StartAttempt } from './attempt.ts'
+import type { SaveConfirmation } from '../protocol.ts'
+import { type Claim, conclude, type StartAttempt, unexpectedError } from './attempt.ts'
 
-const RENEWALS_PER_LEASE = 3
 /** Chunks that follow each other within this time share a report. */
 const PUBLISH_MS = 20
 /** The next report makes up for one that is given up. */
@@ -57,20 +53,18 @@ interface Attempt extends Claim {
   /** Undefined once it has ended. */
   abort: ReturnType<StartAttempt> | undefined
   latest: Report | undefined
+  saving?: { readonly report: Report; done(isSaved: boolean): void } | undefined
   hasPlace: boolean
   /** Of an effect that streams: the number of the next chunk to send. */
   published: number
   readonly publishTimer: Timer | undefined
 }
 
+type Spanned = Claim & Pick<Attempt, 'span'>
+
 interface Report extends BatchItem {
   readonly content: AttemptReport
   readonly of: Attempt
-}
-
-interface Failure {
-  readonly message: string
-  readonly causes?: string | undefined
 }
 
 interface ReportSender {
@@ -114,12 +108,15 @@ export class EffectRunner {
       },
       onReply: (report, isWanted) => {
         if (report.content.chunks !== undefined) return this.#onPublished(report, isWanted)
+        if (report.content.saved !== undefined) return this.#onSaved(report, isWanted)
         const isLast = report.of.abort === undefined && report.of.latest === report
         if (isWanted !== undefined && (isLast || !isWanted)) this.#end(report.of)
         return isWanted !== undefined
       },
       shouldRetry: (report) =>
-        report.content.chunks ? report.attempts < PUBLISH_ATTEMPTS : report.of.latest === report,
+        report.content.chunks
+          ? report.attempts < PUBLISH_ATTEMPTS
+          : [report.of.latest, report.of.saving?.report].includes(report),
     })
   }
 
@@ -161,7 +158,7 @@ export class EffectRunner {
   reportThrough(forward: (report: AttemptReport) => void): void {
     this.#forward = forward
     for (const { latest } of [...this.#attempts.values()]) if (latest) this.#send(latest)
-    for (const attempt of this.#attempts.values()) this.#publish(attempt, 0)
+    for (const attempt of this.#attempts.values()) this.#repeatUnconfirmed(attempt)
   }
 
   get #used(): number {
@@ -222,13 +219,47 @@ export class EffectRunner {
     attempt.publishTimer?.start(PUBLISH_MS)
   }
 
+  /** Calls back once the value is committed, or the attempt is over. */
+  save(token: number, saved: SavedValue, done: (isSaved: boolean) => void): void {
+    const of = this.#attempts.get(token)
+    if (of?.abort === undefined) {
+      done(false)
+      return
+    }
+    const { actor, task } = of
+    const content = { actor, task: task.id, attempt: task.attempts, afterMs: 0, text: '', saved }
+    const receiver = keyBytes(actorRow(actor))
+    const report = {
+      content,
+      of,
+      receiver,
+      bytes: receiver.length + 3 * saved.json.length,
+      attempts: 0,
+    }
+    of.saving = { report, done }
+    if (this.#forward) this.#forward(content)
+    else this.#sender.send([report])
+  }
+
+  /** The reply to a save that was forwarded. */
+  onSaveConfirmed({ actor, task, attempt, number, isSaved }: SaveConfirmation): void {
+    const report = this.#byTask.get(idOf(actor, task))?.saving?.report
+    if (report?.content.attempt === attempt && report.content.saved?.number === number)
+      this.#onSaved(report, isSaved)
+  }
+
   onEnded(token: number, result: AttemptResult): void {
     const attempt = this.#attempts.get(token)
-    if (attempt?.abort === undefined) return
-    const isUnexpected = result.type === 'threw' && !isFinal(result)
-    const error = isUnexpected ? result : undefined
-    this.#measure(attempt, result.type, result.type === 'returned' ? undefined : result.message)
-    this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
+    if (attempt?.abort !== undefined) this.#finish(attempt, result)
+  }
+
+  /** Counts, logs and traces an attempt that a worker has made. */
+  observeRemote(claim: Claim, end: AttemptEnd, durationMs: number): void {
+    const { effect, task } = claim
+    const span = task.trace
+      ? this.#tracer?.start(`effect ${effect.name}`, task.trace, durationMs)
+      : undefined
+    this.#observe({ ...claim, span }, end, durationMs)
   }
 
   #pool(effect: Pooled): Pool {
@@ -262,58 +293,73 @@ export class EffectRunner {
     if (this.#context.nowMs < attempt.deadlineMs) {
       this.#report(attempt, this.#limits.leaseMs, '')
       // A new host has no chunks. It says so, unless this thread is retired and gets no replies.
-      this.#publish(attempt, this.#forward ? 0 : attempt.published)
+      if (this.#forward) this.#repeatUnconfirmed(attempt)
+      else this.#publish(attempt)
       this.#startTimer(attempt)
       return
     }
-    const message = `no response within ${attempt.effect.timeoutMs} ms; the effect may still have taken place`
-    const outcome = failedOutcome({ reason: 'timeout', message, isUndetermined: true })
     this.#context.mark('durable.effect-timeout')
     attempt.abort?.('timeout')
-    this.#measure(attempt, 'timeout', message)
-    this.#finish(attempt, 'timeout', outcome, { message })
+    this.#finish(attempt, timedOut(attempt.effect.timeoutMs))
+  }
+
+  #repeatUnconfirmed(attempt: Attempt): void {
+    this.#publish(attempt, 0)
+    if (attempt.saving) this.#forward?.(attempt.saving.report.content)
+  }
+
+  #elapsedMs({ deadlineMs, effect }: Attempt): number {
+    return this.#context.nowMs - deadlineMs + effect.timeoutMs
   }
 
   #measure(
-    { effect, actor, task, deadlineMs, span }: Attempt,
+    { effect, actor, task, span }: Spanned,
+    durationMs: number,
     outcome: string,
     error?: string,
   ): void {
-    const { meter, nowMs } = this.#context
-    const seconds = (nowMs - (deadlineMs - effect.timeoutMs)) / 1000
-    meter.observe(`plasma_actor_effect_seconds{effect="${effect.name}"}`, seconds)
-    span?.finish({ ...actor, effect: effect.name, attempt: task.attempts, outcome }, error)
+    this.#context.meter.observe(
+      `plasma_actor_effect_seconds{effect="${effect.name}"}`,
+      durationMs / 1000,
+    )
+    const worker = task.worker && { worker: task.worker.name, queue: task.worker.queue }
+    span?.finish(
+      { ...actor, effect: effect.name, attempt: task.attempts, outcome, ...worker },
+      error,
+    )
   }
 
-  /** With an `error`, the outcome counts only if no attempt is left. */
-  #finish(attempt: Attempt, label: string, outcome: string, error: Failure | undefined): void {
-    const context = this.#context
-    const { effect, actor, task } = attempt
+  #observe(attempt: Spanned, end: AttemptEnd, durationMs: number): void {
+    const { meter, log, nowMs } = this.#context
+    const { effect, actor, task, span } = attempt
+    const error = unexpectedError(end)
+    this.#measure(attempt, durationMs, end.type, end.type === 'returned' ? undefined : end.message)
+    meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${end.type}"}`)
+    if (error === undefined || !this.#pool(effect).warnings.take(nowMs)) return
+    const fields = { ...actor, effect: effect.name, attempt: task.attempts, error: error.message }
+    const causes = error.causes && { causes: JSON.parse(error.causes) }
+    const worker = task.worker && { worker: task.worker.name }
+    const traceId = traceIdOf(span?.trace)
+    log.warn(
+      { ...fields, ...causes, ...worker, ...(traceId && { traceId }) },
+      'attempt of effect failed',
+    )
+  }
+
+  #finish(attempt: Attempt, end: AttemptEnd): void {
     attempt.abort = undefined
     attempt.timer.cancel()
+    this.#endSave(attempt, false)
     this.#publish(attempt)
-    context.meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${label}"}`)
-    const pool = this.#pool(effect)
-    if (error !== undefined && pool.warnings.take(context.nowMs)) {
-      const fields = { ...actor, effect: effect.name, attempt: task.attempts, error: error.message }
-      const causes = error.causes && { causes: JSON.parse(error.causes) }
-      const traceId = traceIdOf(attempt.span?.trace)
-      context.log.warn(
-        { ...fields, ...causes, ...(traceId && { traceId }) },
-        'attempt of effect failed',
-      )
-    }
-    const random = (bound: number): number => context.random(bound)
-    const failures = failedAttempts(task) + 1
-    const afterMs = error === undefined ? error : retryDelayMs(effect.retry, failures, random)
-    if (error === undefined || afterMs === undefined) this.#report(attempt, undefined, outcome)
-    else this.#report(attempt, afterMs, error.message || 'it threw', error.causes)
+    this.#observe(attempt, end, this.#elapsedMs(attempt))
+    const { afterMs, text, causes } = conclude(attempt, end, (bound) => this.#context.random(bound))
+    this.#report(attempt, afterMs, text, causes)
   }
 
   #report(of: Attempt, afterMs: number | undefined, text: string, causes?: string): void {
     const { actor, task } = of
     const receiver = keyBytes(actorRow(actor))
-    const elapsedMs = Math.round(this.#context.nowMs - of.deadlineMs + of.effect.timeoutMs)
+    const elapsedMs = Math.round(this.#elapsedMs(of))
     const isTimed = of.isTimed && of.abort === undefined
     const times = isTimed && { durationMs: elapsedMs, endedMs: this.#context.wallMs, causes }
     const content = { actor, task: task.id, attempt: task.attempts, afterMs, text, ...times }
@@ -343,6 +389,19 @@ export class EffectRunner {
     return fits !== undefined
   }
 
+  #onSaved(report: Report, isSaved: boolean | undefined): boolean {
+    if (isSaved === undefined) return false
+    if (report.of.saving?.report !== report) return true
+    if (isSaved) this.#endSave(report.of, true)
+    else this.#end(report.of)
+    return true
+  }
+
+  #endSave(attempt: Attempt, isSaved: boolean): void {
+    attempt.saving?.done(isSaved)
+    attempt.saving = undefined
+  }
+
   #send(report: Report): void {
     if (this.#forward === undefined) {
       this.#sender.send([report])
@@ -361,7 +420,8 @@ export class EffectRunner {
     abort?.('cancelled')
     attempt.abort = undefined
     if (abort !== undefined) this.#publish(attempt)
-    if (abort !== undefined) this.#measure(attempt, 'cancelled')
+    if (abort !== undefined) this.#measure(attempt, this.#elapsedMs(attempt), 'cancelled')
+    this.#endSave(attempt, false)
     attempt.latest = undefined
     attempt.timer.cancel()
     this.#leave(attempt)

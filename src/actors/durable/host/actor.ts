@@ -7,7 +7,7 @@ import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
-import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import { checkOldSize, DURABLE_LIMITS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
 import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
   RegionDescriptor,
@@ -103,6 +103,15 @@ class HostActor implements Actor<HostProtocol> {
     },
     'await-pushes': (request, caller) =>
       this.#host(request.region, caller)?.leases.poll(request, request.waitMs, caller),
+    'take-attempts': (request, caller) => this.#host(request.region, caller)?.give(request, caller),
+    'report-work': ({ region, report }, caller) =>
+      this.#host(region, caller)?.reportWork(report, caller),
+    save: ({ token, value }, caller) => {
+      if (!this.#services.hasClusterVersion(VERSION_0_4))
+        caller.rejectNow(`nothing can be saved ${UNTIL_FINALIZED}`)
+      else this.#services.effects.save(token, value, (isSaved) => caller.replyNow(isSaved))
+    },
+    'save-confirmed': (confirmation) => this.#services.effects.onSaveConfirmed(confirmation),
     'attempt-published': ({ token }) => this.#services.effects.onPublished(token),
     'attempt-ended': ({ token, result }) =>
       this.#services.effects.onEnded(token, this.#storable(result)),
@@ -127,6 +136,7 @@ class HostActor implements Actor<HostProtocol> {
         run: runUserCode,
         stackOf,
         deployment: () => deps.codeStatus?.().running ?? 0,
+        fakesWorkers: deps.fakesWorkers,
         intercept,
         onAuthorizeThrew,
         suspensionOf,

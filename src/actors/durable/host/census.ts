@@ -7,6 +7,7 @@ import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { actorOfEntry, type EntryRows, positionsOf } from '../../../core/durable/indexes.ts'
 import { dueOf, listRange, parseBacklogRow, wakeRow } from '../../../core/durable/keys.ts'
 import type { RowRange } from '../../../core/durable/row-cache.ts'
+import { decodeBacklog } from '../../../core/durable/tasks.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import { indexesOf } from '../code/index-entries.ts'
@@ -69,6 +70,7 @@ interface Count {
   readonly range: RowRange
   /** Adds a row to the readings. */
   visit(row: ResultRow): void
+  onEnd?(): void
 }
 
 export class Census {
@@ -114,7 +116,10 @@ export class Census {
         for (const row of rows) count.visit(row)
         return next
       },
-      onEnd: () => this.#take(rest, startMs),
+      onEnd: () => {
+        count.onEnd?.()
+        this.#take(rest, startMs)
+      },
     })
   }
 
@@ -149,10 +154,15 @@ export class Census {
 
   *#blocked(): Generator<Count> {
     const { backlog, environment } = this.#options
-    for (const { range, effect } of backlog.lines.values()) {
-      const visit: Count['visit'] = ({ key }) =>
-        this.#addWaiting(effect.name, 1, environment.nowMs - parseBacklogRow(keyText(key)).sinceMs)
-      if (range !== undefined) yield { range, visit }
+    for (const line of backlog.lines.values()) {
+      const { range, effect } = line
+      let total = 0
+      const visit: Count['visit'] = ({ key, value }) => {
+        const ageMs = environment.nowMs - parseBacklogRow(keyText(key)).sinceMs
+        total += decodeBacklog(value)
+        this.#addWaiting(effect.name, 1, ageMs)
+      }
+      if (range !== undefined) yield { range, visit, onEnd: () => (line.counted = total) }
     }
   }
 

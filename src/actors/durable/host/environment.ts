@@ -17,8 +17,9 @@ import { Floors } from '../../../core/durable/floors.ts'
 import type { KeptHistory } from '../../../core/durable/history.ts'
 import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
-import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
+import { type DurableLimits, MAX_RUNS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
 import type { Missed, Threw, WaitChange } from '../../../core/durable/outcomes.ts'
+import type { LeasedTask } from '../../../core/durable/queues.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
 import {
@@ -28,13 +29,16 @@ import {
   type InvocationResult,
   type Observed,
 } from '../../../core/durable/run.ts'
+import { applyReport, type ChunkReport } from '../../../core/durable/run-tasks.ts'
+import type { SavedValues } from '../../../core/durable/saved.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
-import { retryDelayMs } from '../../../core/durable/tasks.ts'
+import { type AttemptEnd, retryDelayMs, timedOut } from '../../../core/durable/tasks.ts'
 import type { ActorId, CallAnswer } from '../../../core/durable/types.ts'
 import { authorize, refusal } from '../code/authorize.ts'
-import { invoke, rejected, type UserCode } from '../code/invoke.ts'
+import { invoke, rejected, type UserCode, workerQueueOf } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
 import { runEntry } from '../code/run-entry.ts'
+import { type Claim, conclude } from '../effects/attempt.ts'
 import type { Claims } from '../effects/claims.ts'
 import { checksumOf } from '../protocol.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
@@ -82,6 +86,8 @@ export interface AudienceHooks {
     broadcasts: readonly Broadcast[],
   ): void
   onWaits(actor: ActiveActor, changes: readonly WaitChange[]): void
+  publish(report: ChunkReport): boolean
+  endStream(actor: ActorId, task: number): void
   endBatch(isCommitted: boolean): void
 }
 
@@ -109,6 +115,7 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
   readonly recoveredMs: number | undefined
+  readonly openedMs: number
   readonly reports: RunReports
   readonly usage: UserUsage
   readonly errors: ErrorLog
@@ -131,6 +138,7 @@ export class HostEnvironment implements Environment, Authorizer {
     this.limits = limits
     this.floors = shared.floors ?? new Floors()
     this.recoveredMs = region?.descriptor.recoveredMs
+    this.openedMs = context.wallMs
     this.#context = context
     this.#code = code
     this.reports = new RunReports(code)
@@ -195,7 +203,8 @@ export class HostEnvironment implements Environment, Authorizer {
     const { notes } = report
     const { recoveredMs, limits } = this
     const versions = { isUpgrading, isBefore0_4, deployment: this.#code.deployment?.() }
-    const services = { nowMs, random, recoveredMs, limits, notes, ...versions }
+    const { lacksWorker } = this.#claims
+    const services = { nowMs, random, recoveredMs, limits, notes, lacksWorker, ...versions }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs
@@ -359,12 +368,15 @@ export class HostEnvironment implements Environment, Authorizer {
     }
   }
 
-  claim(actor: ActorId, task: Task) {
+  claim(actor: ActorId, task: Task, saved?: SavedValues) {
     const { kind } = actor
     const definition = this.#code.kinds.get(kind)
     const effect = definition?.handlers[task.handler]?.effect
     if (effect === undefined)
       return { missing: `${kind} has no result handler ${task.handler} for an effect` }
+    const needsWorker = workerQueueOf(this.#code, effect, task.queue) !== undefined
+    if (needsWorker && !this.hasClusterVersion(VERSION_0_4))
+      return { missing: `${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}` }
     const suspension = this.#code.suspensionOf?.({
       ...actor,
       handler: effect.name,
@@ -373,15 +385,36 @@ export class HostEnvironment implements Environment, Authorizer {
     // A run cannot see its dead letters, and would look healthy.
     if (suspension !== undefined)
       return { missing: suspension, isFailure: definition?.role === 'workflow' }
-    const canStream = effect.chunk !== undefined && this.hasClusterVersion(VERSION_0_3)
+    const canStream =
+      effect.chunk !== undefined && !needsWorker && this.hasClusterVersion(VERSION_0_3)
     const chunks = canStream ? new ChunkLog() : undefined
     const isTimed = this.historyOf(kind) !== undefined
     const claim = this.#claims.claim(
-      { effect, actor, task, chunks, isTimed },
+      { effect, actor, task, saved, chunks, isTimed },
       this.#running.queued.actor,
+      needsWorker,
     )
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim
+  }
+
+  timeOut(record: ActorRecord, actor: ActorId, task: LeasedTask) {
+    const effect = this.#code.kinds.get(actor.kind)?.handlers[task.handler]?.effect
+    if (effect === undefined) return 'missing'
+    const end = timedOut(task.worker.deadlineMs - task.worker.startedMs)
+    this.mark('durable.effect-timeout')
+    return this.endAttempt(record, { effect, actor, task }, end)
+  }
+
+  /** Ends the attempt of a worker. Returns undefined if rows were missed. */
+  endAttempt(record: ActorRecord, claim: Claim & { task: LeasedTask }, end: AttemptEnd) {
+    const { actor, task } = claim
+    const durationMs = Math.max(0, this.nowMs - task.worker.startedMs)
+    const conclusion = conclude(claim, end, (bound) => this.#context.random(bound))
+    const report = { actor, task: task.id, attempt: task.attempts, durationMs, ...conclusion }
+    const after = applyReport(record, report, this)
+    if (after !== undefined) this.#claims.onRemoteEnd(claim, end, durationMs)
+    return after?.record
   }
 
   observe(invocation: Invocation, outcome: Observed): void {
@@ -394,9 +427,26 @@ export class HostEnvironment implements Environment, Authorizer {
     this.#observed = []
     if (!isCommitted) this.failedBatches++
     this.reports.endBatch(isCommitted)
-    this.#claims.endBatch(isCommitted)
+    const { begun, ended } = this.#claims.endBatch(isCommitted)
+    // Clients drop the chunks of the earlier attempt, even if this one has none.
+    for (const claim of begun) if (claim.task.attempts > 1) this.#markStream(claim, false)
+    for (const claim of ended) this.#markStream(claim, true)
     this.audiences?.endBatch(isCommitted)
     if (isCommitted) for (const [invocation, outcome] of observed) this.#report(invocation, outcome)
+  }
+
+  #markStream({ effect, actor, task }: Claim, isDone: boolean): void {
+    if (effect.chunk === undefined) return
+    const chunks = { name: effect.name, from: 0, texts: [], isWhole: true, isDone }
+    this.audiences?.publish({ actor, task: task.id, attempt: task.attempts, chunks })
+  }
+
+  /** A cancelled attempt on a node ends its own stream, but a worker's cannot. */
+  #onResult(invocation: Invocation, task: number): void {
+    const effect = this.#code.kinds.get(invocation.kind)?.handlers[invocation.handler]?.effect
+    this.#claims.onResult(invocation, task)
+    if (effect?.queue !== undefined && !this.#code.fakesWorkers)
+      this.audiences?.endStream(invocation, task)
   }
 
   #report(invocation: Invocation, outcome: Observed): void {
@@ -416,7 +466,7 @@ export class HostEnvironment implements Environment, Authorizer {
         `plasma_actor_timer_lag_seconds{kind="${kind}"}`,
         Math.max(0, this.nowMs - dueMs) / 1000,
       )
-    if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
+    if (source === 'result' && task !== undefined) this.#onResult(invocation, task)
     if (outcome.type !== 'threw' && outcome.type !== 'rejected') return
     this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected') {

@@ -9,17 +9,25 @@ import { actorOfRow, actorRow, cursorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
+import type { ReportOutcome, RoutedReport } from '../../../core/durable/queues.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
 import { type AttemptReport, applyReport } from '../../../core/durable/run-tasks.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionDescriptor, ResultRow } from '../../../core/flaredb/region/types.ts'
-import type { Context } from '../../../runtime/index.ts'
+import type {
+  RegionDescriptor,
+  RegionWriteError,
+  ResultRow,
+} from '../../../core/flaredb/region/types.ts'
+import type { Caller, Context, MessageOf } from '../../../runtime/index.ts'
 import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
 import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { Backlog } from '../effects/backlog.ts'
 import { Claims } from '../effects/claims.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
+import { Offers } from '../effects/offers.ts'
+import { WorkerReports } from '../effects/worker-reports.ts'
+import type { HostProtocol } from '../protocol.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
 import { CallItems, ITEM_BYTES } from './call-items.ts'
@@ -50,8 +58,8 @@ const QUEUE_FULL: CallOutcome = {
 }
 
 /** An attempt's reports are the same until it has ended. */
-const reportId = ({ actor, task, attempt, text }: AttemptReport): string =>
-  `${task} ${attempt} ${text === ''} ${actor.kind}/${actor.key}`
+const reportId = ({ actor, task, attempt, text, saved }: AttemptReport): string =>
+  `${task} ${attempt} ${saved?.number ?? text === ''} ${actor.kind}/${actor.key}`
 
 /** What the hosts of a thread share. */
 export interface HostServices extends AudienceBudgets {
@@ -98,6 +106,7 @@ export class Host {
   readonly #builder: IndexBuilder
   readonly #collector: Collector
   readonly #calls: CallItems
+  readonly #workers: WorkerReports
   readonly #deliveries = new Map<string, SharedJob<number>>()
   readonly #reports = new Map<string, SharedJob<boolean>>()
 
@@ -106,7 +115,8 @@ export class Host {
     const { context, region, header, effects, code } = options
     const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
     this.#options = options
-    this.#backlog = new Backlog({ ...options, environment: () => environment, submit })
+    const offers = new Offers(context, region.descriptor)
+    this.#backlog = new Backlog({ ...options, offers, environment: () => environment, submit })
     this.#claims = new Claims(effects, this.#backlog)
     const environment: HostEnvironment = new HostEnvironment(context, options, this.#claims)
     const parts = { ...options, environment, submit }
@@ -114,6 +124,7 @@ export class Host {
     this.#calls = new CallItems(context, environment, code)
     this.#audiences = new Audiences(parts)
     this.leases = new Leases({ ...parts, audiences: this.#audiences })
+    this.#workers = new WorkerReports({ ...parts, audiences: this.#audiences, offers })
     this.#builder = new IndexBuilder(parts)
     this.#collector = new Collector({
       ...parts,
@@ -175,16 +186,38 @@ export class Host {
       (report): Item<boolean> => ({
         id: reportId(report),
         actor: actorRow(report.actor),
-        bytes: ITEM_BYTES + report.text.length,
+        bytes: ITEM_BYTES + report.text.length + (report.saved?.json.length ?? 0),
         immediate: report.chunks && (() => this.#audiences.publish(report)),
         run: (batch, actor) => {
           const after = applyReport(actor.record, report, this.#environment)
+          batch.needsSpace ||= report.saved !== undefined
           if (after !== undefined) batch.setRecord(actor, after.record)
           return after?.isWanted
         },
       }),
     )
     this.#serve({ caller, items, shared: this.#reports })
+  }
+
+  /** The queue is the one for which the worker was authorized. */
+  give(
+    { line: name, queue, worker, max }: MessageOf<HostProtocol, 'take-attempts'>,
+    caller: Caller<string, RegionWriteError>,
+  ): void {
+    const line = this.#backlog.lines.get(name)
+    if (line?.workerQueue !== queue) caller.rejectNow(NOT_READY)
+    else line.give(worker, max, (assignments) => caller.replyNow(assignments))
+  }
+
+  reportWork(report: RoutedReport, caller: RequestCaller<ReportOutcome>): void {
+    const run: Item<ReportOutcome>['run'] = (batch, actor) => {
+      const after = this.#workers.apply(actor.record, report)
+      if (after !== undefined) batch.setRecord(actor, after.record)
+      batch.needsSpace ||= report.type === 'save' && after?.outcome.type === 'accepted'
+      return after?.outcome
+    }
+    const item = { actor: actorRow(report.id.actor), bytes: ITEM_BYTES + report.body.length, run }
+    this.#serve({ caller, items: [item], withdraws: true })
   }
 
   /** Fails the pending requests. The context must be closed too. */
@@ -232,6 +265,7 @@ export class Host {
 
   #onCommitted(batch: Batch): void {
     const { changed, firstWakeRow } = batch
+    this.#backlog.onCommitted(batch)
     this.#builder.onCommitted(batch)
     this.#audiences.onCommitted(batch)
     this.#index.onAdded(firstWakeRow)

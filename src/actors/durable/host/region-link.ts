@@ -56,6 +56,8 @@ type Forwarded = MessageOf<
   | 'await-events'
   | 'change-attachments'
   | 'await-pushes'
+  | 'take-attempts'
+  | 'report-work'
 >
 type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
 type AnyCaller = Replier<never>
@@ -107,7 +109,9 @@ class RegionLink implements AttachedCoprocessor {
     },
     'send-messages': (request, caller) => this.#send(request, caller),
     'report-attempts': ({ kind, epoch, reports }, caller) => {
-      const items = reports.map(({ text, chunks }) => ({ input: chunks?.texts.join('') ?? text }))
+      const items = reports.map(({ text, chunks, saved }) => ({
+        input: chunks?.texts.join('') ?? saved?.json ?? text,
+      }))
       this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
     },
     'await-events': ({ epoch, ...poll }, caller) =>
@@ -120,6 +124,15 @@ class RegionLink implements AttachedCoprocessor {
     },
     'await-pushes': ({ epoch, ...poll }, caller) =>
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
+    'take-attempts': ({ epoch, ...request }, caller) =>
+      this.#forward({ ...request, region: this.#id }, epoch, [{ input: '' }], caller),
+    'report-work': ({ epoch, ...request }, caller) =>
+      this.#forward(
+        { ...request, region: this.#id },
+        epoch,
+        [{ input: request.report.body }],
+        caller,
+      ),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),
     'commit-rows': ({ epoch, ops, freesSpace = false, watermarks }, caller) => {

@@ -18,7 +18,7 @@ import {
   wakeRow,
 } from '../../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../../core/durable/record.ts'
-import { backlogRows } from '../../../core/durable/tasks.ts'
+import { backlogEntries, encodeBacklog } from '../../../core/durable/tasks.ts'
 import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
@@ -190,10 +190,12 @@ export class WakeIndex {
     const row = parseRow(key)
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
-      const entries = backlogRows(region.from, row.actor, record)
+      const backlog = backlogEntries(region.from, row.actor, record)
+      const entries = [...backlog.keys()]
       if (isAttended(record)) entries.push(presenceRow(region.from, row.actor))
       if (record.wakeMs !== undefined) entries.push(wakeRow(region.from, record.wakeMs, row.actor))
       for (const entry of entries) writes.set(entry, EMPTY)
+      for (const [entry, count] of backlog) writes.set(entry, encodeBacklog(count))
       return entries.join('').length
     }
     if (!('start' in row)) return 0

@@ -108,7 +108,7 @@ function deadLetters({ deadLetters: count, failures }, page, call) {
 /** @param {Actor} actor @param {Page} page @param {boolean} isRun */
 function tasks(actor, page, isRun) {
   const rows = page.rows.map((/** @type {{ value: Task }} */ { value: task }) => [
-    [`${task.type} `, task.peer && actorLink(task.peer)],
+    [`${task.type} `, task.peer && actorLink(task.peer), task.worker && `in ${task.worker.name}`],
     task.handler,
     isRun ? 'see its step' : json(task.input),
     task.attempts,

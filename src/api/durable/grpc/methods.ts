@@ -7,6 +7,7 @@ import type {
   RequestName,
   Requests,
 } from '../../../core/durable/operations.ts'
+import type { WorkerReport } from '../../../core/durable/queues.ts'
 import type { CallAnswer } from '../../../core/durable/types.ts'
 import { callRequestOf, responseOf, storedActorOf } from '../../../formats/actors.ts'
 import type { Call, Method } from '../../../rpc/grpc/service.ts'
@@ -74,6 +75,9 @@ export function actorMethods(deps: ActorMethodDeps): readonly Method[] {
     listKinds: unary('listKinds', (kinds) => ({
       kinds: kinds.map((each) => ({ ...each, durable: true })),
     })),
+    poll: unary('poll', (attempts) => ({ attempts })),
+    report: (request, call) => unary('report', (reply) => reply)(request as WorkerReport, call),
+    listQueues: unary('listQueues', (queues) => ({ queues })),
     subscribe: subscribeStreams((request, stream, sink) =>
       deps.service.attach(request, port.originOf(stream), sink),
     ),

@@ -4,6 +4,8 @@ import type { KindManifest } from '../../../core/durable/deployments.ts'
 import { callableHandlers, type KindAccess } from '../../../core/durable/iam.ts'
 import { MAX_IDEMPOTENCY_KEY_BYTES } from '../../../core/durable/limits.ts'
 import { HTTP_STATUSES } from './problems.ts'
+import { QUEUE_PATHS } from './queue-routes.ts'
+import { BOOLEAN, content, FAILED, inPath, inQuery, NUMBER, refTo, STRING } from './schemas.ts'
 
 /** Whether a value is described as the schema takes it, or as it returns it. */
 type Io = 'input' | 'output'
@@ -20,8 +22,6 @@ interface DescribedKind extends KindAccess {
   readonly events: Readonly<Record<string, Schema>>
 }
 
-const STRING = { type: 'string' }
-const NUMBER = { type: 'integer', minimum: 0 }
 const PROBLEM = {
   type: 'object',
   required: ['title', 'status', 'code', 'detail'],
@@ -36,7 +36,7 @@ const PROBLEM = {
     },
   },
 }
-const KEY = { name: 'key', in: 'path', required: true, schema: STRING }
+const KEY = inPath('key')
 const IDEMPOTENCY_KEY = {
   name: 'Idempotency-Key',
   in: 'header',
@@ -45,14 +45,7 @@ const IDEMPOTENCY_KEY = {
 const AFTER = { name: 'after', in: 'query', schema: NUMBER }
 const LAST_EVENT_ID = { name: 'Last-Event-ID', in: 'header', schema: NUMBER }
 
-const refTo = (name: string) => ({ $ref: `#/components/schemas/${name}` })
-const content = (type: string, schema: object) => ({ content: { [type]: { schema } } })
-const FAILED = { description: 'An error', ...content('application/problem+json', refTo('Problem')) }
-
-const KIND = { ...KEY, name: 'kind' }
-const BOOLEAN = { type: 'boolean' }
-const inQuery = (schemas: Record<string, object>) =>
-  Object.entries(schemas).map(([name, schema]) => ({ name, in: 'query', schema }))
+const KIND = inPath('kind')
 const operation = (operationId: string, description: string, ...parameters: object[]) => ({
   operationId,
   parameters,
@@ -64,7 +57,7 @@ const repair = (name: string) => ({
 })
 const KEYS = inQuery({ prefix: STRING, after: STRING, from: STRING, withDeadLetters: BOOLEAN })
 const ROWS = inQuery({ collection: STRING, after: STRING, limit: NUMBER })
-const INDEX = { ...KEY, name: 'index' }
+const INDEX = inPath('index')
 const ENTRIES = [
   ...inQuery({ equals: STRING, prefix: STRING, from: STRING, to: STRING, reverse: BOOLEAN }),
   ...inQuery({ after: STRING, limit: NUMBER, count: BOOLEAN }),
@@ -156,7 +149,7 @@ export function openApiDocument(kinds: Iterable<KindManifest>, isOpen: boolean):
     openapi: '3.1.0',
     info: { title: 'Plasma actors', version: '1' },
     security: isOpen ? [] : [{ bearer: [] }],
-    paths: { ...paths, ...COMMON_PATHS },
+    paths: { ...paths, ...COMMON_PATHS, ...QUEUE_PATHS },
     components: { schemas, securitySchemes: { bearer: { type: 'http', scheme: 'bearer' } } },
   }
 }

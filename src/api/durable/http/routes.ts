@@ -4,13 +4,7 @@ import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
 import { fellBehind } from '../../../core/durable/events.ts'
 import type { SearchRequest } from '../../../core/durable/indexes.ts'
-import type {
-  AttachRequest,
-  CallRequest,
-  Replies,
-  RequestName,
-  Requests,
-} from '../../../core/durable/operations.ts'
+import type { AttachRequest, CallRequest, Requests } from '../../../core/durable/operations.ts'
 import type { InspectRequest } from '../../../core/durable/types.ts'
 import { jsonOrText } from '../../../formats/actors.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
@@ -18,28 +12,8 @@ import { attachRequestOf } from '../requests.ts'
 import { FELL_BEHIND_ID } from './event-writer.ts'
 import type { Problem } from './problems.ts'
 import { detailsOf, problem, thrownProblem } from './problems.ts'
-
-/** A request whose path a route has matched. */
-export interface HttpRequest {
-  /** What the route's pattern has captured, decoded. So a key may have slashes in either form. */
-  readonly parts: readonly string[]
-  readonly headers: HeaderFields
-  readonly body: Buffer
-}
-
-/** The body of a response, as JSON text, or a problem. */
-export type Rendered = string | Problem
-
-export interface Route<Name extends RequestName = RequestName> {
-  readonly verb: string
-  /** After `/v1/`. The first route that matches is taken. */
-  readonly path: RegExp
-  readonly name: Name
-  parse(request: HttpRequest): Requests[Name] | Problem
-  render(reply: Replies[Name], request: HttpRequest): Rendered
-}
-
-const route = <Name extends RequestName>(each: Route<Name>): Route => each
+import { QUEUE_ROUTES } from './queue-routes.ts'
+import { type HttpRequest, queryOf, type Route, route } from './route.ts'
 
 export const EVENTS_PATH = /^actors\/([^/]+)\/(.+)\/events$/
 
@@ -95,6 +69,7 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     parse: listRequest,
     render: (page) => JSON.stringify(page),
   }),
+  ...QUEUE_ROUTES,
   // The request is only for its admission.
   route({
     verb: 'GET',
@@ -174,9 +149,6 @@ export function checkRepeats(headers: HeaderFields): Problem | undefined {
   const repeated = names.find((name, i) => name !== 'equals' && name === names[i + 1])
   return repeated ? invalid(`"${repeated}" may be given only once`) : undefined
 }
-
-const queryOf = (headers: HeaderFields): URLSearchParams =>
-  new URLSearchParams(/\?.*/.exec(headers[':path'] ?? '')?.[0])
 
 /** The IETF's draft has the key in quotes, and most clients send it without. */
 function idempotencyKeyOf(header: string | undefined): string | Problem | undefined {

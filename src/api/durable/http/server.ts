@@ -25,7 +25,7 @@ import type { OriginOptions } from './origins.ts'
 import { Origins, PREFLIGHT_HEADERS } from './origins.ts'
 import type { Problem } from './problems.ts'
 import { detailsOf, problem, problemResponse } from './problems.ts'
-import type { HttpRequest, Rendered, Route } from './routes.ts'
+import type { HttpRequest, Rendered, Route } from './route.ts'
 import { checkRepeats, checkTarget, EVENTS_PATH, routesOf, subscribeRequest } from './routes.ts'
 
 export interface HttpApiOptions extends OriginOptions {

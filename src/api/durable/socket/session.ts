@@ -29,7 +29,7 @@ const MAX_POSTPONED_BYTES = 8 * 1024 * 1024
 export const REQUEST_MS = 4000
 
 export type AttachMessage = ClientMessage<AttachRequest['type']>
-type RequestMessage = ClientMessage<RequestName>
+type RequestMessage = ClientMessage<RequestName & ClientMessage['type']>
 
 /** What a session needs of its node. Each method answers once, perhaps before it returns. */
 export interface SocketServices {

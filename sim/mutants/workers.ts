@@ -1,0 +1,64 @@
+/** Mutants of workers, and of saved values. */
+
+import { edit, mutant } from './mutant.ts'
+
+export const WORKERS = [
+  mutant(
+    'worker-late-report-counts',
+    'a report of an attempt that was replaced changes nothing',
+    edit('core/durable/queues.ts', 'task.attempts === id.attempt', 'true'),
+    edit('core/durable/queues.ts', 'task.worker.startedMs === id.startedMs', 'true'),
+  ),
+  mutant(
+    'worker-any-queue-reports',
+    "a worker's credential reaches only its queues",
+    edit('core/durable/queues.ts', 'task?.worker?.queue === queue', 'task?.worker !== undefined'),
+  ),
+  mutant(
+    'worker-choice-ignored',
+    'an attempt runs in the queue that its call has chosen',
+    edit('actors/durable/code/invoke.ts', '(chosen ?? effect.queue)', 'effect.queue'),
+  ),
+  mutant(
+    'worker-renewal-ignored',
+    'a worker that renews keeps its attempt',
+    edit('actors/durable/effects/worker-reports.ts', 'renewed(task, environment))', 'task)'),
+  ),
+  mutant(
+    'worker-takes-too-many',
+    'a worker gets no more than it has room for',
+    edit('actors/durable/effects/take.ts', 'this.free === 0 || ', ''),
+  ),
+  mutant(
+    'worker-offer-not-repeated',
+    'the matcher can be lost at any time',
+    edit(
+      'actors/durable/effects/offers.ts',
+      'for (const line of this.#waiting) this.update(line)',
+      '',
+    ),
+  ),
+  mutant(
+    'worker-saved-not-given',
+    'a saved value is there for the next attempt',
+    edit(
+      'core/durable/run-tasks.ts',
+      'environment.claim(actor, claimed, saved)',
+      'environment.claim(actor, claimed)',
+    ),
+  ),
+  mutant(
+    'worker-saved-missed',
+    'a saved value that is not in memory is loaded',
+    edit(
+      'core/durable/run-tasks.ts',
+      '  if (environment.rows.hasMissed) return undefined\n  const claimed',
+      '  environment.rows.takeMisses()\n  const claimed',
+    ),
+  ),
+  mutant(
+    'worker-saved-stays',
+    'saved values go with their task',
+    edit('core/durable/run.ts', '!result.keepsSaved', 'false'),
+  ),
+]

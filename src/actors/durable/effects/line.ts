@@ -1,0 +1,226 @@
+/** The actors of one kind whose effects in one queue wait for a place, oldest first. Only its head is in memory. */
+
+import { type KeyText, keyText } from '../../../base/bytes.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { actorOfRow, lineRange, parseBacklogRow } from '../../../core/durable/keys.ts'
+import { applyQueue } from '../../../core/durable/run-tasks.ts'
+import { backlogEntries, decodeBacklog, parseQueueName } from '../../../core/durable/tasks.ts'
+import type { Timer } from '../../../runtime/index.ts'
+import { type UserCode, workerQueueOf } from '../code/invoke.ts'
+import type { Effect } from '../effect.ts'
+import type { ActiveActor, Job } from '../host/active-actor.ts'
+import type { HostEnvironment } from '../host/environment.ts'
+import type { HostContext } from '../host/host-context.ts'
+import type { RegionClient } from '../host/region-client.ts'
+import { lower } from '../host/scan.ts'
+import type { Offer } from '../matcher/protocol.ts'
+import type { EffectRunner, WaitingLine } from './effect-runner.ts'
+import type { OfferedLine, Offers } from './offers.ts'
+import { Take } from './take.ts'
+
+const HEAD_ROWS = 256
+export const RETRY_MS = 200
+/** The actors of an effect that the code lacks take their turns like this, and then wait for the code. */
+const MISSING = { concurrency: 16, timeoutMs: 0 }
+
+/** The job of an actor whose turn has come. */
+export interface Turn {
+  readonly actor: KeyText
+  readonly queue: string
+  readonly take: Take | undefined
+}
+
+export interface LineOptions {
+  readonly context: HostContext
+  readonly region: Pick<RegionClient, 'from' | 'scan'>
+  readonly environment: () => HostEnvironment
+  readonly code: UserCode
+  readonly effects: EffectRunner
+  /** Without it, there are no workers. */
+  readonly offers?: Pick<Offers, 'update' | 'remove'>
+  submit(job: Job): unknown
+  /** Is called before such a job, and after it without one. */
+  onTurn(turn: Turn | undefined): void
+}
+
+export class Line implements WaitingLine, OfferedLine {
+  lacksWorker = false
+  /** Its effects at the last census. */
+  counted = 0
+  readonly #options: LineOptions
+  readonly #name: string
+  readonly #queue: string
+  readonly #pause: Timer
+  /** The number of effects by entry. */
+  readonly #head = new Map<KeyText, number>()
+  /** The entries that are not in memory are all from here on. Undefined if there are none. */
+  #rest: KeyText | undefined
+  /** Where the read in progress has begun. */
+  #reading: KeyText | undefined
+  #isClosed = false
+
+  constructor(name: string, options: LineOptions) {
+    this.#options = options
+    this.#name = name
+    this.#pause = options.context.createTimer(() => this.#advance())
+    this.#queue = name.slice(name.indexOf('/') + 1)
+  }
+
+  get effect(): Pick<Effect, 'name' | 'concurrency' | 'timeoutMs' | 'queue'> {
+    const { handlers } = this.#options.code.kinds.get(this.#name.split('/')[0] as string) ?? {}
+    const { handler } = parseQueueName(this.#queue)
+    return handlers?.[handler]?.effect ?? { name: this.#name.split('@')[0] as string, ...MISSING }
+  }
+
+  get isChosen(): boolean {
+    return parseQueueName(this.#queue).queue !== undefined
+  }
+
+  /** Undefined if its effects run on this thread. */
+  get workerQueue(): string | undefined {
+    return workerQueueOf(this.#options.code, this.effect, parseQueueName(this.#queue).queue)
+  }
+
+  get isEmpty(): boolean {
+    return this.#head.size === 0 && this.#isWhole
+  }
+
+  /** The rows that have the entries whose turn has not come. Undefined if there are none. */
+  get range(): { readonly from: KeyText; readonly to: KeyText } | undefined {
+    const from = [...this.#head.keys(), this.#reading, this.#rest].reduce(lower)
+    const { to } = lineRange(this.#options.region.from, this.#name)
+    return from === undefined ? undefined : { from, to }
+  }
+
+  get offer(): Offer {
+    const inHead = this.#head.values().reduce((sum, count) => sum + count, 0)
+    const first = this.#head.keys().reduce(lower, undefined)
+    const { nowMs } = this.#options.environment()
+    return {
+      queue: this.workerQueue ?? '',
+      effect: this.effect.name,
+      line: this.#name,
+      available: this.#pause.pending ? 0 : inHead,
+      backlog: this.#isWhole ? inHead : Math.max(inHead, this.counted, 1),
+      oldestWaitMs: first === undefined ? 0 : Math.max(0, nowMs - parseBacklogRow(first).sinceMs),
+    }
+  }
+
+  add(entry: KeyText, count: number): void {
+    if (this.#isWhole && this.#head.size < this.#headRows) this.#head.set(entry, count)
+    else this.#rest = lower(this.#rest, entry)
+    this.#advance()
+  }
+
+  /** A commit has changed an entry. Without workers no turn would come, and show that it is gone. */
+  update(entry: KeyText, count: number): void {
+    if (this.workerQueue === undefined || !this.#head.has(entry)) return
+    if (count === 0) this.#head.delete(entry)
+    else this.#head.set(entry, count)
+    this.#advance()
+  }
+
+  readFrom(entry: KeyText): void {
+    this.#rest = lower(this.#rest, entry)
+    this.#advance()
+  }
+
+  resume(done: () => void, take?: Take): boolean {
+    const [[entry, count] = ['', 0]] = this.#head
+    const { actor } = parseBacklogRow(entry)
+    let hasPlace = take !== undefined
+    this.#head.delete(entry)
+    this.#options.submit({
+      actor,
+      bytes: 0,
+      isBackground: true,
+      loadsAhead: take === undefined,
+      run: (batch, loaded) => {
+        if (take && hasPlace) take.free++
+        hasPlace = false
+        this.#takeTurn(entry, batch, loaded, take)
+      },
+      done: (error) => {
+        if (error !== undefined && !this.#isClosed) this.#retry(entry, count)
+        done()
+      },
+    })
+    this.#read()
+    return this.#head.size > 0
+  }
+
+  /** Gives a worker up to `max` attempts. Calls back with their JSON text once they are committed. */
+  give(worker: string, max: number, done: (assignments: string) => void): void {
+    const taker = { name: worker, queue: this.workerQueue ?? '', timeoutMs: this.effect.timeoutMs }
+    const turns = this.#pause.pending ? 0 : Math.min(max, this.#head.size)
+    const take = new Take(taker, max - turns, this.#options.environment().limits)
+    let left = turns + 1
+    const end = (): void => {
+      if (--left > 0) return
+      done(take.text)
+      this.#advance()
+    }
+    for (let turn = 0; turn < turns; turn++) this.resume(end, take)
+    end()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#options.effects.stopWaiting(this.effect, this)
+    this.#options.offers?.remove(this)
+  }
+
+  get #isWhole(): boolean {
+    return (this.#rest ?? this.#reading) === undefined
+  }
+
+  get #headRows(): number {
+    return Math.min(HEAD_ROWS, this.#options.environment().limits.pageRows)
+  }
+
+  #takeTurn(entry: KeyText, batch: Batch, actor: ActiveActor, take: Take | undefined): void {
+    const { environment, region, onTurn } = this.#options
+    const { row, record } = actor
+    const queue = this.#queue
+    // A rebuild can restore an entry that the actor has just left.
+    if (!backlogEntries(region.from, row, record).has(entry)) batch.write(entry, undefined)
+    onTurn({ actor: row, queue, take })
+    batch.setRecord(actor, applyQueue(record, actorOfRow(row), queue, environment(), take?.taker))
+    onTurn(undefined)
+  }
+
+  /** The whole line pauses, so that a full disk does not cause a commit for each entry. */
+  #retry(entry: KeyText, count: number): void {
+    this.#head.set(entry, count)
+    this.#options.effects.stopWaiting(this.effect, this)
+    this.#pause.start(RETRY_MS)
+  }
+
+  #advance(): void {
+    if (this.#isClosed) return
+    this.#read()
+    if (this.workerQueue !== undefined) this.#options.offers?.update(this)
+    else if (this.#head.size > 0) this.#options.effects.wait(this.effect, this)
+  }
+
+  #read(): void {
+    const { context, region } = this.#options
+    const from = this.#rest
+    if (from === undefined || this.#reading !== undefined || this.#head.size > this.#headRows / 2)
+      return
+    const { to } = lineRange(region.from, this.#name)
+    const end = (rest: KeyText | undefined): void => {
+      this.#reading = undefined
+      this.#rest = lower(this.#rest, rest)
+      this.#advance()
+    }
+    this.#reading = from
+    this.#rest = undefined
+    region.scan({ from, to, limit: this.#headRows, reverse: false }, (page) => {
+      if (!page.ok) return context.createTimer(() => end(from)).start(RETRY_MS)
+      for (const { key, value } of page.value.rows)
+        this.#head.set(keyText(key), decodeBacklog(value))
+      end(page.value.next)
+    })
+  }
+}

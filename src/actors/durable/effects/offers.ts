@@ -1,0 +1,77 @@
+/** Tells the matcher which lines of a region's backlog wait for workers, and learns whether there are any. */
+
+import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
+import type { Context, Task, Timer } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import { ASK_OPTIONS } from '../host/batch-sender.ts'
+import { MAX_OFFERS, matcherActor, OFFER_MS, type Offer } from '../matcher/protocol.ts'
+
+const RETRY_MS = 100
+
+export interface OfferedLine {
+  readonly offer: Offer
+  /** As far as the matcher has said. */
+  lacksWorker: boolean
+}
+
+export class Offers {
+  readonly #context: Context
+  readonly #region: RegionDescriptor
+  /** Those that had work at their last offer. */
+  readonly #waiting = new Set<OfferedLine>()
+  readonly #changed = new Set<OfferedLine>()
+  readonly #task: Task
+  readonly #timer: Timer
+
+  constructor(context: Context, region: RegionDescriptor) {
+    this.#context = context
+    this.#region = region
+    this.#task = context.createTask('normal', () => this.#flush())
+    this.#timer = context.createTimer(() => {
+      for (const line of this.#waiting) this.update(line)
+    })
+  }
+
+  update(line: OfferedLine): void {
+    this.#changed.add(line)
+    this.#task.schedule()
+  }
+
+  /** Its last offer expires. */
+  remove(line: OfferedLine): void {
+    this.#waiting.delete(line)
+    this.#changed.delete(line)
+  }
+
+  onRenewed(queue: string, effect: string, worker: string): void {
+    this.#context.ask(
+      this.#matcher,
+      { kind: 'renewed', queue, effect, worker },
+      ASK_OPTIONS,
+      () => {},
+    )
+  }
+
+  get #matcher() {
+    return matcherActor.ref(this.#context.self.node, SYSTEM)
+  }
+
+  #flush(): void {
+    const lines = this.#changed.values().take(MAX_OFFERS).toArray()
+    const offers = lines.map(({ offer }) => offer)
+    for (const [i, line] of lines.entries()) {
+      this.#changed.delete(line)
+      if (offers[i]?.backlog === 0) this.#waiting.delete(line)
+      else this.#waiting.add(line)
+    }
+    if (this.#changed.size > 0) this.#task.schedule()
+    if (this.#waiting.size > 0 && !this.#timer.pending) this.#timer.start(OFFER_MS)
+    const { id: region, epoch } = this.#region
+    const request = { kind: 'offer', node: this.#context.self.node, region, epoch, offers } as const
+    this.#context.ask(this.#matcher, request, ASK_OPTIONS, (result) => {
+      if (result.ok)
+        for (const [i, line] of lines.entries()) line.lacksWorker = result.value[i] === 0
+      else if (result.reason === 'rejected') this.#timer.start(RETRY_MS)
+    })
+  }
+}

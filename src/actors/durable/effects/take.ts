@@ -1,0 +1,81 @@
+/** A worker's request for attempts from one line. The first actors of the line take a turn each, and claim its places. */
+
+import { traceparentOf } from '../../../base/tracer.ts'
+import type { Taker } from '../../../core/durable/effects.ts'
+import { type DurableLimits, utf8Length } from '../../../core/durable/limits.ts'
+import {
+  formatAttemptId,
+  type LeasedTask,
+  RENEWALS_PER_LEASE,
+} from '../../../core/durable/queues.ts'
+import { member } from '../../../core/durable/tasks.ts'
+import { type Claim, idempotencyKeyOf } from './attempt.ts'
+
+/** The reply ends with the attempt that reaches this size. */
+const REPLY_BYTES = 512 * 1024
+
+/** When a worker must renew next. At the timeout, that ends its attempt. */
+export const renewMsOf = (
+  { worker }: LeasedTask,
+  nowMs: number,
+  { leaseMs }: DurableLimits,
+): number =>
+  Math.max(1, Math.min(Math.ceil(leaseMs / RENEWALS_PER_LEASE), worker.deadlineMs - nowMs))
+
+export class Take {
+  readonly taker: Taker
+  /** The places that are neither claimed nor kept for an actor whose turn is to come. */
+  free: number
+  readonly #limits: DurableLimits
+  /** As JSON text. */
+  readonly #assignments = new Map<Claim, string>()
+  #bytes = 0
+
+  constructor(taker: Taker, free: number, limits: DurableLimits) {
+    this.taker = taker
+    this.free = free
+    this.#limits = limits
+  }
+
+  /** An array of `Assignment`s. */
+  get text(): string {
+    return `[${[...this.#assignments.values()].join(',')}]`
+  }
+
+  /** Returns false if there is no place. */
+  add(claim: Claim): boolean {
+    if (this.free === 0 || this.#bytes >= REPLY_BYTES) return false
+    const text = assignmentOf(claim, this.#limits)
+    this.free--
+    this.#bytes += utf8Length(text)
+    this.#assignments.set(claim, text)
+    return true
+  }
+
+  /** For a claim that was not committed. */
+  remove(claim: Claim): void {
+    this.free++
+    this.#bytes -= utf8Length(this.#assignments.get(claim) ?? '')
+    this.#assignments.delete(claim)
+  }
+}
+
+/** The input and the saved values pass through as text. */
+function assignmentOf({ effect, actor, task, saved }: Claim, limits: DurableLimits): string {
+  const { id, attempts: attempt, input, trace, worker } = task as LeasedTask
+  const head = JSON.stringify({
+    id: formatAttemptId({ actor, task: id, attempt, startedMs: worker.startedMs }),
+    effect: effect.name,
+    actor,
+    attempt,
+    idempotencyKey: idempotencyKeyOf(actor, id),
+    timeoutMs: effect.timeoutMs,
+    renewMs: renewMsOf(task as LeasedTask, worker.startedMs, limits),
+    traceparent: traceparentOf(trace),
+  })
+  const values = Array.from(
+    saved ?? [],
+    ([name, json]) => `{"name":${JSON.stringify(name)}${member('value', json)}}`,
+  )
+  return `${head.slice(0, -1)}${member('input', input)},"saved":[${values.join(',')}]}`
+}

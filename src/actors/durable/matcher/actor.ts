@@ -1,0 +1,104 @@
+/** Runs the matcher on the leader of the system group. On other nodes, it forwards to that. */
+
+import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import {
+  type Actor,
+  type CallerOf,
+  type Context,
+  defineActor,
+  dispatch,
+  type Handlers,
+  handleRequests,
+  type MessageOf,
+  type RequestKind,
+} from '../../../runtime/index.ts'
+import { groupActor, leadershipProtocol } from '../../chainfire/group/protocol.ts'
+import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import { Matcher } from './matcher.ts'
+import { type MatcherRequests, matcherActor, matcherRequests } from './protocol.ts'
+
+/** Beyond the wait of a poll. */
+const FORWARD_MS = 800
+
+const protocol = { ...matcherRequests, ...leadershipProtocol }
+type Protocol = typeof protocol
+type Kind = RequestKind<MatcherRequests>
+
+export const defineMatcher = (options: NodeActorOptions, deps: NodeActorDeps) =>
+  defineActor({
+    kind: matcherActor.kind,
+    protocol,
+    keys: [SYSTEM],
+    restartWith: groupActor,
+    create: (context) => new MatcherActor(context, options, deps),
+  })
+
+class MatcherActor implements Actor<Protocol> {
+  readonly #context: Context<Protocol>
+  readonly #locator: LeaderLocator
+  readonly #leaseMs: number
+  /** Most clusters have no workers, so it waits for the first request. */
+  #mustSubscribe: boolean
+  #matcher: Matcher | undefined
+
+  readonly handlers: Handlers<Protocol> = {
+    ...handleRequests(matcherRequests, (request, caller) => this.#onRequest(request, caller)),
+    leadership: ({ isReadyLeader, leader }) => {
+      this.#locator.leader = leader
+      if (!isReadyLeader) this.#matcher?.close()
+      this.#matcher = isReadyLeader
+        ? (this.#matcher ?? new Matcher(this.#context, this.#leaseMs))
+        : undefined
+    },
+  }
+
+  constructor(context: Context<Protocol>, options: NodeActorOptions, deps: NodeActorDeps) {
+    this.#context = context
+    this.#locator = new LeaderLocator(options, deps)
+    this.#leaseMs = (options.durable ?? DURABLE_LIMITS).leaseMs
+    this.#mustSubscribe = options.groups.includes(SYSTEM)
+  }
+
+  onOverflow(): void {
+    subscribeToLeadership(this.#context)
+  }
+
+  #onRequest<K extends Kind>(
+    request: MessageOf<MatcherRequests, K>,
+    caller: CallerOf<MatcherRequests, K>,
+  ): void {
+    if (this.#mustSubscribe) subscribeToLeadership(this.#context)
+    this.#mustSubscribe = false
+    if (this.#matcher !== undefined) dispatch(this.#matcher.handlers, request, caller as never)
+    else if (caller.address.kind === matcherActor.kind) caller.rejectNow('no-leader')
+    else this.#forward<K>(request, caller, 0)
+  }
+
+  #forward<K extends Kind>(
+    request: MessageOf<MatcherRequests, K>,
+    caller: CallerOf<MatcherRequests, K>,
+    attempt: number,
+  ): void {
+    const node = this.#locator.candidate(attempt)
+    if (node === undefined) {
+      caller.rejectNow('no-leader')
+      return
+    }
+    const { waitMs = 0 } = request as { waitMs?: number }
+    const options = { timeoutMs: waitMs + FORWARD_MS, now: true }
+    this.#context.ask<MatcherRequests, K>(
+      matcherActor.ref(node, SYSTEM),
+      request,
+      options,
+      (result) => {
+        if (result.ok) {
+          this.#locator.prefer(node)
+          caller.replyNow(result.value)
+        } else if (result.reason === 'rejected' && result.error === 'overloaded')
+          caller.rejectNow(result.error)
+        else this.#forward<K>(request, caller, attempt + 1)
+      },
+    )
+  }
+}

@@ -1,0 +1,127 @@
+/** Pairs polls with offers, for all queues of the cluster. It stores nothing and decides nothing, so it can be lost at any time. */
+
+import type { QueueStatus, Topic } from '../../../core/durable/queues.ts'
+import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
+import { MAX_LISTED_QUEUES, type MatcherRequests, type Poll } from './protocol.ts'
+import { bytesOf, Queue } from './queue.ts'
+
+const SWEEP_MS = 1000
+/** Of workers and polls. One queue may fill an eighth. */
+const MAX_BYTES = 64 * 1024 * 1024
+const MAX_QUEUE_BYTES = MAX_BYTES / 8
+
+type MatcherContext = Pick<Context, 'nowMs' | 'createTimer' | 'meter'>
+
+export class Matcher {
+  readonly #context: MatcherContext
+  readonly #leaseMs: number
+  readonly #queues = new Map<string, Queue>()
+  readonly #timer: Timer
+  /** As of the last sweep, and what was added since. */
+  #bytes = 0
+
+  readonly handlers: Handlers<MatcherRequests> = {
+    offer: ({ node, region, epoch, offers }, caller) => {
+      for (const offer of offers) {
+        const source = { node, region, epoch, line: offer.line }
+        this.#queue(offer.queue).offer(source, offer, this.#context.nowMs)
+      }
+      caller.replyNow(offers.map(({ queue, effect }) => this.#queue(queue).workersFor(effect)))
+    },
+    poll: (poll, caller) => this.#poll(poll, caller),
+    renewed: ({ queue: name, effect, worker }, caller) => {
+      const effects = [...new Set([...(this.#queues.get(name)?.effectsOf(worker) ?? []), effect])]
+      this.#admit(name, effects)?.addWorker(worker, effects, this.#context.nowMs)
+      caller.replyNow()
+    },
+    list: ({ declared }, caller) => caller.replyNow(this.#list(declared)),
+  }
+
+  constructor(context: MatcherContext, leaseMs: number) {
+    this.#context = context
+    this.#leaseMs = leaseMs
+    this.#timer = context.createTimer(() => this.#sweep())
+  }
+
+  /** Answers the polls, which then go to the next matcher. */
+  close(): void {
+    this.#timer.cancel()
+    for (const [name, queue] of this.#queues) {
+      queue.endPolls()
+      this.#publish(name, undefined)
+    }
+  }
+
+  #poll(poll: Poll, caller: CallerOf<MatcherRequests, 'poll'>): void {
+    const { worker, effects, max, waitMs, failed } = poll
+    if (max === 0) {
+      this.#queues.get(poll.queue)?.leave(worker)
+      caller.replyNow(undefined)
+      return
+    }
+    const queue = this.#admit(poll.queue, effects)
+    if (queue === undefined) {
+      caller.rejectNow('overloaded')
+      return
+    }
+    const timer = this.#context.createTimer(() => queue.endPoll(waiting))
+    const answer: typeof caller.replyNow = (source) => {
+      timer.cancel()
+      caller.replyNow(source)
+    }
+    const waiting = { worker, effects, max, answer }
+    if (failed !== undefined) queue.suspend(failed)
+    timer.start(waitMs)
+    queue.addWorker(worker, effects, this.#context.nowMs)
+    queue.addPoll(waiting)
+  }
+
+  /** Returns undefined if there is no space for a worker and its poll. */
+  #admit(name: string, effects: readonly string[]): Queue | undefined {
+    const isFull = (this.#queues.get(name)?.bytes ?? 0) >= MAX_QUEUE_BYTES
+    if (isFull || this.#bytes >= MAX_BYTES) return undefined
+    this.#bytes += 2 * bytesOf({ effects })
+    return this.#queue(name)
+  }
+
+  #queue(name: string): Queue {
+    const queue = this.#queues.get(name) ?? new Queue(name)
+    this.#queues.set(name, queue)
+    if (!this.#timer.pending) this.#timer.start(SWEEP_MS)
+    return queue
+  }
+
+  /** If there are too many, those that have waited longest. */
+  #list(declared: readonly Topic[]): QueueStatus[] {
+    const byQueue = Map.groupBy(declared, ({ queue }) => queue)
+    const statusOf = (name: string): QueueStatus => {
+      const effects = byQueue.get(name)?.map(({ effect }) => effect)
+      return (this.#queues.get(name) ?? new Queue(name)).status(this.#context.nowMs, effects)
+    }
+    return Array.from(new Set([...byQueue.keys(), ...this.#queues.keys()]), statusOf)
+      .sort((a, b) => b.oldestWaitMs - a.oldestWaitMs)
+      .slice(0, MAX_LISTED_QUEUES)
+      .sort((a, b) => (a.queue < b.queue ? -1 : 1))
+  }
+
+  #sweep(): void {
+    const { nowMs } = this.#context
+    this.#bytes = 0
+    for (const [name, queue] of this.#queues) {
+      queue.expire(nowMs, this.#leaseMs)
+      this.#bytes += queue.bytes
+      this.#publish(name, queue.isEmpty ? undefined : queue.status(nowMs))
+      if (queue.isEmpty) this.#queues.delete(name)
+    }
+    if (this.#queues.size > 0) this.#timer.start(SWEEP_MS)
+  }
+
+  /** Without a status, it removes the queue's series. */
+  #publish(queue: string, status: QueueStatus | undefined): void {
+    const { meter } = this.#context
+    const { workers = Number.NaN, backlog = Number.NaN, oldestWaitMs = Number.NaN } = status ?? {}
+    meter.gauge(`plasma_queue_workers{queue="${queue}"}`, workers)
+    meter.gauge(`plasma_queue_backlog{queue="${queue}"}`, backlog)
+    meter.gauge(`plasma_queue_oldest_wait_seconds{queue="${queue}"}`, oldestWaitMs / 1000)
+  }
+}

@@ -1,0 +1,86 @@
+/** Messages of the matcher, which tells workers' polls where work waits. */
+
+import { nodeNameSchema } from '../../../base/ids.ts'
+import {
+  count,
+  type Infer,
+  list,
+  nothing,
+  oneOf,
+  optional,
+  struct,
+  text,
+} from '../../../base/schema.ts'
+import { MAX_WORKER_BYTES } from '../../../core/durable/limits.ts'
+import { MAX_POLLED_EFFECTS, type QueueStatus, type Topic } from '../../../core/durable/queues.ts'
+import { nameSchema, queueSchema } from '../../../core/durable/record.ts'
+import { epoch, region } from '../../../core/flaredb/region/types.ts'
+import { declareActor, type MessageOf, request } from '../../../runtime/index.ts'
+
+/** Of one request. */
+export const MAX_OFFERS = 256
+export const MAX_LISTED_QUEUES = 2048
+export const MAX_UNSERVED = 16
+/** A host repeats its offers at this interval, so a new matcher soon has them all. */
+export const OFFER_MS = 1000
+
+export const lineSchema = text(256)
+export const workerSchema = text(MAX_WORKER_BYTES)
+
+const topic = { queue: queueSchema, effect: nameSchema }
+const host = { node: nodeNameSchema, region, epoch }
+
+/** A line of a region's backlog. */
+export type Source = Infer<typeof source>
+const source = struct({ ...host, line: lineSchema })
+
+export type Offer = Infer<typeof offer>
+const offer = struct({
+  ...topic,
+  line: lineSchema,
+  /** The effects that can be taken now, and all that wait. */
+  available: count,
+  backlog: count,
+  oldestWaitMs: count,
+})
+
+const status = struct<QueueStatus>({
+  queue: queueSchema,
+  workers: count,
+  backlog: count,
+  oldestWaitMs: count,
+  unserved: list(nameSchema, MAX_UNSERVED),
+})
+
+const error = oneOf('no-leader', 'overloaded')
+
+export const matcherRequests = {
+  /** Replaces the earlier offers of these lines. The reply has the number of workers for each. */
+  offer: request(
+    { ...host, offers: list(offer, MAX_OFFERS) },
+    { reply: list(count, MAX_OFFERS), error },
+  ),
+  /** Waits for an offer. `failed` is the last one, if its host could not be asked. */
+  poll: request(
+    {
+      queue: queueSchema,
+      worker: workerSchema,
+      effects: list(nameSchema, MAX_POLLED_EFFECTS),
+      max: count,
+      waitMs: count,
+      failed: optional(source),
+    },
+    { reply: optional(source), error },
+  ),
+  /** A worker that has no room does not poll, but renews. */
+  renewed: request({ ...topic, worker: workerSchema }, { reply: nothing, error }),
+  list: request(
+    { declared: list(struct<Topic>(topic), MAX_LISTED_QUEUES) },
+    { reply: list(status, MAX_LISTED_QUEUES), error },
+  ),
+}
+export type MatcherRequests = typeof matcherRequests
+export type Poll = MessageOf<MatcherRequests, 'poll'>
+
+/** Each node has one, with the key of the system group. That of its leader serves, and the others forward. */
+export const matcherActor = declareActor('queue-matcher', matcherRequests)

@@ -1,0 +1,133 @@
+/** What the matcher knows of one queue: its workers, their polls, and the offers of hosts. All of it expires. */
+
+import type { QueueStatus } from '../../../core/durable/queues.ts'
+import { MAX_UNSERVED, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
+
+const OFFER_TTL_MS = 3.5 * OFFER_MS
+/** The memory of a worker or a poll, and of each effect that it names. */
+const [ENTRY_BYTES, EFFECT_BYTES] = [512, 128]
+
+export interface WaitingPoll extends Pick<Poll, 'worker' | 'effects' | 'max'> {
+  /** Is called once. */
+  answer(source: Source | undefined): void
+}
+
+interface KnownOffer extends Pick<Offer, 'effect' | 'backlog'> {
+  readonly source: Source
+  /** Less what the polls that were sent there may take. */
+  available: number
+  readonly sinceMs: number
+  readonly atMs: number
+}
+
+export const bytesOf = ({ effects }: { readonly effects: readonly string[] }): number =>
+  ENTRY_BYTES + EFFECT_BYTES * effects.length
+
+const idOf = ({ region, line }: Source): string => `${region} ${line}`
+
+export class Queue {
+  /** Of its workers and polls. */
+  bytes = 0
+  readonly #name: string
+  readonly #workers = new Map<
+    string,
+    { readonly effects: readonly string[]; readonly atMs: number }
+  >()
+  /** Oldest first. */
+  readonly #polls = new Set<WaitingPoll>()
+  readonly #offers = new Map<string, KnownOffer>()
+
+  constructor(name: string) {
+    this.#name = name
+  }
+
+  get isEmpty(): boolean {
+    return this.#workers.size + this.#polls.size + this.#offers.size === 0
+  }
+
+  effectsOf(worker: string): readonly string[] {
+    return this.#workers.get(worker)?.effects ?? []
+  }
+
+  workersFor(effect: string): number {
+    let count = 0
+    for (const { effects } of this.#workers.values()) if (effects.includes(effect)) count++
+    return count
+  }
+
+  addWorker(name: string, effects: readonly string[], atMs: number): void {
+    this.#removeWorker(name)
+    this.#workers.set(name, { effects, atMs })
+    this.bytes += bytesOf({ effects })
+  }
+
+  leave(worker: string): void {
+    this.#removeWorker(worker)
+    for (const poll of this.#polls) if (poll.worker === worker) this.endPoll(poll)
+  }
+
+  addPoll(poll: WaitingPoll): void {
+    let oldest: KnownOffer | undefined
+    for (const offer of this.#offers.values())
+      if (fits(offer, poll) && offer.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = offer
+    this.#polls.add(poll)
+    this.bytes += bytesOf(poll)
+    if (oldest !== undefined) this.endPoll(poll, oldest)
+  }
+
+  endPoll(poll: WaitingPoll, offer?: KnownOffer): void {
+    if (!this.#polls.delete(poll)) return
+    this.bytes -= bytesOf(poll)
+    if (offer !== undefined) offer.available -= poll.max
+    poll.answer(offer?.source)
+  }
+
+  endPolls(): void {
+    for (const poll of this.#polls) this.endPoll(poll)
+  }
+
+  offer(source: Source, { effect, available, backlog, oldestWaitMs }: Offer, atMs: number): void {
+    const offer = { source, effect, available, backlog, sinceMs: atMs - oldestWaitMs, atMs }
+    if (backlog === 0) this.#offers.delete(idOf(source))
+    else this.#offers.set(idOf(source), offer)
+    for (const poll of this.#polls) {
+      if (offer.available <= 0) return
+      if (fits(offer, poll)) this.endPoll(poll, offer)
+    }
+  }
+
+  /** It gets no more polls until its host offers again. */
+  suspend(source: Source): void {
+    const offer = this.#offers.get(idOf(source))
+    if (offer?.source.node === source.node) offer.available = 0
+  }
+
+  expire(nowMs: number, leaseMs: number): void {
+    for (const [id, { atMs }] of this.#offers)
+      if (atMs + OFFER_TTL_MS <= nowMs) this.#offers.delete(id)
+    for (const [name, { atMs }] of this.#workers)
+      if (atMs + leaseMs <= nowMs) this.#removeWorker(name)
+  }
+
+  status(nowMs: number, declared: readonly string[] = []): QueueStatus {
+    const offers = [...this.#offers.values()]
+    const effects = new Set([...declared, ...offers.map(({ effect }) => effect)])
+    const unserved = [...effects].filter((effect) => this.workersFor(effect) === 0)
+    return {
+      queue: this.#name,
+      workers: this.#workers.size,
+      backlog: offers.reduce((sum, { backlog }) => sum + backlog, 0),
+      oldestWaitMs: offers.reduce((most, { sinceMs }) => Math.max(most, nowMs - sinceMs), 0),
+      unserved: unserved.sort().slice(0, MAX_UNSERVED),
+    }
+  }
+
+  #removeWorker(name: string): void {
+    const worker = this.#workers.get(name)
+    if (worker !== undefined) this.bytes -= bytesOf(worker)
+    this.#workers.delete(name)
+  }
+}
+
+const fits = ({ available, effect }: KnownOffer, { effects }: WaitingPoll): boolean =>
+  available > 0 && effects.includes(effect)

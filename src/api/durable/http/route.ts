@@ -1,0 +1,30 @@
+/** One route of the actors' HTTP API. */
+
+import type { Replies, RequestName, Requests } from '../../../core/durable/operations.ts'
+import type { HeaderFields } from '../../../rpc/transport.ts'
+import type { Problem } from './problems.ts'
+
+/** A request whose path a route has matched. */
+export interface HttpRequest {
+  /** What the route's pattern has captured, decoded. So a key may have slashes in either form. */
+  readonly parts: readonly string[]
+  readonly headers: HeaderFields
+  readonly body: Buffer
+}
+
+/** The body of a response, as JSON text, or a problem. */
+export type Rendered = string | Problem
+
+export interface Route<Name extends RequestName = RequestName> {
+  readonly verb: string
+  /** After `/v1/`. The first route that matches is taken. */
+  readonly path: RegExp
+  readonly name: Name
+  parse(request: HttpRequest): Requests[Name] | Problem
+  render(reply: Replies[Name], request: HttpRequest): Rendered
+}
+
+export const route = <Name extends RequestName>(each: Route<Name>): Route => each
+
+export const queryOf = (headers: HeaderFields): URLSearchParams =>
+  new URLSearchParams(/\?.*/.exec(headers[':path'] ?? '')?.[0])

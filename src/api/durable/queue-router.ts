@@ -1,0 +1,175 @@
+/** Takes workers' polls to the matcher and then to a host, and their reports to their actors. It keeps nothing between requests. */
+
+import { SYSTEM } from '../../actors/chainfire/system/group.ts'
+import {
+  MAX_LISTED_QUEUES,
+  matcherActor,
+  type Source,
+} from '../../actors/durable/matcher/protocol.ts'
+import { hostedRegion } from '../../actors/durable/protocol.ts'
+import { keyBytes } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import {
+  checkPoll,
+  checkReport,
+  type PollRequest,
+  parseAttemptId,
+  type QueueStatus,
+  type ReportOutcome,
+  type ReportReply,
+  type RoutedReport,
+  type Topic,
+  type WorkerReport,
+} from '../../core/durable/queues.ts'
+import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
+import { Backoff } from '../backoff.ts'
+import type { Clients } from '../flaredb/router/clients.ts'
+import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
+import { handleResponse } from '../flaredb/router/region-sender.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { type Done, failWith, problem } from './outcome.ts'
+
+/** Short, because nothing ends the poll of a node that has died, or of a revoked credential. */
+const POLL_MS = 5000
+/** What a poll keeps of its time for the commit of its attempts. */
+const TAKE_MS = 1500
+const MATCHER_MS = 1000
+const RETRY_MS = 20
+
+const NO_ATTEMPTS = { ok: true, value: '[]' } as const
+const NOT_FINALIZED = problem('invalid', `workers are refused ${UNTIL_FINALIZED}`)
+const NO_ATTEMPT_ID = problem(
+  'invalid',
+  'the attempt is not the "id" of one that a poll has returned',
+)
+const NO_MATCHER = problem(
+  'unavailable',
+  'no node matches workers with work; a majority of the voters must be running',
+)
+const TOO_MANY_WORKERS = problem('overloaded', 'the queue has too many workers and polls')
+const NOT_STARTED = errorOutcome('overloaded', 'the report did not get its turn in time')
+
+export interface QueueRouterOptions {
+  readonly clients: Clients
+  readonly node: NodeName
+  /** Of one request. */
+  readonly timeoutMs: number
+  readonly isFinalized: boolean
+}
+
+interface OpenPoll {
+  readonly request: PollRequest
+  readonly backoff: Backoff
+  readonly untilMs: number
+  isClosed(): boolean
+  readonly done: Done<string>
+}
+
+export class QueueRouter {
+  readonly #options: QueueRouterOptions
+
+  constructor(options: QueueRouterOptions) {
+    this.#options = options
+  }
+
+  poll(request: PollRequest, isClosed: () => boolean, done: Done<string>): void {
+    const { clients, timeoutMs, isFinalized } = this.#options
+    const error = checkPoll(request)
+    if (error !== undefined || !isFinalized)
+      return void done(error ? problem('invalid', error) : NOT_FINALIZED)
+    const waitMs = Math.min(POLL_MS, Math.max(timeoutMs / 2, timeoutMs - TAKE_MS))
+    const backoff = new Backoff(clients.external, waitMs)
+    this.#match({ request, backoff, untilMs: clients.external.nowMs() + waitMs, isClosed, done })
+  }
+
+  report({ attempt, ...report }: WorkerReport, done: Done<ReportReply>): void {
+    const error = checkReport({ attempt, ...report })
+    const id = parseAttemptId(attempt)
+    if (error !== undefined) done(problem('invalid', error))
+    else if (id === undefined) done(NO_ATTEMPT_ID)
+    else if (!this.#options.isFinalized) done(NOT_FINALIZED)
+    else this.#report({ ...report, id }, done)
+  }
+
+  /** `declared` are listed even if they have neither workers nor work. */
+  list(declared: readonly Topic[], done: Done<readonly QueueStatus[]>): void {
+    const { clients, timeoutMs, isFinalized } = this.#options
+    const backoff = new Backoff(clients.external, timeoutMs)
+    const request = { kind: 'list', declared: declared.slice(0, MAX_LISTED_QUEUES) } as const
+    const ask = (): void =>
+      clients.external.ask(this.#matcher, request, MATCHER_MS, (result) =>
+        result.ok ? done(result) : backoff.retry(RETRY_MS, NO_MATCHER, ask, done),
+      )
+    if (isFinalized) ask()
+    else done({ ok: true, value: [] })
+  }
+
+  get #matcher() {
+    return matcherActor.ref(this.#options.node, SYSTEM)
+  }
+
+  #match(poll: OpenPoll, failed?: Source): void {
+    const { external } = this.#options.clients
+    const { request, backoff, untilMs, done } = poll
+    const { queue, worker, effects, max } = request
+    const waitMs = Math.max(0, Math.floor(untilMs - external.nowMs()))
+    const message = { kind: 'poll', queue, worker, effects, max, waitMs, failed } as const
+    external.ask(this.#matcher, message, waitMs + MATCHER_MS, (result) => {
+      if (result.ok) return result.value ? this.#take(poll, result.value) : done(NO_ATTEMPTS)
+      if (result.reason === 'rejected' && result.error === 'overloaded')
+        return done(TOO_MANY_WORKERS)
+      backoff.retry(RETRY_MS, NO_MATCHER, () => this.#match(poll, failed), done)
+    })
+  }
+
+  #take(poll: OpenPoll, source: Source): void {
+    const { external } = this.#options.clients
+    const { request, untilMs, isClosed, done } = poll
+    const { node, region, epoch, line } = source
+    // If the worker has gone, this still makes the host offer its work again.
+    const max = isClosed() ? 0 : request.max
+    const message = {
+      kind: 'take-attempts',
+      epoch,
+      line,
+      queue: request.queue,
+      worker: request.worker,
+      max,
+    } as const
+    const timeoutMs = TAKE_MS + Math.min(TAKE_MS, Math.max(0, untilMs - external.nowMs()))
+    external.ask(hostedRegion.ref(node, `${region}`), message, Math.ceil(timeoutMs), (result) => {
+      if (result.ok && result.value !== NO_ATTEMPTS.value) done(result)
+      else if (isClosed() || external.nowMs() >= untilMs) done(NO_ATTEMPTS)
+      else this.#match(poll, result.ok ? undefined : source)
+    })
+  }
+
+  #report(report: RoutedReport, done: Done<ReportReply>): void {
+    const { clients, timeoutMs } = this.#options
+    const backoff: TracedBackoff = new Backoff(clients.external, timeoutMs)
+    const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(actorRow(report.id.actor)) }
+    const fail = failWith(done)
+    const locate = (): void => clients.cache.locate(position, backoff, andThen(fail, send))
+    const onReply = ([outcome]: readonly (ReportOutcome | undefined)[]): void => {
+      if (outcome === undefined) backoff.retry(0, NOT_STARTED, locate, fail)
+      else if (outcome.type === 'rejected') done(problem(outcome.code, outcome.text))
+      else
+        done({ ok: true, value: { renewMs: outcome.renewMs, needsEarlier: outcome.needsEarlier } })
+    }
+    const send = (region: RoutedRegion): void => {
+      const request = { kind: 'report-work', epoch: region.descriptor.epoch, report } as const
+      const onResponse = handleResponse(backoff, locate, fail, onReply)
+      clients.sender.sendTo(
+        hostedRegion,
+        region,
+        request,
+        { backoff, idempotent: true },
+        onResponse,
+      )
+    }
+    locate()
+  }
+}

@@ -1,0 +1,38 @@
+/** `plasma queue`: shows the queues from which workers take effects. */
+
+import type { Command } from 'commander'
+import type { QueueStatus } from '../../client/index.ts'
+import { showDuration } from '../../formats/history.ts'
+import { EXIT } from '../output.ts'
+import { printTable, type Session, withActorFlags, withActors } from './session.ts'
+
+export function defineCommand(queue: Command): void {
+  withActorFlags(queue)
+    .command('list')
+    .description("Show each queue's workers, backlog and oldest wait")
+    .action(withActors(list))
+}
+
+async function list({ actors, out }: Session) {
+  const queues = await actors.queues()
+  if (out.json) for (const each of queues) out.line(each)
+  else
+    printTable(
+      out,
+      ['queue', 'workers', 'backlog', 'oldest wait', 'no worker for'],
+      queues.map(rowOf),
+    )
+  if (queues.length === 0) out.print('no queues')
+  return EXIT.ok
+}
+
+const rowOf = ({ queue, workers, backlog, oldestWaitMs, unserved }: QueueStatus): string[] => [
+  queue,
+  `${workers}`,
+  `${backlog}`,
+  backlog === 0 ? '' : showDuration(oldestWaitMs),
+  unserved.join(', '),
+]
+
+export const describeUnserved = ({ queue, unserved }: QueueStatus): string =>
+  `no worker of the queue ${queue} runs ${unserved.join(', ')}`

@@ -1,0 +1,94 @@
+/** Polls one queue whenever it has room. It has no socket and no thread, so the simulator runs it too. */
+
+import { isTransient } from '../../core/durable/operations.ts'
+import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/queues.ts'
+import { backoffMs } from '../actors/retries.ts'
+import { ATTEMPT_MS, type Problem } from '../actors/transport.ts'
+import { RemoteAttempt, type RemoteAttemptOptions } from './remote-attempt.ts'
+
+const MAX_BACKOFF_MS = 1000
+const LEAVE_MS = 1000
+/** Fewer in a row are usually those of one node. */
+const LOGGED_FAILURES = 3
+
+export interface QueueWorkerOptions extends RemoteAttemptOptions {
+  readonly name: string
+  readonly effects: readonly string[]
+  readonly concurrency: number
+}
+
+export class QueueWorker {
+  readonly #options: QueueWorkerOptions
+  readonly #running = new Set<RemoteAttempt>()
+  #wake = (): void => {}
+  #isStopping = false
+  /** Until then, a refusal is probably a mistake in its options. */
+  #wasAdmitted = false
+  #failures = 0
+
+  constructor(options: QueueWorkerOptions) {
+    this.#options = options
+  }
+
+  /** Resolves once it has stopped and finished its attempts, or with the problem for which its first poll was refused. */
+  async run(): Promise<Problem | undefined> {
+    while (!this.#isStopping) {
+      const room = this.#options.concurrency - this.#running.size
+      const refusal = room === 0 ? await this.#pause(Infinity) : await this.#take(room)
+      if (refusal !== undefined) return refusal
+    }
+    await Promise.all(Array.from(this.#running, ({ finished }) => finished))
+    await this.#poll(0, LEAVE_MS)
+    return undefined
+  }
+
+  /** The cluster ends the open poll. If the worker did, the attempts in its reply might be lost. */
+  stop(): void {
+    this.#isStopping = true
+    this.#wake()
+    void this.#poll(0, LEAVE_MS)
+  }
+
+  #poll(max: number, timeoutMs: number) {
+    const { transport, queue, name: worker, effects } = this.#options
+    return transport.request('poll', { queue, worker, effects, max }, timeoutMs)
+  }
+
+  async #take(room: number): Promise<Problem | undefined> {
+    const { transport, queue, log } = this.#options
+    const outcome = await this.#poll(Math.min(room, MAX_POLLED_ATTEMPTS), ATTEMPT_MS)
+    if (!outcome.ok) {
+      if (!this.#wasAdmitted && !isTransient(outcome.problem)) return outcome.problem
+      if (++this.#failures === LOGGED_FAILURES)
+        log.warn({ queue, reason: outcome.problem.text }, 'cannot poll queue; retrying')
+      return this.#pause(backoffMs(transport.clock, this.#failures, MAX_BACKOFF_MS))
+    }
+    if (!this.#wasAdmitted || this.#failures >= LOGGED_FAILURES)
+      log.info({ queue }, 'serving queue')
+    this.#wasAdmitted = true
+    this.#failures = 0
+    for (const assignment of JSON.parse(outcome.value) as Assignment[]) this.#start(assignment)
+    return undefined
+  }
+
+  #start(assignment: Assignment): void {
+    const attempt = new RemoteAttempt(this.#options, assignment)
+    this.#running.add(attempt)
+    void attempt.finished.then(() => {
+      this.#running.delete(attempt)
+      this.#wake()
+    })
+  }
+
+  /** It ends early when an attempt has finished, or the worker stops. */
+  #pause(ms: number): Promise<undefined> {
+    return new Promise((resolve) => {
+      const cancel =
+        ms === Infinity ? undefined : this.#options.transport.clock.after(ms, () => this.#wake())
+      this.#wake = () => {
+        cancel?.()
+        resolve(undefined)
+      }
+    })
+  }
+}

@@ -1,0 +1,184 @@
+/** One attempt in a worker: renews its lease, and takes its chunks, its saved values and its end to any node. */
+
+import type { Log } from '../../base/ports.ts'
+import { ChunkLog } from '../../core/durable/chunk-log.ts'
+import { isTransient } from '../../core/durable/operations.ts'
+import type { Assignment, ReportReply, WorkerReport } from '../../core/durable/queues.ts'
+import type { AttemptResult } from '../../core/durable/types.ts'
+import { withRetries } from '../actors/retries.ts'
+import {
+  type ActorTransport,
+  ATTEMPT_MS,
+  type Problem,
+  type TransportOutcome,
+} from '../actors/transport.ts'
+
+/** So that a lease has time for several nodes. */
+const RENEWAL_MS = 2000
+const RETRY_MS = 250
+/** Chunks that follow each other within this time share a report. */
+const PUBLISH_MS = 20
+/** The host's timeout is earlier by the time of the poll's reply. */
+const TIMEOUT_SLACK_MS = 100
+
+export type WorkerTransport = Pick<ActorTransport, 'clock' | 'request'>
+
+/** Aborts the attempt's signal, and resolves once its thread has noticed. */
+export type Abort = (reason: 'timeout' | 'cancelled') => Promise<void>
+
+export interface RemoteAttemptOptions {
+  readonly transport: WorkerTransport
+  readonly queue: string
+  readonly log: Log
+  /** Begins the effect's function, which uses the attempt's methods. */
+  start(assignment: Assignment, attempt: RemoteAttempt): Abort
+}
+
+type Report = Pick<WorkerReport, 'type'> & Partial<WorkerReport>
+
+export class RemoteAttempt {
+  readonly queue: string
+  readonly #options: RemoteAttemptOptions
+  readonly #assignment: Assignment
+  readonly #deadlineMs: number
+  readonly #abort: Abort
+  readonly #finished = Promise.withResolvers<void>()
+  readonly #chunks = new ChunkLog()
+  /** The number of the next chunk to send. */
+  #published = 0
+  #publishing: Promise<void> | undefined
+  #saves = 0
+  #cancelRenewal = (): void => {}
+  /** `ended`: its function has, and that is being reported. */
+  #phase: 'running' | 'ended' | 'over' = 'running'
+
+  constructor(options: RemoteAttemptOptions, assignment: Assignment) {
+    this.queue = options.queue
+    this.#options = options
+    this.#assignment = assignment
+    this.#deadlineMs = this.#nowMs + assignment.timeoutMs
+    this.#renewAfter(assignment.renewMs)
+    this.#abort = options.start(assignment, this)
+  }
+
+  /** Resolves once it takes no place any more. */
+  get finished(): Promise<void> {
+    return this.#finished.promise
+  }
+
+  /** `text` is JSON. */
+  publish(text: string): void {
+    this.#chunks.append(text)
+    this.#flushChunks()
+  }
+
+  /** Returns why the value was not saved. */
+  async save(name: string, json: string): Promise<string | undefined> {
+    const outcome = await this.#send({ type: 'save', name, body: json, number: ++this.#saves })
+    return outcome.ok ? undefined : `the value was not saved: ${outcome.problem.text}`
+  }
+
+  async end(result: AttemptResult): Promise<void> {
+    if (this.#phase !== 'running') return
+    this.#phase = 'ended'
+    await this.#publishing
+    const outcome = await this.#send(reportOf(result))
+    if (result.type !== 'returned') this.#warn('attempt of effect failed', result.message)
+    if (!outcome.ok && outcome.problem.code !== 'withdrawn')
+      this.#warn('end of attempt refused', outcome.problem.text)
+    this.#finish()
+  }
+
+  get #nowMs(): number {
+    return this.#options.transport.clock.nowMs()
+  }
+
+  #renewAfter(ms: number): void {
+    this.#cancelRenewal = this.#options.transport.clock.after(ms, () => void this.#renew())
+  }
+
+  async #renew(): Promise<void> {
+    // The host would take it for a timeout.
+    if (this.#phase === 'ended' && this.#nowMs >= this.#deadlineMs) return
+    const outcome = await this.#try({ type: 'renew' }, RENEWAL_MS)
+    if (this.#phase === 'running' && !outcome.ok && this.#nowMs >= this.#deadlineMs) this.#finish()
+    if (this.#phase === 'over') return
+    this.#renewAfter(outcome.ok ? outcome.value.renewMs : RETRY_MS)
+    // A new host has no chunks, and says so.
+    if (outcome.ok && this.#chunks.end > 0) this.#flushChunks()
+  }
+
+  #flushChunks(): void {
+    if (this.#phase === 'running') this.#publishing ??= this.#sendChunks()
+  }
+
+  /** They may be lost, so it leaves a failure to the next chunk or renewal. */
+  async #sendChunks(): Promise<void> {
+    await new Promise<void>((resolve) => this.#options.transport.clock.after(PUBLISH_MS, resolve))
+    do {
+      const { from: number, texts, isWhole } = this.#chunks.since(this.#published)
+      const body = `[${texts.join(',')}]`
+      const outcome = await this.#try(
+        { type: 'publish', body, number, hasEarlier: !isWhole },
+        ATTEMPT_MS,
+      )
+      if (!outcome.ok) break
+      this.#published = outcome.value.needsEarlier ? 0 : number + texts.length
+    } while (this.#published < this.#chunks.end)
+    this.#publishing = undefined
+  }
+
+  #send(report: Report): Promise<TransportOutcome<ReportReply>> {
+    const retriesUntil = (problem: Problem): number | false => {
+      if (this.#phase === 'over' || problem.code === 'invalid') return false
+      return isTransient(problem) ? Infinity : this.#deadlineMs
+    }
+    return withRetries(
+      this.#options.transport.clock,
+      () => this.#try(report, ATTEMPT_MS),
+      retriesUntil,
+    )
+  }
+
+  async #try(given: Report, timeoutMs: number): Promise<TransportOutcome<ReportReply>> {
+    const { transport, queue } = this.#options
+    const report = {
+      queue,
+      attempt: this.#assignment.id,
+      body: '',
+      name: '',
+      number: 0,
+      hasEarlier: false,
+      ...given,
+    }
+    const outcome = await transport.request('report', report, timeoutMs)
+    if (!outcome.ok && outcome.problem.code === 'withdrawn') this.#finish()
+    return outcome
+  }
+
+  #finish(): void {
+    const isRunning = this.#phase === 'running'
+    const isTimeout = this.#nowMs >= this.#deadlineMs - TIMEOUT_SLACK_MS
+    if (this.#phase === 'over') return
+    this.#phase = 'over'
+    this.#cancelRenewal()
+    this.#finished.resolve(isRunning ? this.#abort(isTimeout ? 'timeout' : 'cancelled') : undefined)
+  }
+
+  #warn(phrase: string, reason: string): void {
+    const { effect, actor, attempt } = this.#assignment
+    this.#options.log.warn({ ...actor, effect, attempt, reason }, phrase)
+  }
+}
+
+function reportOf(result: AttemptResult): Report {
+  if (result.type === 'returned') return { type: 'complete', body: result.reply }
+  if (result.type === 'invalid-output')
+    return { type: 'fail', body: JSON.stringify({ reason: result.type, message: result.message }) }
+  const { name, message, code, data, causes } = result
+  const parts = {
+    data: data ? JSON.parse(data) : undefined,
+    causes: causes ? JSON.parse(causes) : undefined,
+  }
+  return { type: 'fail', body: JSON.stringify({ name, message, code, ...parts }) }
+}

@@ -1,0 +1,169 @@
+/**
+ * The queues from which workers take attempts of effects. A queue stores nothing: its backlog is the tasks that wait, and
+ * an attempt that a worker has taken is a lease in its task.
+ */
+
+import { checkActorKey, checkKind, fromUtf8, toUtf8 } from './keys.ts'
+import {
+  checkSize,
+  MAX_INPUT_BYTES,
+  MAX_NAME_LENGTH,
+  MAX_QUEUE_LENGTH,
+  MAX_SAVED_NAME_BYTES,
+  MAX_WORKER_BYTES,
+} from './limits.ts'
+import type { Rejected } from './outcomes.ts'
+import type { Task } from './record.ts'
+import type { ActorId } from './types.ts'
+
+/** Of one poll. */
+export const MAX_POLLED_ATTEMPTS = 256
+export const MAX_POLLED_EFFECTS = 256
+export const RENEWALS_PER_LEASE = 3
+export const REPORT_TYPES = ['renew', 'save', 'publish', 'complete', 'fail'] as const
+
+const QUEUE_NAME = /^[A-Za-z\d][\w.-]*$/
+
+export interface PollRequest {
+  readonly queue: string
+  /** Tells workers apart, for their count. */
+  readonly worker: string
+  /** The names of those that it can run. */
+  readonly effects: readonly string[]
+  /** The most attempts that it takes. With 0 it leaves, which ends its other polls. */
+  readonly max: number
+}
+
+/** What a worker gets. */
+export interface Assignment {
+  readonly id: string
+  readonly effect: string
+  readonly actor: ActorId
+  readonly input?: unknown
+  readonly attempt: number
+  readonly idempotencyKey: string
+  readonly saved: readonly { readonly name: string; readonly value?: unknown }[]
+  readonly timeoutMs: number
+  readonly renewMs: number
+  readonly traceparent?: string | undefined
+}
+
+export interface WorkerReport {
+  readonly queue: string
+  /** The `id` of the assignment. */
+  readonly attempt: string
+  readonly type: (typeof REPORT_TYPES)[number]
+  /** JSON text, or empty. */
+  readonly body: string
+  /** Of a saved value. */
+  readonly name: string
+  /** Of the first chunk. Or of a save, which then does not replace one of its attempt with a higher number. */
+  readonly number: number
+  /** The worker has the chunks before these, and would send them again. */
+  readonly hasEarlier: boolean
+}
+
+export interface ReportReply {
+  /** When the next renewal is due. */
+  readonly renewMs: number
+  /** The chunks were not taken, because the host lacks earlier ones. */
+  readonly needsEarlier: boolean
+}
+
+/** A report on its way to its actor. */
+export interface RoutedReport extends Omit<WorkerReport, 'attempt'> {
+  readonly id: AttemptId
+}
+
+export type ReportOutcome = ({ readonly type: 'accepted' } & ReportReply) | Rejected
+
+/** An effect on a queue. */
+export interface Topic {
+  readonly queue: string
+  readonly effect: string
+}
+
+export interface QueueStatus {
+  readonly queue: string
+  /** Those that have polled or renewed within the last lease. */
+  readonly workers: number
+  /** The effects of the actors that wait for it. */
+  readonly backlog: number
+  readonly oldestWaitMs: number
+  /** The effects that are declared for it or wait in it, and that none of its workers runs. */
+  readonly unserved: readonly string[]
+}
+
+/** `startedMs` tells it from an attempt with the same number that a restore has undone. */
+export interface AttemptId {
+  readonly actor: ActorId
+  readonly task: number
+  readonly attempt: number
+  readonly startedMs: number
+}
+
+/** Returns an error message if `queue` is not a valid name. */
+export function checkQueue(queue: unknown): string | undefined {
+  if (typeof queue === 'string' && queue.length <= MAX_QUEUE_LENGTH && QUEUE_NAME.test(queue))
+    return undefined
+  return `a queue's name is a letter or a digit, and up to ${MAX_QUEUE_LENGTH - 1} more of those, dots, hyphens or underscores`
+}
+
+export function checkPoll({ queue, worker, effects, max }: PollRequest): string | undefined {
+  const isName = (name: unknown) =>
+    typeof name === 'string' && name.length <= MAX_NAME_LENGTH && /^[\w-]+$/.test(name)
+  if (typeof worker !== 'string' || worker === '' || !worker.isWellFormed())
+    return '"worker" must be a name for this process, such as its host and its process ID'
+  const count = Array.isArray(effects) ? effects.length : 0
+  if (count === 0 || count > MAX_POLLED_EFFECTS || !effects.every(isName))
+    return `"effects" must list the names of 1 to ${MAX_POLLED_EFFECTS} effects that the worker can run`
+  if (!Number.isInteger(max) || max < 0 || max > MAX_POLLED_ATTEMPTS)
+    return `"max" must be an integer from 0 to ${MAX_POLLED_ATTEMPTS}`
+  return checkQueue(queue) ?? checkSize('"worker"', worker, MAX_WORKER_BYTES)
+}
+
+export function checkReport({ queue, type, body, name, number }: WorkerReport): string | undefined {
+  if (!REPORT_TYPES.includes(type)) return `a report's type is one of ${REPORT_TYPES.join(', ')}`
+  if (!Number.isInteger(number) || number < 0 || number >= 2 ** 48)
+    return '"number" must be an integer from 0 to 2^48 - 1'
+  return (
+    checkQueue(queue) ??
+    checkSize('the body', body, MAX_INPUT_BYTES) ??
+    checkSize('the name', name, MAX_SAVED_NAME_BYTES)
+  )
+}
+
+/** It needs no escapes in a URL. */
+export function formatAttemptId({ actor, task, attempt, startedMs }: AttemptId): string {
+  const key = toUtf8(actor.key).replace(/./gs, (byte) =>
+    byte.charCodeAt(0).toString(16).padStart(2, '0'),
+  )
+  return [actor.kind, key, task, attempt, startedMs].join('.')
+}
+
+/** Returns undefined if it is malformed. */
+export function parseAttemptId(text: string): AttemptId | undefined {
+  const [, kind = '', hex = '', ...digits] =
+    /^([a-z\d-]+)\.((?:[\da-f]{2}){1,512})\.(\d+)\.(\d+)\.(\d+)$/.exec(text) ?? []
+  const [task = -1, attempt = 0, startedMs = 0] = digits.map(Number)
+  if (task < 0 || ![task, attempt, startedMs].every(Number.isSafeInteger)) return undefined
+  try {
+    const key = fromUtf8(hex.replace(/../g, (each) => String.fromCharCode(Number(`0x${each}`))))
+    const isValid = (checkKind(kind) ?? checkActorKey(key)) === undefined
+    return isValid ? { actor: { kind, key }, task, attempt, startedMs } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export type LeasedTask = Task & { readonly worker: NonNullable<Task['worker']> }
+
+/** Whether a report that has come through this queue is of the attempt that the task waits for. */
+export const isCurrent = (
+  task: Task | undefined,
+  id: AttemptId,
+  queue: string,
+): task is LeasedTask =>
+  task?.worker?.queue === queue &&
+  task.attempts === id.attempt &&
+  task.worker.startedMs === id.startedMs

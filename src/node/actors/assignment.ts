@@ -1,0 +1,25 @@
+/** Makes an attempt of what a worker has got from its poll. The simulator's workers use it too. */
+
+import type { Effect } from '../../actors/durable/effect.ts'
+import type { Assignment } from '../../core/durable/queues.ts'
+import type { Attempt } from './effects.ts'
+
+const textOf = (value: unknown): string => JSON.stringify(value) ?? ''
+
+/** `publish` gets each chunk as JSON text. */
+export function attemptOf(
+  effect: Effect,
+  queue: string,
+  { actor, attempt, input, saved, idempotencyKey, traceparent }: Assignment,
+  publish: (text: string) => void,
+): Attempt {
+  return {
+    effect,
+    actor,
+    task: { id: 0, attempts: attempt, input: textOf(input), queue },
+    saved: new Map(saved.map(({ name, value }) => [name, textOf(value)])),
+    chunks: { isRead: false, append: publish },
+    trace: traceparent,
+    remote: { idempotencyKey },
+  }
+}

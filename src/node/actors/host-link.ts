@@ -1,0 +1,45 @@
+/** Connects an attempt to the host actor of its thread. */
+
+import type { StartAttempt } from '../../actors/durable/effects/attempt.ts'
+import { hostActor } from '../../actors/durable/protocol.ts'
+import type { ExternalCaller } from '../../runtime/index.ts'
+import { ATTEMPT_OVER, type AttemptLink } from './effects.ts'
+
+/** Beyond the attempt's timeout, at which the host answers. */
+const SAVE_MARGIN_MS = 5000
+
+export interface HostThread {
+  /** Undefined once it has ended. */
+  external(): Pick<ExternalCaller, 'send' | 'ask'> | undefined
+  /** The promise of a save has been settled. */
+  onSaved?(): void
+}
+
+export function linkToHost(
+  { external, onSaved }: HostThread,
+  ...[{ effect }, host, token]: Parameters<StartAttempt>
+): AttemptLink {
+  const to = hostActor.ref(host.node, host.key)
+  let number = 0
+  return {
+    end: (result) => external()?.send(to, { kind: 'attempt-ended', token, result }),
+    onPublished: () => external()?.send(to, { kind: 'attempt-published', token }),
+    save: (name, json) =>
+      new Promise((resolve, reject) => {
+        const request = { kind: 'save', token, value: { name, json, number: ++number } } as const
+        external()?.ask(to, request, effect.timeoutMs + SAVE_MARGIN_MS, (result) => {
+          if (result.ok && result.value) resolve()
+          else if (result.ok) reject(new Error(ATTEMPT_OVER))
+          else
+            reject(
+              new Error(
+                result.reason === 'rejected'
+                  ? result.error
+                  : `the value was not saved: ${result.reason}`,
+              ),
+            )
+          onSaved?.()
+        })
+      }),
+  }
+}

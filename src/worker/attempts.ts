@@ -1,0 +1,68 @@
+/** Runs the attempts of a worker on its main thread, with the code that runs them on a node. */
+
+import type { Log } from '../base/ports.ts'
+import type { Assignment } from '../core/durable/queues.ts'
+import { attemptOf } from '../node/actors/assignment.ts'
+import {
+  ATTEMPT_OVER,
+  type AttemptLink,
+  type EffectThread,
+  runAttempt,
+} from '../node/actors/effects.ts'
+import { stackOf } from '../node/actors/guard.ts'
+import { NodeUserLog } from '../node/actors/user-log.ts'
+import type { Implementation } from './implement.ts'
+import type { ToThread } from './messages.ts'
+
+interface Running {
+  readonly abort: ReturnType<typeof runAttempt>
+  /** Of the save in flight. */
+  onSaved?: ((error: string | undefined) => void) | undefined
+}
+
+export class Attempts {
+  readonly #effects: ReadonlyMap<string, Implementation>
+  readonly #post: (message: ToThread) => void
+  readonly #thread: EffectThread
+  readonly #running = new Map<string, Running>()
+
+  constructor(effects: readonly Implementation[], post: (message: ToThread) => void, log: Log) {
+    this.#effects = new Map(effects.map((each) => [each.name, each]))
+    this.#post = post
+    const userLog = new NodeUserLog(log, 'debug')
+    this.#thread = { runUserCode: (_, run) => run(), environment: process.env, userLog, stackOf }
+  }
+
+  start(queue: string, assignment: Assignment): void {
+    const { id } = assignment
+    const effect = this.#effects.get(assignment.effect) as Implementation
+    const publish = (text: string): void => this.#post({ type: 'publish', id, text })
+    const link: AttemptLink = {
+      end: (result) => this.#running.delete(id) && this.#post({ type: 'end', id, result }),
+      onPublished() {},
+      save: (name, json) => this.#save(id, name, json),
+    }
+    const attempt = attemptOf(effect, queue, assignment, publish)
+    this.#running.set(id, { abort: runAttempt(attempt, link, this.#thread) })
+  }
+
+  onSaved(id: string, error: string | undefined): void {
+    this.#running.get(id)?.onSaved?.(error)
+  }
+
+  abort(id: string, reason: 'timeout' | 'cancelled'): void {
+    this.#running.get(id)?.abort(reason)
+    this.onSaved(id, ATTEMPT_OVER)
+    this.#running.delete(id)
+    this.#post({ type: 'aborted', id })
+  }
+
+  #save(id: string, name: string, json: string): Promise<void> {
+    const running = this.#running.get(id)
+    if (running === undefined) return Promise.reject(new Error(ATTEMPT_OVER))
+    this.#post({ type: 'save', id, name, json })
+    return new Promise((resolve, reject) => {
+      running.onSaved = (error) => (error === undefined ? resolve() : reject(new Error(error)))
+    })
+  }
+}

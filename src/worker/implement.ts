@@ -1,0 +1,29 @@
+/** Gives a declared effect its code. */
+
+import type { z } from 'zod'
+import type { DeclaredEffect, EffectContext } from '../actors/durable/effect.ts'
+
+/** The result of `implement`. */
+export interface Implementation extends DeclaredEffect {
+  readonly isImplemented: true
+}
+
+/** `run` is like that of `defineEffect`. Throws a `TypeError` unless the effect is one of `declareEffect`. */
+export function implement<
+  Input extends z.ZodType,
+  Output extends z.ZodType,
+  Secret extends string,
+  Chunk,
+>(
+  effect: DeclaredEffect<Input, Output, string, Secret, Chunk>,
+  run: (
+    input: z.output<Input>,
+    context: EffectContext<Secret, Chunk>,
+  ) => Promise<z.input<Output>> | z.input<Output>,
+): Implementation {
+  if (effect?.isEffect !== true || effect.queue === undefined || typeof run !== 'function')
+    throw new TypeError(
+      'use implement(effect, async (input, context) => …), with the result of declareEffect',
+    )
+  return { ...effect, run, isImplemented: true } as Implementation
+}

@@ -1,0 +1,36 @@
+/** What passes between a worker's main thread, which runs the effects, and the thread that talks to the cluster. */
+
+import type { LogLevel } from '../base/ports.ts'
+import type { Problem } from '../client/actors/transport.ts'
+import type { ConnectOptions } from '../client/connect.ts'
+import type { Assignment } from '../core/durable/queues.ts'
+import type { AttemptResult } from '../core/durable/types.ts'
+
+export interface ThreadData extends Pick<ConnectOptions, 'endpoints' | 'tls' | 'user'> {
+  readonly token: string | undefined
+  readonly name: string
+  readonly concurrency: number
+  /** The names of the effects, by queue. */
+  readonly queues: ReadonlyMap<string, readonly string[]>
+}
+
+/** `id` is that of an assignment. */
+export type ToThread =
+  | { readonly type: 'publish'; readonly id: string; readonly text: string }
+  | { readonly type: 'save'; readonly id: string; readonly name: string; readonly json: string }
+  | { readonly type: 'end'; readonly id: string; readonly result: AttemptResult }
+  | { readonly type: 'aborted'; readonly id: string }
+  | { readonly type: 'token'; readonly token: string }
+  | { readonly type: 'stop' }
+
+export type ToMain =
+  | { readonly type: 'start'; readonly queue: string; readonly assignment: Assignment }
+  | { readonly type: 'saved'; readonly id: string; readonly error: string | undefined }
+  | { readonly type: 'abort'; readonly id: string; readonly reason: 'timeout' | 'cancelled' }
+  | {
+      readonly type: 'log'
+      readonly level: LogLevel
+      readonly fields: object
+      readonly text: string
+    }
+  | { readonly type: 'stopped'; readonly problem: Problem | undefined }

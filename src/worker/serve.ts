@@ -1,0 +1,170 @@
+/** Runs a worker until it is asked to stop. */
+
+import { on } from 'node:events'
+import { hostname } from 'node:os'
+import { Worker } from 'node:worker_threads'
+import { pino } from 'pino'
+import type { Log } from '../base/ports.ts'
+import { errorOf } from '../client/actors/error.ts'
+import type { ConnectOptions } from '../client/connect.ts'
+import { checkPoll } from '../core/durable/queues.ts'
+import { packageFile } from '../node/config/own-files.ts'
+import { Attempts } from './attempts.ts'
+import type { Implementation } from './implement.ts'
+import type { ThreadData, ToMain, ToThread } from './messages.ts'
+
+export interface ServeOptions extends Pick<ConnectOptions, 'tls' | 'user'> {
+  /** As for `connect`. Default: `PLASMA_ENDPOINTS`, or else `127.0.0.1:2379`. */
+  readonly endpoints?: readonly string[] | undefined
+  /** An access token or an API key. A function is called every 10 s. Default: `PLASMA_TOKEN`. */
+  readonly token?: string | (() => Promise<string>) | undefined
+  /** The most attempts at a time from each queue. Default: 10. */
+  readonly concurrency?: number | undefined
+  /** It takes all its effects from each of these. Default: each effect from its own. */
+  readonly queues?: readonly string[] | undefined
+  /** Shown with the tasks that it runs. No other worker may have it. Default: the host's name and the process ID. */
+  readonly name?: string | undefined
+  /** Stops it. Default: the first SIGINT or SIGTERM. */
+  readonly signal?: AbortSignal | undefined
+  /** Gets its own lines and those of `context.log`. Default: JSON on standard output. */
+  readonly log?: Log | undefined
+}
+
+const OPTIONS = [
+  'endpoints',
+  'tls',
+  'user',
+  'token',
+  'concurrency',
+  'queues',
+  'name',
+  'signal',
+  'log',
+]
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
+const TOKEN_MS = 10_000
+
+/**
+ * Takes attempts of these effects, and resolves once it has been stopped and has finished them. It waits for a cluster
+ * that is away. Rejects with a `TypeError` if an option is invalid, and with an `ActorError` if its first poll is refused.
+ */
+export async function serve(options: ServeOptions, ...effects: Implementation[]): Promise<void> {
+  const data = await threadDataOf(options, effects)
+  const { log = pino({ base: { worker: data.name }, timestamp: pino.stdTimeFunctions.isoTime }) } =
+    options
+  const thread = new Worker(packageFile('src/worker/thread.ts'), { workerData: data, execArgv: [] })
+  const post = (message: ToThread): void => thread.postMessage(message)
+  const attempts = new Attempts(effects, post, log)
+  const cleanUps = [
+    onStop(options.signal, () => post({ type: 'stop' })),
+    renewToken(options.token, post, log),
+  ]
+  try {
+    for await (const [message] of on(thread, 'message') as AsyncIterable<[ToMain]>) {
+      if (message.type === 'start') attempts.start(message.queue, message.assignment)
+      else if (message.type === 'saved') attempts.onSaved(message.id, message.error)
+      else if (message.type === 'abort') attempts.abort(message.id, message.reason)
+      else if (message.type === 'log') log[message.level](message.fields, message.text)
+      else if (message.problem !== undefined) throw errorOf(message.problem)
+      else return
+    }
+  } finally {
+    for (const cleanUp of cleanUps) cleanUp()
+    await thread.terminate()
+  }
+}
+
+async function threadDataOf(
+  options: ServeOptions,
+  effects: readonly Implementation[],
+): Promise<ThreadData> {
+  if (effects.length === 0 || !effects.every((each) => each?.isImplemented))
+    throw new TypeError('use serve(options, implement(effect, run), …), with {} for no options')
+  const { PLASMA_ENDPOINTS, PLASMA_TOKEN } = process.env
+  const { tls, user, token = PLASMA_TOKEN || undefined, concurrency = 10 } = options
+  const {
+    endpoints = (PLASMA_ENDPOINTS || '127.0.0.1:2379').split(',').map((each) => each.trim()),
+  } = options
+  const { name = `${hostname()}:${process.pid}` } = options
+  const queues = effectsByQueue(options.queues, effects)
+  const error = checkOptions(options, effects) ?? checkQueues(name, queues)
+  if (error !== undefined) throw new TypeError(`serve: ${error}`)
+  return {
+    endpoints,
+    tls,
+    user,
+    name,
+    concurrency,
+    queues,
+    token: typeof token === 'function' ? await token() : token,
+  }
+}
+
+function effectsByQueue(
+  queues: ServeOptions['queues'],
+  effects: readonly Implementation[],
+): ThreadData['queues'] {
+  const namesFor = (queue: string): string[] =>
+    effects.filter((each) => queues !== undefined || each.queue === queue).map(({ name }) => name)
+  const all = queues ?? effects.map(({ queue }) => queue)
+  return new Map([all].flat().map((queue) => [queue, namesFor(queue)]))
+}
+
+function checkOptions(
+  options: ServeOptions,
+  effects: readonly Implementation[],
+): string | undefined {
+  const { concurrency = 1 } = options
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
+  const names = effects.map(({ name }) => name)
+  const repeated = names.find((name, i) => names.indexOf(name) !== i)
+  if (unknown !== undefined) return `there is no option ${unknown}; use ${OPTIONS.join(', ')}`
+  if (repeated !== undefined) return `two effects have the name ${repeated}`
+  if (!Number.isSafeInteger(concurrency) || concurrency < 1)
+    return 'concurrency must be an integer from 1 on'
+  for (const { name, secrets } of effects) {
+    const missing = secrets.find((secret) => !process.env[secret])
+    if (missing !== undefined) return `${name} needs the secret ${missing}; set that variable`
+  }
+  return undefined
+}
+
+function checkQueues(worker: string, queues: ThreadData['queues']): string | undefined {
+  if (queues.size === 0) return 'queues must be an array of at least one name'
+  return Array.from(queues, ([queue, effects]) =>
+    checkPoll({ queue, worker, effects, max: 1 }),
+  ).find(Boolean)
+}
+
+/** Returns a function that stops listening. After the first signal, another ends the process as usual. */
+function onStop(signal: AbortSignal | undefined, stop: () => void): () => void {
+  const remove = (): void => {
+    signal?.removeEventListener('abort', listener)
+    for (const name of SIGNALS) process.off(name, listener)
+  }
+  const listener = (): void => {
+    remove()
+    stop()
+  }
+  if (signal === undefined) for (const name of SIGNALS) process.on(name, listener)
+  else if (signal.aborted) stop()
+  else signal.addEventListener('abort', listener)
+  return remove
+}
+
+/** The other thread cannot wait for this one, which may be blocked. Returns a function that ends it. */
+function renewToken(
+  token: ServeOptions['token'],
+  post: (message: ToThread) => void,
+  log: Log,
+): () => void {
+  if (typeof token !== 'function') return () => {}
+  const timer = setInterval(async () => {
+    try {
+      post({ type: 'token', token: await token() })
+    } catch (error) {
+      log.warn({ reason: String(error) }, 'cannot renew token')
+    }
+  }, TOKEN_MS)
+  return () => clearInterval(timer)
+}

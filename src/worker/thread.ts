@@ -1,0 +1,75 @@
+/** The entry point of the thread that talks to the cluster. It keeps the leases while an effect blocks the main thread. */
+
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import type { LogLevel } from '../base/ports.ts'
+import { GrpcTransport } from '../client/actors/grpc-transport.ts'
+import { ATTEMPT_MS } from '../client/actors/transport.ts'
+import { Endpoints } from '../client/endpoints.ts'
+import { QueueWorker } from '../client/workers/queue-worker.ts'
+import type { Abort, RemoteAttempt } from '../client/workers/remote-attempt.ts'
+import type { Assignment } from '../core/durable/queues.ts'
+import type { ThreadData, ToMain, ToThread } from './messages.ts'
+
+const port = parentPort as MessagePort
+const data = workerData as ThreadData
+const post = (message: ToMain): void => port.postMessage(message)
+const logAt = (level: LogLevel) => (fields: object, text: string) =>
+  post({ type: 'log', level, fields, text })
+const log = {
+  debug: logAt('debug'),
+  info: logAt('info'),
+  warn: logAt('warn'),
+  error: logAt('error'),
+}
+
+const running = new Map<string, { readonly attempt: RemoteAttempt; onAborted(): void }>()
+let { token } = data
+
+function start(assignment: Assignment, attempt: RemoteAttempt): Abort {
+  const { id } = assignment
+  const aborted = Promise.withResolvers<void>()
+  running.set(id, { attempt, onAborted: aborted.resolve })
+  void attempt.finished.then(() => running.delete(id))
+  post({ type: 'start', queue: attempt.queue, assignment })
+  return (reason) => {
+    post({ type: 'abort', id, reason })
+    return aborted.promise
+  }
+}
+
+const endpoints = new Endpoints({
+  ...data,
+  tls: data.tls,
+  token: token === undefined ? undefined : async () => token as string,
+  timeoutMs: ATTEMPT_MS,
+})
+const transport = new GrpcTransport(endpoints)
+const workers = Array.from(
+  data.queues,
+  ([queue, effects]) => new QueueWorker({ ...data, transport, queue, effects, log, start }),
+)
+
+function stop(): void {
+  for (const worker of workers) worker.stop()
+}
+
+port.on('message', async (message: ToThread) => {
+  const { attempt, onAborted } = ('id' in message && running.get(message.id)) || {}
+  if (message.type === 'publish') attempt?.publish(message.text)
+  else if (message.type === 'end') await attempt?.end(message.result)
+  else if (message.type === 'aborted') onAborted?.()
+  else if (message.type === 'token') token = message.token
+  else if (message.type === 'stop') stop()
+  else if (attempt)
+    post({ type: 'saved', id: message.id, error: await attempt.save(message.name, message.json) })
+})
+
+const problems = await Promise.all(
+  workers.map(async (worker) => {
+    const problem = await worker.run()
+    if (problem !== undefined) stop()
+    return problem
+  }),
+)
+endpoints.close()
+post({ type: 'stopped', problem: problems.find(Boolean) })
