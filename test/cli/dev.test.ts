@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { Child, runProgram } from '../support/child.ts'
-import { until } from '../support/cluster.ts'
+import { isAlive, until } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 const WAIT_MS = 60_000
@@ -136,4 +136,47 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   dev = start()
   url = urlIn(await prints(/running counter/))
   assert.equal(await call('add'), '121')
+})
+
+it('plasma dev serves the queues, with the latest worker', { timeout: 120_000 }, async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-dev-'))
+  const root = join(import.meta.dirname, '../..')
+  const worker = (reply: string) => `
+import { implement, serve } from '${root}/src/worker/index.ts'
+import { labour } from '${root}/test/support/worker-actors.ts'
+console.log('pid', process.pid)
+await serve({}, implement(labour, () => ({ attempt: 1, key: '${reply}' })))`
+  writeFileSync(
+    join(cwd, 'actors.ts'),
+    `export { chain } from '${root}/test/support/worker-actors.ts'`,
+  )
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(cwd, 'worker.ts'), worker('old'))
+  const env = { NO_COLOR: '1', NODE_OPTIONS: '--conditions=plasma-source' }
+  const dev = new Child(process.execPath, ARGUMENTS, { cwd, env, group: true })
+  t.after(async () => {
+    await dev.stop()
+    rmSync(cwd, { recursive: true })
+  })
+  const pids = () => Array.from(dev.output.matchAll(/worker: pid (\d+)/g), ([, pid]) => Number(pid))
+  for (const [i, reply] of ['old', 'new'].entries()) {
+    if (i > 0) writeFileSync(join(cwd, 'worker.ts'), worker(reply))
+    await until(
+      WAIT_MS,
+      () => dev.output,
+      () => pids().length > i,
+    )
+    const run = `${/(\S+)\/inspector/.exec(dev.output)?.[1]}/v1/actors/chain/${reply}`
+    await fetch(`${run}/start`, { method: 'POST', body: '[{"ms":0}]' })
+    assert.match(
+      await (await fetch(`${run}/result`, { method: 'POST' })).text(),
+      RegExp(`<${reply}>`),
+    )
+  }
+  await dev.stop()
+  await until(
+    WAIT_MS,
+    () => 'a worker is left',
+    () => !pids().some(isAlive),
+  )
 })

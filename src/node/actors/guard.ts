@@ -30,8 +30,8 @@ const siteOf = (label: UserCodeLabel): string =>
 
 /** Reads an activity that `UserCodeGuard` has written. `effect` tells whether one had returned before in that process. */
 export function parseActivity(activity: string) {
-  const [, site = '', kind = '', handler = '', key, user, effect] =
-    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+)|\0\0(tried|untried))?$/.exec(
+  const [, effect, site = '', kind = '', handler = '', key, user] =
+    /^\d+(tried|untried)?\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+))?$/.exec(
       activity,
     ) ?? []
   return key === undefined
@@ -103,13 +103,16 @@ export class UserCodeGuard {
 
   #name(running: Running | undefined): void {
     const { site = '' } = running ?? {}
-    const isTried = running?.isEffect && this.#returned.has(handlerOf(running))
-    const effect = running?.isEffect ? `\0\0${isTried ? 'tried' : 'untried'}` : ''
+    const effect = running?.isEffect ? this.#recordOf(running) : ''
     this.#site = site
-    this.#file.write(site && `${++this.#sequence}\0${site}${effect}`)
+    this.#file.write(site && `${++this.#sequence}${effect}\0${site}`)
     if (site === '' || this.#isClearing) return
     this.#isClearing = true
     origins.run(undefined, setImmediate, this.#clear)
+  }
+
+  #recordOf(effect: Handler): string {
+    return this.#returned.has(handlerOf(effect)) ? 'tried' : 'untried'
   }
 
   readonly #clear = (): void => {

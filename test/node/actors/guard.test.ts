@@ -87,3 +87,31 @@ test('each run is a new activity, also after an await, and an idle thread has no
   await setImmediate()
   assert.equal(file.read(), '')
 })
+
+test('an effect that blocks the thread gets no second chance', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const effect = { ...CALL, isEffect: true }
+  const other = { ...effect, input: 'other' }
+  for (const hasReturned of [false, true]) {
+    const { guard, incidents } = setUp()
+    if (hasReturned) guard.onReturned(effect)
+    incidents.report(
+      { activity: guard.run(effect, () => file.read()), reason: 'it was blocked for 2000 ms' },
+      1,
+    )
+    t.mock.timers.tick(86_400_000)
+    assert.throws(
+      () => guard.run(effect, assert.fail),
+      /blocked the thread.*move it to a worker.*declareEffect/,
+    )
+    // One bad input must not stop an effect that works for others.
+    if (hasReturned) assert.equal(guard.suspensionOf(other), undefined)
+    else
+      assert.match(
+        guard.suspensionOf(other) ?? '',
+        /suspended until the next deployment.*blocked the thread/,
+      )
+    incidents.clear()
+    assert.deepEqual([guard.run(effect, () => true), guard.suspensionOf(other)], [true, undefined])
+  }
+})
