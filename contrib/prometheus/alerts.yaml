@@ -164,7 +164,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Work has waited for 15 minutes: {{ or $labels.effect "timers and tasks" }}'
-          description: Raise the effect's concurrency, or add nodes or user threads.
+          description: Raise the effect's concurrency, or add nodes or user threads. If it has a queue, see plasma queue list.
 
       - alert: PlasmaDeploymentFailed
         expr: plasma_deployment_failed > 0

@@ -11,7 +11,15 @@ export const OUTLINE = {
     'Connection',
     'Connections',
   ],
-  Effects: ['defineEffect', 'EffectOptions', 'EffectContext', 'RetryOptions'],
+  Effects: [
+    'defineEffect',
+    'EffectOptions',
+    'EffectContext',
+    'RetryOptions',
+    'declareEffect',
+    'DeclaredEffectOptions',
+    'QueueOption',
+  ],
   Results: [
     'Requester',
     'ResultHandler',
@@ -41,6 +49,7 @@ export const OMITTED = [
   'Calls',
   'CollectionDefinition',
   'Collections',
+  'DeclaredEffect',
   'DurableActor',
   'DurableDeclaration',
   'Effect',
@@ -66,7 +75,12 @@ const REWRITES: readonly (readonly [RegExp, string])[] = [
   [generic('ResultOptionsFor'), 'ResultOptions'],
   [generic('NamedHandlers'), 'Record<string, Handler>'],
   [generic('ResultHandlers'), 'Record<string, ResultHandler>'],
-  [generic('function \\w+|run|Durable\\w+|QueryContext|Effect\\w*|(?:Result)?Handler'), '$1'],
+  [
+    generic(
+      'function \\w+|run|Durable\\w+|QueryContext|(?:Declared)?Effect\\w*|(?:Result)?Handler',
+    ),
+    '$1',
+  ],
   [/\b(Value|Data)Of<\w+>/g, '$1'],
   [/\.\.\.data: Arguments</g, 'data: z.input<'],
   [/collections\?: C$/gm, 'collections?: Record<string, CollectionDefinition>'],

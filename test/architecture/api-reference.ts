@@ -20,6 +20,7 @@ const PAGES = {
   actors: 'actors.md',
   workflows: '../guides/workflows.md',
   client: 'actors.md',
+  worker: '../guides/workers.md',
   browser: '../guides/realtime.md',
   sim: 'simulator.md',
   cli: 'cli.md',

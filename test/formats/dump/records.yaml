@@ -420,7 +420,7 @@ deployments:
       sweepFrom: { (optional): text 4096 }
       queues:
         (list 64):
-          name: text 63
+          name: text 192
           count: count
           firstMs: count
           firstId: count
@@ -455,6 +455,14 @@ deployments:
           dueMs: { (optional): count }
           failed: { (added): { count: count, last: count } }
           trace: { (added): text 72 }
+          queue: { (added): text 128 }
+          worker:
+            (added):
+              name: text 128
+              queue: text 128
+              startedMs: count
+              deadlineMs: count
+              renewedMs: count
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
@@ -505,6 +513,14 @@ deployments:
       dueMs: { (optional): count }
       failed: { (added): { count: count, last: count } }
       trace: { (added): text 72 }
+      queue: { (added): text 128 }
+      worker:
+        (added):
+          name: text 128
+          queue: text 128
+          startedMs: count
+          deadlineMs: count
+          renewedMs: count
 etcd users and roles:
   (sample):
     - (key): etcd-auth/state

@@ -220,6 +220,7 @@
       durationMs: { (added): count }
       endedMs: { (added): count }
       causes: { (added): text 65536 }
+      saved: { (added): { name: text 200, json: text 1000000, number: count } }
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
@@ -571,6 +572,7 @@
           durationMs: { (added): count }
           endedMs: { (added): count }
           causes: { (added): text 65536 }
+          saved: { (added): { name: text 200, json: text 1000000, number: count } }
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"
@@ -610,7 +612,139 @@
               strong-namespace: { (tag): 9 }
               mode-changes: { (tag): 10 }
               future-version: { (tag): 11 }
+  (request report-work):
+    (body):
+      region: count
+      report:
+        id:
+          actor: { kind: text 63, key: text 512 }
+          task: count
+          attempt: count
+          startedMs: count
+        queue: text 128
+        type: { (one of): { renew: 0, save: 1, publish: 2, complete: 3, fail: 4 } }
+        body: text 1048576
+        name: text 200
+        number: count
+        hasEarlier: bool
+    (reply):
+      (list 1):
+        (optional):
+          (union):
+            accepted: { (tag): 0, renewMs: count, needsEarlier: bool }
+            rejected:
+              (tag): 1
+              code:
+                (one of):
+                  overloaded: 0
+                  not-found: 1
+                  invalid: 2
+                  incompatible: 3
+                  session-expired: 4
+                  key-reused: 5
+                  unavailable: 6
+                  denied: 7
+                  undetermined: 8
+                  early: 9
+                  withdrawn: 10
+              text: text 500
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (request retire): { (body): {}, (reply): count, (error): never }
+  (request save):
+    (body):
+      token: count
+      value: { name: text 200, json: text 1000000, number: count }
+    (reply): bool
+    (error): text 500
+  (message save-confirmed):
+    actor: { kind: text 63, key: text 512 }
+    task: count
+    attempt: count
+    number: count
+    isSaved: bool
+  (request take-attempts):
+    (body):
+      region: count
+      line: text 256
+      queue: text 128
+      worker: text 128
+      max: count
+    (reply): text 4194304
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (message thread-load): { busyMs: count }
 (actor failure-detector):
   (placement): each-shard system
@@ -1418,6 +1552,58 @@
           undetermined: 7
       text: text 400
       leader: { (optional): text 64 }
+(actor queue-matcher):
+  (placement): key system
+  (message leadership): { term: count, isReadyLeader: bool, leader: { (optional): text 64 } }
+  (request list):
+    (body): { declared: { (list 2048): { queue: text 128, effect: text 63 } } }
+    (reply):
+      (list 2048):
+        queue: text 128
+        workers: count
+        backlog: count
+        oldestWaitMs: count
+        unserved: { (list 16): text 63 }
+    (error): { (one of): { no-leader: 0, overloaded: 1 } }
+  (request offer):
+    (body):
+      node: text 64
+      region: count
+      epoch: { version: count, confVer: count }
+      offers:
+        (list 256):
+          queue: text 128
+          effect: text 63
+          line: text 256
+          available: count
+          backlog: count
+          oldestWaitMs: count
+    (reply): { (list 256): count }
+    (error): { (one of): { no-leader: 0, overloaded: 1 } }
+  (request poll):
+    (body):
+      queue: text 128
+      worker: text 128
+      effects: { (list 256): text 63 }
+      max: count
+      waitMs: count
+      failed:
+        (optional):
+          node: text 64
+          region: count
+          epoch: { version: count, confVer: count }
+          line: text 256
+    (reply):
+      (optional):
+        node: text 64
+        region: count
+        epoch: { version: count, confVer: count }
+        line: text 256
+    (error): { (one of): { no-leader: 0, overloaded: 1 } }
+  (request renewed):
+    (body): { queue: text 128, effect: text 63, worker: text 128 }
+    (reply): nothing
+    (error): { (one of): { no-leader: 0, overloaded: 1 } }
 (actor raft-group):
   (placement): key system
   (request alarms):
@@ -5436,7 +5622,82 @@
           durationMs: { (added): count }
           endedMs: { (added): count }
           causes: { (added): text 65536 }
+          saved: { (added): { name: text 200, json: text 1000000, number: count } }
     (reply): { (list 128): { (optional): bool } }
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
+  (request report-work):
+    (body):
+      epoch: { version: count, confVer: count }
+      report:
+        id:
+          actor: { kind: text 63, key: text 512 }
+          task: count
+          attempt: count
+          startedMs: count
+        queue: text 128
+        type: { (one of): { renew: 0, save: 1, publish: 2, complete: 3, fail: 4 } }
+        body: text 1048576
+        name: text 200
+        number: count
+        hasEarlier: bool
+    (reply):
+      (list 1):
+        (optional):
+          (union):
+            accepted: { (tag): 0, renewMs: count, needsEarlier: bool }
+            rejected:
+              (tag): 1
+              code:
+                (one of):
+                  overloaded: 0
+                  not-found: 1
+                  invalid: 2
+                  incompatible: 3
+                  session-expired: 4
+                  key-reused: 5
+                  unavailable: 6
+                  denied: 7
+                  undetermined: 8
+                  early: 9
+                  withdrawn: 10
+              text: text 500
     (error):
       (sample): "0xc0"
       (schemas):
@@ -5784,6 +6045,52 @@
         strong-namespace: { (tag): 9 }
         mode-changes: { (tag): 10 }
         future-version: { (tag): 11 }
+  (request take-attempts):
+    (body):
+      epoch: { version: count, confVer: count }
+      line: text 256
+      queue: text 128
+      worker: text 128
+      max: count
+    (reply): text 4194304
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (message work): { busyMs: count, keys: { (list 64): bytes 16384 } }
   (request write):
     (body):
