@@ -36,7 +36,7 @@ export const answer = defineEffect({
     const { responseMessages } = await generateText({
       model: wrapLanguageModel({ model: provider(MODEL), middleware: durable(context) }),
       messages: toModel(history),
-      tools: toolsFor(context),
+      tools: toolsFor(context.once),
       toolApproval: { send_email: 'user-approval' },
       stopWhen: isStepCount(10),
       providerOptions: { api: { parallel_tool_calls: false } },
@@ -50,9 +50,9 @@ export const answer = defineEffect({
 /** Streams the model's text to the page, and saves its whole response. */
 const durable = ({ once, publish }: EffectContext<never, string>): LanguageModelMiddleware => ({
   specificationVersion: 'v4',
-  async wrapGenerate({ doStream }) {
+  async wrapGenerate({ doStream, params }) {
     let isPublished = false
-    const { text, calls, finish } = await once('model', async () => {
+    const { text, calls, finish } = await once(`model ${params.prompt.length}`, async () => {
       const parts = []
       isPublished = true
       for await (const part of (await doStream()).stream) {

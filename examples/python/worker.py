@@ -1,14 +1,15 @@
 """Serves the queue `python`, one attempt at a time. On SIGTERM it finishes that, and exits."""
 
-import collections, http.client, json, os, signal, socket, threading, time, urllib.error, urllib.request
+import collections, http.client, json, os, signal, socket, threading, urllib.error, urllib.request
 
 URL = os.environ.get("PLASMA_URL", "http://127.0.0.1:2379") + "/v1/queues/python/"
 HEADERS = {"Authorization": "Bearer " + os.environ["PLASMA_TOKEN"]} if "PLASMA_TOKEN" in os.environ else {}
 EFFECTS = {"common-words": lambda text: collections.Counter(text.lower().split()).most_common(3)}
+stopping = threading.Event()
 
 
 def post(path, value=None):
-    """Returns the reply, or None if the attempt is over. Waits while the cluster is away."""
+    """Returns the reply, or None if the attempt is over. Waits while the cluster is away, unless it is stopping."""
     body = b"" if value is None else json.dumps(value, allow_nan=False).encode()
     while True:
         try:
@@ -21,7 +22,8 @@ def post(path, value=None):
                 raise RuntimeError(json.load(error)["detail"]) from None
         except (OSError, http.client.HTTPException):
             pass
-        time.sleep(0.5)
+        if stopping.wait(0.5):
+            return None
 
 
 def renew(path, reply, done):
@@ -39,9 +41,8 @@ def run(attempt):
     done.set()
 
 
-stopping = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 while not stopping.is_set():
     poll = {"worker": f"{socket.gethostname()}:{os.getpid()}", "effects": list(EFFECTS)}
-    for attempt in post("poll", poll)["attempts"]:
+    for attempt in (post("poll", poll) or {}).get("attempts", []):
         run(attempt)

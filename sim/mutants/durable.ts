@@ -217,7 +217,7 @@ export const DURABLE = [
   mutant(
     'actor-replay-discards',
     'a dead letter that is replayed runs again',
-    edit('core/durable/apply-call.ts', 'call.handler === DISCARD ?', 'true ?'),
+    edit('core/durable/apply-call.ts', 'call.handler === DISCARD\n', 'true\n'),
   ),
   mutant(
     'actor-event-notice-lost',

@@ -30,7 +30,8 @@ export interface AttemptContext<Shared> extends FakeContext<Shared> {
 const TOKENS_PER_RUNNER = 2 ** 26
 /** More than the attempts of most effects, unless they retry forever. */
 const MAX_LOST_RESULTS = 10
-const MAX_INTERRUPTIONS = 3
+/** A run that will be repeated is interrupted before or after one in so many of its saves. */
+const INTERRUPTED_SAVES = 3
 /** A fake throws any other exception on purpose, to fail its attempt. */
 const MISTAKES = ['AssertionError', 'TypeError', 'ReferenceError', 'RangeError', 'SyntaxError']
 
@@ -138,29 +139,23 @@ export class Fakes<Shared> {
     if (twice) {
       note('repeat-effects', 'runs twice, as after the crash of a node')
       // Both runs share one attempt and its chunks. Those of the first are lost with its node.
-      const unheard = { ...context, ...saves.begin(context), publish() {} }
-      const first = this.#run(claim, childId(id, 'first'), input, unheard).catch(() => {})
-      if (twice.below(3) > 0) await first
-    }
-    const ending = Promise.withResolvers<unknown>()
-    const interrupts = (save: number, isCommitted: boolean): boolean => {
-      const strike =
-        task.attempts <= MAX_INTERRUPTIONS &&
-        faults.strike('lose-results', childId(id, 'save', save))
-      if (!strike || (strike.below(2) === 0) !== isCommitted) return false
-      note(
-        'lose-results',
-        `is interrupted just ${isCommitted ? 'after' : 'before'} its save ${save}`,
-      )
-      ending.reject(new Error('the process has ended'))
-      return true
+      const interruption = Promise.withResolvers<void>()
+      const interrupts = (save: number, isCommitted: boolean): boolean => {
+        if (twice.below(INTERRUPTED_SAVES) > 0) return false
+        note(
+          'repeat-effects',
+          `is interrupted just ${isCommitted ? 'after' : 'before'} its save ${save}`,
+        )
+        interruption.resolve()
+        return true
+      }
+      const unheard = { ...context, ...saves.begin(context, interrupts), publish() {} }
+      const onEnd = (): void => interruption.resolve()
+      this.#run(claim, childId(id, 'first'), input, unheard).then(onEnd, onEnd)
+      if (twice.below(3) > 0) await interruption.promise
     }
     const attempt = context.attempt + (twice ? 1 : 0)
-    const result = ending.promise
-    this.#run(claim, id, input, { ...context, ...saves.begin(context, interrupts), attempt }).then(
-      ending.resolve,
-      ending.reject,
-    )
+    const result = this.#run(claim, id, input, { ...context, ...saves.begin(context), attempt })
     // Losing every result makes the outcome undetermined, so the fault strikes the whole effect.
     const lost = faults.strike('lose-results', origin.id)
     const isLost = lost && task.attempts <= lost.pick([1, 1, 2, MAX_LOST_RESULTS])

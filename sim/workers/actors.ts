@@ -11,8 +11,8 @@ import {
 /** What its attempts do after their saves. `flaky` throws in the first, and `slow` outlasts two leases. */
 export const PLANS = ['quick', 'quick', 'quick', 'slow', 'flaky', 'refuses', 'hangs'] as const
 export const LEASE_MS = 1500
-export const TIMEOUT_MS = 5000
-export const ATTEMPTS = 2
+const TIMEOUT_MS = 5000
+const ATTEMPTS = 2
 
 const job = z.object({ token: z.string(), plan: z.enum(PLANS) })
 export type Job = z.output<typeof job>
@@ -26,7 +26,7 @@ const options = {
 }
 
 export const remote = declareEffect({ name: 'remote', queue: 'main', ...options })
-export const local = defineEffect({ name: 'local', ...options, run: () => Promise.reject() })
+const local = defineEffect({ name: 'local', ...options, run: () => Promise.reject() })
 
 const ended = z.object({
   token: z.string(),

@@ -2,7 +2,7 @@
 
 import { on } from 'node:events'
 import { hostname } from 'node:os'
-import { Worker } from 'node:worker_threads'
+import { MessageChannel, Worker } from 'node:worker_threads'
 import { pino } from 'pino'
 import type { Log } from '../base/ports.ts'
 import { errorOf } from '../client/actors/error.ts'
@@ -52,15 +52,23 @@ export async function serve(options: ServeOptions, ...effects: Implementation[])
   const data = await threadDataOf(options, effects)
   const { log = pino({ base: { worker: data.name }, timestamp: pino.stdTimeFunctions.isoTime }) } =
     options
-  const thread = new Worker(packageFile('src/worker/thread.ts'), { workerData: data, execArgv: [] })
-  const post = (message: ToThread): void => thread.postMessage(message)
+  // Node's --watch uses the thread's own port.
+  const { port1: port, port2 } = new MessageChannel()
+  const threadOptions = {
+    workerData: { ...data, port: port2 },
+    transferList: [port2],
+    execArgv: [],
+  }
+  const thread = new Worker(packageFile('src/worker/thread.ts'), threadOptions)
+  const post = (message: ToThread): void => port.postMessage(message)
+  thread.on('error', (error) => port.emit('error', error))
   const attempts = new Attempts(effects, post, log)
   const cleanUps = [
     onStop(options.signal, () => post({ type: 'stop' })),
     renewToken(options.token, post, log),
   ]
   try {
-    for await (const [message] of on(thread, 'message') as AsyncIterable<[ToMain]>) {
+    for await (const [message] of on(port, 'message') as AsyncIterable<[ToMain]>) {
       if (message.type === 'start') attempts.start(message.queue, message.assignment)
       else if (message.type === 'saved') attempts.onSaved(message.id, message.error)
       else if (message.type === 'abort') attempts.abort(message.id, message.reason)
@@ -70,6 +78,7 @@ export async function serve(options: ServeOptions, ...effects: Implementation[])
     }
   } finally {
     for (const cleanUp of cleanUps) cleanUp()
+    port.close()
     await thread.terminate()
   }
 }

@@ -1,6 +1,6 @@
 /** The entry point of the thread that talks to the cluster. It keeps the leases while an effect blocks the main thread. */
 
-import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { type MessagePort, workerData } from 'node:worker_threads'
 import type { LogLevel } from '../base/ports.ts'
 import { GrpcTransport } from '../client/actors/grpc-transport.ts'
 import { ATTEMPT_MS } from '../client/actors/transport.ts'
@@ -10,8 +10,7 @@ import type { Abort, RemoteAttempt } from '../client/workers/remote-attempt.ts'
 import type { Assignment } from '../core/durable/queues.ts'
 import type { ThreadData, ToMain, ToThread } from './messages.ts'
 
-const port = parentPort as MessagePort
-const data = workerData as ThreadData
+const { port, ...data } = workerData as ThreadData & { readonly port: MessagePort }
 const post = (message: ToMain): void => port.postMessage(message)
 const logAt = (level: LogLevel) => (fields: object, text: string) =>
   post({ type: 'log', level, fields, text })

@@ -69,6 +69,8 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'deliver-with-clock.error': writeErrors,
   'send-messages.error': writeErrors,
   'report-attempts.error': writeErrors,
+  'take-attempts.error': writeErrors,
+  'report-work.error': writeErrors,
   'await-events.error': writeErrors,
   'change-attachments.error': writeErrors,
   'await-pushes.error': writeErrors,

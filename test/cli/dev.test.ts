@@ -1,7 +1,7 @@
 /** `plasma dev`, as a real process in a project whose files change. */
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
@@ -151,6 +151,8 @@ await serve({}, implement(labour, () => ({ attempt: 1, key: '${reply}' })))`
     `export { chain } from '${root}/test/support/worker-actors.ts'`,
   )
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  mkdirSync(join(cwd, 'node_modules'))
+  symlinkSync(root, join(cwd, 'node_modules/plasma-cluster'))
   writeFileSync(join(cwd, 'worker.ts'), worker('old'))
   const env = { NO_COLOR: '1', NODE_OPTIONS: '--conditions=plasma-source' }
   const dev = new Child(process.execPath, ARGUMENTS, { cwd, env, group: true })
@@ -173,7 +175,7 @@ await serve({}, implement(labour, () => ({ attempt: 1, key: '${reply}' })))`
       RegExp(`<${reply}>`),
     )
   }
-  await dev.stop()
+  process.kill(dev.pid, 'SIGKILL')
   await until(
     WAIT_MS,
     () => 'a worker is left',

@@ -186,7 +186,7 @@ test('code that ends its process is named, causes no election, and ends no watch
       RegExp(`${name} of faulty/a ended the actor process of n`),
     )
   }
-  assert.match(await resultOf('loop'), /work of faulty\/loop ended .* blocked for 1000 ms/)
+  assert.match(await resultOf('loop'), /work of faulty\/loop blocked the thread.* 1000 ms; move it/)
   const errors: string[] = []
   for await (const letter of client.actors.deadLetters('faulty', 'timer')) errors.push(letter.error)
   assert.match(errors.join(), /ring of faulty\/timer ended .* SIGKILL/)

@@ -6,7 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
 import { simulate } from '../../sim/index.ts'
-import { defineDurableActor, defineEffect, handler, z } from '../../src/actors/index.ts'
+import {
+  declareEffect,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  z,
+} from '../../src/actors/index.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-fakes-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -138,6 +144,45 @@ it('an attempt of a crashed node takes effect, and is repeated with its key', as
       assert.deepEqual(states(pinger).get('a')?.results, ['attempt 2'])
     },
   })
+})
+
+it('a fake of a declared effect is interrupted between two saves, and resumes', async () => {
+  const steps = declareEffect({ name: 'steps', queue: 'q', input: z.void(), output: z.void() })
+  const stepper = defineDurableActor({
+    kind: 'stepper',
+    state: z.object({}),
+    handlers: {
+      start: handler(
+        z.void(),
+        (_, __, { run }) => void run(steps, undefined, { onResult: 'ended' }),
+      ),
+    },
+    results: { ended: { of: steps, run() {} } },
+  })
+  const outcomes = new Set<string>()
+  await simulate({
+    actors: [stepper],
+    level: 'actor',
+    clients: 1,
+    seeds: 20,
+    directory,
+    faults: ['repeat-effects'],
+    setup: () => ({}) as Record<string, string>,
+    effects: {
+      async steps(_, { once, shared, attempt, idempotencyKey: key }) {
+        for (const name of 'ab')
+          await once(name, () => (shared[key] = `${shared[key] ?? ''}${name}${attempt} `))
+      },
+    },
+    async workload({ cluster }) {
+      for (let i = 0; i < 30; i++) await cluster.actor(stepper, 'a').start()
+    },
+    check({ shared }) {
+      for (const calls of Object.values(shared)) outcomes.add(calls.trim())
+    },
+  })
+  // After the first save, and just before the second.
+  assert.ok(outcomes.has('a1 b2') && outcomes.has('a1 b1 b2'), `${[...outcomes]}`)
 })
 
 it('a signal ends a subscription at once, and an open one does not hold up the run', async () => {

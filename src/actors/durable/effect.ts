@@ -27,13 +27,13 @@ export interface EffectContext<Secret extends string = never, Chunk = unknown> {
   /** What this attempt or an earlier one has last saved under the name, or undefined. */
   saved(name: string): unknown
   /**
-   * Saves a JSON value for later attempts, and resolves once it is committed. Rejects if the attempt is over, and with a
-   * `RangeError` beyond 1,000 values or 1 MB in all.
+   * Saves a JSON value for later attempts, and resolves once it is committed. Rejects if the attempt is over. Any other value,
+   * or one beyond 1,000 values or 1 MB in all, ends the effect with `invalid-output`, unless you catch that.
    */
   save(name: string, value: unknown): Promise<void>
   /**
-   * Returns what an earlier attempt has saved under the name, or else runs the function and saves its JSON value. A name
-   * that this attempt has used is numbered. The function gets a UUID that is the same whenever it is repeated.
+   * Returns what an earlier attempt has saved under the name, or else runs the function and saves its value. The function gets
+   * a UUID that follows from the name. An exception is not saved, and only after one may this attempt use the name again.
    */
   once<T>(name: string, run: (idempotencyKey: string) => T | PromiseLike<T>): Promise<T>
 }

@@ -36,7 +36,7 @@ export function printLog(line: string, sources: Sources): void {
   if (level < WARN || /^(access is open|slow )/.test(msg)) return
   const { kind, key, handler, effect, attempt, error, stack = '', ...rest } = fields
   const name = effect ? `effect ${effect}, attempt ${attempt},` : handler
-  const subject = kind && `${kind}/${key} ${name}`
+  const subject = kind && `${kind}${key === undefined ? '' : `/${key}`} ${name}`
   const reason = error?.message ?? error ?? (stack.split('\n')[0] || undefined)
   const others = Object.entries(rest).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
   const phrase = subject && Object.hasOwn(PHRASES, msg) ? PHRASES[msg] : msg

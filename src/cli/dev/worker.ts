@@ -10,16 +10,21 @@ import { printLine } from './log.ts'
 /** Its attempts would fail anyway, because the node stops too. */
 const STOP_MS = 1000
 
+/** Runs in the worker. Its input ends even if this process is killed. */
+const END_WITH_PARENT = `import { isMainThread } from 'node:worker_threads'
+if (isMainThread) process.stdin.on('end', () => process.kill(0, 'SIGKILL')).resume().unref()`
+
 /** Returns a function that ends it. */
 export function startWorker(file: string, endpoint: string): () => Promise<void> {
   const flags = [
     '--watch',
     '--watch-preserve-output',
+    `--import=data:text/javascript,${encodeURIComponent(END_WITH_PARENT)}`,
     ...(RUNS_FROM_SOURCE ? ['--conditions=plasma-source'] : []),
   ]
   const child = spawn(process.execPath, [...flags, file], {
     env: { ...process.env, PLASMA_ENDPOINTS: endpoint },
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['pipe', 'pipe', 'pipe'],
     // The group also has the process that the watcher starts.
     detached: true,
   })

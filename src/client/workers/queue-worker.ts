@@ -37,6 +37,7 @@ export class QueueWorker {
       const refusal = room === 0 ? await this.#pause(Infinity) : await this.#take(room)
       if (refusal !== undefined) return refusal
     }
+    for (const attempt of this.#running) attempt.onStop()
     await Promise.all(Array.from(this.#running, ({ finished }) => finished))
     await this.#poll(0, LEAVE_MS)
     return undefined

@@ -16,6 +16,7 @@ import {
 /** So that a lease has time for several nodes. */
 const RENEWAL_MS = 2000
 const RETRY_MS = 250
+const LAST_REPORT_MS = 20_000
 /** Chunks that follow each other within this time share a report. */
 const PUBLISH_MS = 20
 /** The host's timeout is earlier by the time of the poll's reply. */
@@ -48,6 +49,7 @@ export class RemoteAttempt {
   #published = 0
   #publishing: Promise<void> | undefined
   #saves = 0
+  #stoppedMs: number | undefined
   #cancelRenewal = (): void => {}
   /** `ended`: its function has, and that is being reported. */
   #phase: 'running' | 'ended' | 'over' = 'running'
@@ -64,6 +66,11 @@ export class RemoteAttempt {
   /** Resolves once it takes no place any more. */
   get finished(): Promise<void> {
     return this.#finished.promise
+  }
+
+  /** Its worker no longer waits for ever for a cluster that is away. */
+  onStop(): void {
+    this.#stoppedMs ??= this.#nowMs
   }
 
   /** `text` is JSON. */
@@ -85,7 +92,7 @@ export class RemoteAttempt {
     const outcome = await this.#send(reportOf(result))
     if (result.type !== 'returned') this.#warn('attempt of effect failed', result.message)
     if (!outcome.ok && outcome.problem.code !== 'withdrawn')
-      this.#warn('end of attempt refused', outcome.problem.text)
+      this.#warn('cannot report the end of an attempt', outcome.problem.text)
     this.#finish()
   }
 
@@ -129,8 +136,10 @@ export class RemoteAttempt {
   }
 
   #send(report: Report): Promise<TransportOutcome<ReportReply>> {
+    const sentMs = this.#nowMs
     const retriesUntil = (problem: Problem): number | false => {
       if (this.#phase === 'over' || problem.code === 'invalid') return false
+      if (this.#stoppedMs !== undefined) return Math.max(this.#stoppedMs, sentMs) + LAST_REPORT_MS
       return isTransient(problem) ? Infinity : this.#deadlineMs
     }
     return withRetries(

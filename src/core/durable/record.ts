@@ -64,7 +64,7 @@ export type PendingTimer = ActorSnapshot['timers'][number] & Traced
 export const nameSchema = text(MAX_NAME_LENGTH)
 export const queueSchema = text(MAX_QUEUE_LENGTH)
 /** The name of a result handler, and perhaps that of a queue of workers. */
-export const taskQueueSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
+const taskQueueSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
 export const errorSchema = text(MAX_ERROR_LENGTH)
 export const actorIdSchema: Schema<ActorId> = struct({

@@ -20,7 +20,7 @@ import { abbreviate, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../../core/dur
 import type { Task } from '../../core/durable/record.ts'
 import { NOTHING_SAVED } from '../../core/durable/saved.ts'
 import type { AttemptResult, RunUserCode } from '../../core/durable/types.ts'
-import { type Commit, Progress } from './progress.ts'
+import { type Commit, Progress, Unsavable } from './progress.ts'
 import { Secrets } from './secrets.ts'
 
 export interface Attempt extends Pick<Claim, 'effect' | 'actor' | 'saved' | 'trace'> {
@@ -170,6 +170,7 @@ function publisher({ effect, chunks, remote }: Attempt, link: AttemptLink, secre
 /** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
 function failureOf(error: unknown, secrets: Secrets, { stackOf }: EffectThread): AttemptResult {
   const edit = (text: string): string => secrets.hide(text)
+  if (Unsavable.is(error)) return invalidOutput(edit(error.message))
   const causes = causesOf(error, { edit, stackOf })
   // `fetch` says only "fetch failed". The message of a refusal may reach an end user.
   const reason = !isApplicationError(error) && (causes[1]?.message || causes[1]?.code)

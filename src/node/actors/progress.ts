@@ -3,6 +3,8 @@
 import type { EffectContext } from '../../actors/durable/effect.ts'
 import { uuidOf } from '../../base/crypto.ts'
 import { parseJson, strictJson } from '../../base/json.ts'
+import { messageOf } from '../../core/durable/causes.ts'
+import { abbreviate } from '../../core/durable/limits.ts'
 import { checkSaved, type SavedValues } from '../../core/durable/saved.ts'
 import type { Secrets } from './secrets.ts'
 
@@ -10,6 +12,16 @@ import type { Secrets } from './secrets.ts'
 export type Commit = (name: string, json: string) => Promise<void>
 
 export type ProgressMethods = Pick<EffectContext, 'saved' | 'save' | 'once'>
+
+/** Another attempt would only repeat the work, and fail in the same way. */
+export class Unsavable extends TypeError {
+  readonly #brand = true
+
+  /** Unlike `instanceof`, it runs no code of the thrown value. */
+  static is(thrown: unknown): thrown is Unsavable {
+    return #brand in Object(thrown)
+  }
+}
 
 export class Progress {
   readonly #idempotencyKey: string
@@ -20,7 +32,7 @@ export class Progress {
   readonly #latest: Map<string, string>
   /** The saves that have not begun. A later value takes the place of one with its name, so a loop cannot fill the memory. */
   readonly #waiting = new Map<string, Promise<void>>()
-  /** The numbered names of `once` that have a value or are running. */
+  /** The names of `once` that have a value or are running. */
   readonly #used = new Set<string>()
   #last: Promise<unknown> = Promise.resolve()
 
@@ -49,12 +61,7 @@ export class Progress {
   }
 
   async #save(name: string, value: unknown): Promise<void> {
-    const json = strictJson(value, 'value')
-    const error = checkSaved(this.#latest, name, json)
-    if (error !== undefined) throw new RangeError(error)
-    const secret = this.#secrets.findIn(`${JSON.stringify(name)} ${json}`)
-    if (secret)
-      throw new TypeError(`a saved value contains the secret ${secret}; leave that part out`)
+    const json = this.#encode(name, value)
     this.#latest.set(name, json)
     const saving = this.#waiting.get(name) ?? this.#last.then(() => this.#commitLatest(name))
     if (!this.#waiting.has(name)) this.#last = saving.catch(() => {})
@@ -69,23 +76,38 @@ export class Progress {
     this.#committed.set(name, json)
   }
 
-  async #once(stem: string, run: (idempotencyKey: string) => unknown): Promise<unknown> {
-    let name = stem
-    for (let number = 2; this.#used.has(name); number++) name = `${stem}#${number}`
+  async #once(name: string, run: (idempotencyKey: string) => unknown): Promise<unknown> {
+    // Otherwise a loop would get the value of its first round, again and again.
+    if (this.#used.has(name))
+      throw new Unsavable(
+        `once has got the name ${abbreviate(name, 100)} twice; give each call its own`,
+      )
     this.#used.add(name)
     try {
       if (!this.#committed.has(name)) await this.#runAndSave(name, run)
       return this.methods.saved(name)
     } catch (error) {
-      // The next attempt may not fail here, so a retry within this one must get the same number.
       this.#used.delete(name)
       throw error
     }
   }
 
   async #runAndSave(name: string, run: (idempotencyKey: string) => unknown): Promise<void> {
-    const error = checkSaved(this.#latest, name, '')
-    if (error !== undefined) throw new RangeError(error)
+    this.#encode(name, undefined)
     await this.#save(name, await run(uuidOf(`${this.#idempotencyKey}/${name}`)))
+  }
+
+  #encode(name: string, value: unknown): string {
+    try {
+      const json = strictJson(value, 'value')
+      const secret = this.#secrets.findIn(`${JSON.stringify(name)} ${json}`)
+      const error = secret
+        ? `it contains the secret ${secret}; leave that part out`
+        : checkSaved(this.#latest, name, json)
+      if (error === undefined) return json
+      throw new Error(error)
+    } catch (error) {
+      throw new Unsavable(`a value cannot be saved: ${messageOf(error)}`)
+    }
   }
 }

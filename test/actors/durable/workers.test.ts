@@ -2,6 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
+import { matcherActor } from '../../../src/actors/durable/matcher/protocol.ts'
 import {
   declareEffect,
   defineDurableActor,
@@ -288,7 +291,7 @@ test('a malformed report gets an error, and changes nothing', async () => {
   for (const [type, body, more, error] of [
     ['fail', '', {}, /must be like \{ "message"/],
     ['fail', '{"message":5}', {}, /must be like/],
-    ['fail', '{"message":"x","code":"not a name"}', {}, /code is a short name/],
+    ['fail', '{"message":"x","code":"not a name"}', {}, /"code" must be a short name/],
     ['save', '1', {}, /name of a saved value must be/],
     ['save', '{', { name: 'n' }, /is not JSON/],
     ['save', '1', { name: 'n'.repeat(201) }, /the name has 201 bytes/],
@@ -363,6 +366,32 @@ test('the list counts workers and effects, and forgets both', async () => {
   assert.deepEqual(await queues(), [])
 })
 
+test('a matcher that throws restarts, and learns of the waiting work again', async () => {
+  const { world, poll, take, start, advance } = setUp()
+  const node = world.cluster.node(world.cluster.names[0] as NodeName)
+  await start('a', 'photo')
+  await advance(2000)
+  assert.ok(node.shard(1).throwNext(matcherActor.kind, SYSTEM))
+  await advance(10_000)
+  assert.ok(
+    node.events.some(
+      ({ type, address }) => type === 'restarting' && address.kind === matcherActor.kind,
+    ),
+  )
+  assert.equal((await take()).input, 'photo')
+  assert.deepEqual(await poll(), [])
+})
+
+test('100 idle workers cause no write', async (t) => {
+  const { poll, queues, start, advance } = setUp()
+  const pollAll = () => Promise.all(Array.from({ length: 100 }, (_, i) => poll({ worker: `${i}` })))
+  await start('a')
+  await advance(5000)
+  const writes = t.mock.method(RegionClient.prototype, 'write')
+  for (let rounds = 0; rounds < 3; rounds++) assert.deepEqual((await pollAll()).flat(), [])
+  assert.deepEqual([(await queues())[0]?.workers, writes.mock.callCount()], [100, 0])
+})
+
 test('work that waits follows a deployment back to the nodes', async () => {
   const { world, start, running, moveToNodes, advance } = setUp()
   await start('a', 'one', 'two@chosen')
@@ -412,6 +441,30 @@ test('on a node, a save is committed when it resolves, and rejects once the atte
   assert.equal(running[2]?.saved('n'), 7)
   await advance(6000)
   assert.deepEqual([(await results()).length, await savedCount()], [1, 0])
+})
+
+test('a result of once that cannot be saved ends the effect, instead of repeating the work', async () => {
+  let runs = 0
+  const effect = defineEffect({
+    name: 'dated',
+    input: z.void(),
+    output: z.any(),
+    run: (_, { once }) => once('d', () => new Date(++runs)),
+  })
+  const flow = defineWorkflow({
+    kind: 'flow',
+    input: z.void(),
+    effects: [effect],
+    *run(_, flow) {
+      yield* flow.run('step', effect)
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [flow] })
+  await world.call('flow/a', 'start')
+  await world.cluster.world.advance(120_000)
+  const { status, error } = (await world.call('flow/a', 'status')) as RunStatus
+  assert.deepEqual([status, runs], ['parked', 1])
+  assert.match(error?.message ?? '', /a value cannot be saved: .*Date/)
 })
 
 test('a run says that its queue has no worker, and keeps its saved values while it is parked', async () => {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { matcherActor } from '../../../src/actors/durable/matcher/protocol.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { GROUP_LIMITS } from '../../../src/actors/options.ts'
@@ -41,6 +42,8 @@ const tree = defineActors({ ...base, flare: FLARE_OPTIONS }, UNUSED_DEPS)
 
 // It runs only in the actors' namespace. `test/actors/durable/host.test.ts` makes it throw.
 otherKinds.add(hostActor.kind)
+// Likewise `test/actors/durable/workers.test.ts`.
+otherKinds.add(matcherActor.kind)
 
 for (const { kind, placement } of tree.filter((child) => !otherKinds.has(child.kind))) {
   test(`${kind} throws under load and recovers`, async () => {

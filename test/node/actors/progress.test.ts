@@ -29,27 +29,23 @@ test('a loop resumes after its last finished call, with the same keys', async ()
         keys.push(key) && n === failsAt
           ? assert.fail('crash')
           : [undefined, new Uint8Array([n]), n][n]
-      values.push(await once('call', call))
+      values.push(await once(`call ${n}`, call))
     }
     return values
   }
   await assert.rejects(loop(2), /crash/)
   assert.deepEqual(await loop(-1), [undefined, new Uint8Array([1]), 2])
-  assert.deepEqual([...stored.keys()], ['call', 'call#2', 'call#3'])
+  assert.deepEqual([...stored.keys()], ['call 0', 'call 1', 'call 2'])
   assert.deepEqual([keys.length, new Set(keys).size, keys[2]], [4, 3, keys[3]])
 })
 
-test('a call that has failed leaves its number to its retry', async () => {
-  const stored = new Map<string, string>()
-  const { once } = attemptOver(stored)
+test('only a call that has failed can have its name again', async () => {
+  const { once } = attemptOver(new Map())
   await assert.rejects(once('call', () => assert.fail()))
-  await Promise.all([once('call', () => 'first'), once('call', () => 'second')])
-  assert.deepEqual(
-    [...stored],
-    [
-      ['call', '"first"'],
-      ['call#2', '"second"'],
-    ],
+  assert.equal(await once('call', () => 'retried'), 'retried')
+  await assert.rejects(
+    once('call', () => 'another'),
+    /name call twice; give each call its own/,
   )
 })
 

@@ -171,7 +171,7 @@ function unwrap(parsed: Parsed): unknown {
 
 function chunksOf({ name, chunk: schema }: Effect, body: string): string[] {
   if (schema === undefined) throw new TypeError(`${name} cannot publish; give it a "chunk" schema`)
-  const given = unwrap(decodeFromClient(body, 'chunks', name))
+  const given = unwrap(decodeFromClient(body, 'body', 'publish'))
   if (!Array.isArray(given) || given.length > MAX_CHUNKS)
     throw new TypeError(`the body must be an array of up to ${MAX_CHUNKS} chunks`)
   return given.map((value) => {
@@ -189,7 +189,8 @@ function failureOf(body: string): AttemptResult | string {
   if (reason === 'invalid-output') return { type: reason, message: abbreviate(message) }
   const isApplicationError = code !== undefined && code !== null
   const exception = exceptionOf({ name, message, code, data, isApplicationError })
-  if (isApplicationError && exception.code === undefined) return exception.message
+  if (isApplicationError && exception.code === undefined)
+    return '"code" must be a short name, such as out-of-stock, and "data" at most 16 KiB'
   const listed: unknown[] = Array.isArray(causes) ? causes : [exception]
   const stackOf = (each: unknown): string =>
     typeof Object(each).stack === 'string' ? Object(each).stack : ''

@@ -66,7 +66,11 @@ function pollRequest({ parts: [queue = ''], body }: HttpRequest): PollRequest | 
 
 function reportRequest({ parts, headers, body }: HttpRequest): WorkerReport | Problem {
   const [queue = '', attempt = '', type] = parts as [string, string, WorkerReport['type']]
-  const { name = '', number = '0', hasEarlier = 'false' } = Object.fromEntries(queryOf(headers))
+  const {
+    name = '',
+    number = type === 'publish' ? '' : '0',
+    hasEarlier = 'false',
+  } = Object.fromEntries(queryOf(headers))
   if (!isUtf8(body)) return problem('invalid', 'the body is not valid UTF-8')
   if (!/^\d+$/.test(number)) return problem('invalid', '"number" must be an integer from 0 on')
   if (!/^(true|false)$/.test(hasEarlier))
