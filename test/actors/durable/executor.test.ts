@@ -56,6 +56,7 @@ function createExecutor() {
     firstWrites: new Map(),
     entryRows: () => ({ prefix: '', storesRemovals: false }),
     onWork: ignore,
+    onLoaded: ignore,
     onCommitted: ignore,
     onStale: unused,
   })

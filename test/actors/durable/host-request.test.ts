@@ -72,6 +72,7 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
     firstWrites,
     entryRows: () => ({ prefix: '', storesRemovals: false }),
     onWork: ignore,
+    onLoaded: ignore,
     onCommitted: ignore,
     onStale: () => void events.push('stale'),
   })

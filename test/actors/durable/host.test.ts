@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
+import { BUSY, RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
@@ -173,6 +174,38 @@ test('timers fire without a call after a restart, a split and a merge', async ()
   await expectAfter(16_000, ['restart', 'split', 'merge'])
   const rows = await world.cluster.keys(idOf(right))
   assert.deepEqual(rows, ['\0h', ...keys.map((each) => `log/${each}`)])
+})
+
+test('a slow rebuild holds up only the timers that have no entry and that nobody asks for', async (t) => {
+  const world = new DurableWorld({ actors })
+  const rung: string[] = []
+  const { write, scan } = RegionClient.prototype
+  for (const each of 'axy') await world.call(`log/${each}`, 'later', { id: 'rung', ms: 5000 })
+  t.mock.method(
+    RegionClient.prototype,
+    'write',
+    function (this: RegionClient, ...args: Parameters<typeof write>) {
+      for (const [row, value] of args[0].writes)
+        if (Buffer.from(value ?? '').includes('["rung"]')) rung.push(row)
+      write.apply(this, args)
+    },
+  )
+  const scans = t.mock.method(
+    RegionClient.prototype,
+    'scan',
+    function (this: RegionClient, ...args: Parameters<typeof scan>) {
+      if (args[0].from === this.from) args[1]({ ok: false, problem: BUSY })
+      else scan.apply(this, args)
+    },
+  )
+  await world.splitAt('log/m')
+  await world.call('log/z', 'later', { id: 'rung', ms: 5000 })
+  await world.call('log/y', 'later', { id: 'changes no entry', ms: 60_000 })
+  await world.cluster.world.advance(6000)
+  assert.deepEqual(rung.splice(0).sort(), ['log/a', 'log/y', 'log/z'])
+  scans.mock.restore()
+  await world.cluster.world.advance(1000)
+  assert.deepEqual(rung, ['log/x'])
 })
 
 test('a host that throws restarts, and resumes its calls, timers and messages', async () => {

@@ -62,6 +62,8 @@ export interface ExecutorOptions {
   entryRows(): EntryRows
   /** An actor's job has taken this long. */
   onWork(actor: KeyText, us: number): void
+  /** Its record has been read. */
+  onLoaded(actor: ActiveActor): void
   /** Called after the jobs of a committed batch are done. */
   onCommitted(batch: Batch): void
   /** What is in memory may be stale, so the executor must be closed. */
@@ -186,6 +188,7 @@ export class Executor implements Runnable {
         this.#schedule(actor)
         cache.touch(actor, this.actors)
       }
+      for (const actor of load.actors) if (actor.isLoaded) this.#options.onLoaded(actor)
       this.#phase = this.#ready.first === undefined ? 'idle' : 'loaded'
       scheduler.wake(this)
     })

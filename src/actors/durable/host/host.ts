@@ -156,6 +156,7 @@ export class Host {
       entryRows: () => this.#builder.entryRows,
       headerVersion: header?.version ?? NO_TS,
       headerValue: () => this.#index.indexedVersion,
+      onLoaded: (actor) => this.#index.onLoaded(actor),
       onCommitted: (batch) => this.#onCommitted(batch),
     })
     this.#index.start()

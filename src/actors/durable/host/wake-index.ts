@@ -4,6 +4,7 @@
  *
  * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
  * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index and the backlog.
+ * That takes seconds in a large region, so the entries that are there already are used meanwhile.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
@@ -22,7 +23,7 @@ import { backlogEntries, encodeBacklog } from '../../../core/durable/tasks.ts'
 import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
-import type { Job } from './active-actor.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import { runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
@@ -50,8 +51,6 @@ export class WakeIndex {
   indexedVersion: number
   readonly #options: WakeIndexOptions
   readonly #timer: Timer
-  /** What the timer runs. */
-  #next: () => void = () => {}
   #isSleeping = false
   /** No entry below this key is left to handle. Undefined if none is left at all. */
   #position: KeyText | undefined
@@ -63,7 +62,7 @@ export class WakeIndex {
     this.#options = options
     this.indexedVersion = options.indexedVersion
     this.#position = wakeRange(options.region.from).from
-    this.#timer = options.context.createTimer(() => this.#next())
+    this.#timer = options.context.createTimer(() => this.#sleep())
   }
 
   /** No entry below it is left, or undefined if none is. */
@@ -73,13 +72,24 @@ export class WakeIndex {
 
   /** Commits first, so that no write of an earlier host can add an entry after the scan has passed. */
   start(): void {
-    const { region, context } = this.#options
     this.#write(this.#header(this.indexedVersion), () => {
-      if (this.indexedVersion === region.descriptor.epoch.version) this.#begin()
-      else {
-        context.mark('durable.index-rebuilt')
-        this.#rebuild()
-      }
+      if (this.#isComplete) this.#options.onIndexed()
+      else this.#rebuild()
+      this.#sleep()
+    })
+  }
+
+  /** Someone needs this actor, so it gets its entry without waiting for the rebuild. */
+  onLoaded({ row, record }: Pick<ActiveActor, 'row' | 'record'>): void {
+    if (this.#isComplete || record.wakeMs === undefined) return
+    this.#options.submit({
+      actor: row,
+      bytes: 0,
+      run(batch, actor) {
+        // The batch replaces an entry that is used up.
+        if (actor.record.wakeMs !== undefined) batch.wake(actor, actor.record.wakeMs, false)
+      },
+      done() {},
     })
   }
 
@@ -90,14 +100,8 @@ export class WakeIndex {
     if (this.#isSleeping) this.#sleep()
   }
 
-  #begin(): void {
-    this.#options.onIndexed()
-    this.#sleep()
-  }
-
-  #after(delayMs: number, next: () => void): void {
-    this.#next = next
-    this.#timer.start(delayMs)
+  get #isComplete(): boolean {
+    return this.indexedVersion === this.#options.region.descriptor.epoch.version
   }
 
   #sleep(): void {
@@ -106,7 +110,7 @@ export class WakeIndex {
     this.#isSleeping = true
     if (from === undefined) return
     const waitMs = dueOf(region.from, from) - context.wallMs
-    if (waitMs > 0) this.#after(Math.min(waitMs, MAX_SLEEP_MS), () => this.#sleep())
+    if (waitMs > 0) this.#timer.start(Math.min(waitMs, MAX_SLEEP_MS))
     else this.#poll(from)
   }
 
@@ -119,7 +123,7 @@ export class WakeIndex {
     const end = (isComplete: boolean): void => {
       this.#polled = undefined
       if (!isComplete) this.onAdded(from)
-      this.#after(isComplete ? 0 : RETRY_MS, () => this.#sleep())
+      this.#timer.start(isComplete ? 0 : RETRY_MS)
     }
     const { to } = wakeRange(region.from)
     region.scan({ from, to, limit: this.#pageRows, reverse: false }, (result) => {
@@ -129,8 +133,8 @@ export class WakeIndex {
   }
 
   #wakeDue({ rows, next }: ScanPage, end: (isComplete: boolean) => void): void {
-    const { environment, submit } = this.#options
-    let pending = 0
+    const { environment, region, submit } = this.#options
+    let [due, pending] = [0, 0]
     let isComplete = true
     const done: Job['done'] = (error) => {
       isComplete &&= error === undefined
@@ -144,6 +148,9 @@ export class WakeIndex {
         break
       }
       const { actor, dueMs } = entry
+      due++
+      // A split has left it, and the rebuild deletes it.
+      if (!region.contains(actor)) continue
       pending++
       submit({
         actor,
@@ -154,12 +161,13 @@ export class WakeIndex {
         done,
       })
     }
-    this.#pageRows = Math.min(environment.limits.pageRows, MIN_PAGE_ROWS + 2 * pending)
+    this.#pageRows = Math.min(environment.limits.pageRows, MIN_PAGE_ROWS + 2 * due)
     if (pending === 0) end(true)
   }
 
   #rebuild(): void {
-    const { region, environment } = this.#options
+    const { context, region, environment } = this.#options
+    context.mark('durable.index-rebuilt')
     scanPages(this.#options, {
       from: region.from,
       to: region.to,
@@ -205,10 +213,12 @@ export class WakeIndex {
   }
 
   #endRebuild(): void {
-    const { version } = this.#options.region.descriptor.epoch
+    const { region, onIndexed } = this.#options
+    const { version } = region.descriptor.epoch
     this.#write(this.#header(version), () => {
       this.indexedVersion = version
-      this.#begin()
+      onIndexed()
+      this.onAdded(wakeRange(region.from).from)
     })
   }
 
@@ -229,7 +239,7 @@ export class WakeIndex {
       },
       done: (error) => {
         if (error === undefined) next()
-        else this.#after(RETRY_MS, () => this.#write(writes, next))
+        else this.#options.context.createTimer(() => this.#write(writes, next)).start(RETRY_MS)
       },
     })
   }
