@@ -68,10 +68,14 @@ export const LIFETIME_ROW: Row = {
     for (let i = 0; i < LIVE_RUNS; i++) await actors.call('order', `z${i}`, 'start', 'stays')
     const notes = [`before: ${await describe(client, flare, bundle)}`]
     const tenth = scaled(RUNS / 10, scale)
-    let started = 0
+    let [started, undetermined] = [0, 0]
     async function sell(): Promise<void> {
       const key = `order-${started++}`
-      await actors.call('order', key, 'start', 'ends')
+      // With so short a retention the client's session can expire between two attempts.
+      await actors.call('order', key, 'start', 'ends').catch((error) => {
+        if (!/no longer has the results of this session/.test(error.message)) throw error
+        undetermined++
+      })
       await actors.call('order', key, 'result').catch((error) => {
         if (error.thrown?.code !== 'not-started') throw error
       })
@@ -88,7 +92,7 @@ export const LIFETIME_ROW: Row = {
           rates.push(Math.round((1000 * tenth) / ms))
           console.error(`        lifetime: ${started} runs, ${rates.at(-1)} per second`)
         }
-        notes.push(`runs/s by tenth: ${rates.join(' ')}`)
+        notes.push(`runs/s by tenth: ${rates.join(' ')}`, `${undetermined} starts undetermined`)
         return { operations: started, notes, error }
       },
       async verify() {
@@ -101,7 +105,9 @@ export const LIFETIME_ROW: Row = {
         )
           await sleep(1000)
         notes.push(`${seconds} s later: ${await describe(client, flare, bundle)}`)
-        expectCount('orders', (await actors.call('tally', 'ledger', 'count')) as number, started)
+        const booked = (await actors.call('tally', 'ledger', 'count')) as number
+        if (booked > started || booked < started - undetermined)
+          expectCount('orders', booked, started)
         expectCount('runs', await countRuns(client), LIVE_RUNS)
       },
     }
