@@ -35,7 +35,7 @@ const requests: { readonly path: string; answer(): void }[] = []
 const api = createServer(({ url = '' }, response) => {
   const path = url.slice(1)
   requests.push({ path, answer: () => response.end(path) })
-  if (path === 'loop') response.end(path)
+  if (path === 'loop' || path === 'fine') response.end(path)
 })
 
 const call = (key: string, name: string, input?: unknown) =>
@@ -178,6 +178,9 @@ test('code that ends its process is named, causes no election, and ends no watch
   const watch = stream.body?.pipeThrough(new TextDecoderStream()).getReader()
   assert.match((await watch?.read())?.value ?? '', /"created":true/)
 
+  // The effect has worked, so it goes on for other inputs. The next test needs it.
+  await startEffect('fine')
+  await resultOf('fine')
   await startEffect('loop')
   await call('timer', 'later')
   for (const name of Object.keys(MISTAKES)) {
