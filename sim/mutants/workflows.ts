@@ -23,8 +23,8 @@ export const WORKFLOWS = [
     'a step that is tried again keeps its idempotency key',
     edit(
       'workflows/commands.ts',
-      '{ onResult: onEffect(effect), data, repeats }',
-      '{ onResult: onEffect(effect), data }',
+      '{ onResult: onEffect(effect), data, repeats, queue }',
+      '{ onResult: onEffect(effect), data, queue }',
     ),
   ),
   mutant(

@@ -52,6 +52,7 @@ function requestOf(rpc: string, overrides: object = {}): object {
     ...keys,
     namespace: 'shop',
     kind: 'shop',
+    queue: 'shop',
     name: rpc.startsWith('v3') ? keys.key : 'shop',
     leader: keys,
     compare: [keys],
