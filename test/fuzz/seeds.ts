@@ -331,6 +331,12 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     request: () => ({ ...ACCOUNT, type, name: 'deposit', input: '{"amount":1}', wait: '$.1' }),
   })),
   'plasma.v1.Actors/Export': reads({ selections: [ACCOUNT, { kind: 'account', is_prefix: true }] }),
+  // A worker that leaves does not wait for work.
+  'plasma.v1.Actors/Poll': reads({ queue: 'images', worker: 'w', effects: ['resize'], max: 0 }),
+  'plasma.v1.Actors/Report': ['complete', 'save'].map((type) => ({
+    rejected: 'there is no such attempt',
+    request: () => ({ queue: 'images', attempt: 'account.61.1.1.1', type, body: '1', name: 'n' }),
+  })),
   'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(
     ACCOUNT,
