@@ -8,6 +8,9 @@ import type { KindManifest } from '../../core/durable/deployments.ts'
 
 export function manifestOf(actor: DurableActor): KindManifest {
   const { kind, role, version, iam, handlers, collections } = actor
+  const topics = Object.values(handlers).flatMap(({ effect }) =>
+    effect?.queue === undefined ? [] : { queue: effect.queue, effect: effect.name },
+  )
   return {
     kind,
     role,
@@ -19,9 +22,8 @@ export function manifestOf(actor: DurableActor): KindManifest {
     ),
     collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
     indexIds: actor.indexes && indexesOf(actor).ids,
-    topics: Object.values(handlers).flatMap(({ effect }) =>
-      effect?.queue === undefined ? [] : { queue: effect.queue, effect: effect.name },
-    ),
+    // The nodes compare their manifests, and those of an older release have no such field.
+    topics: topics.length > 0 ? topics : undefined,
     get openApi() {
       return describeKind(actor)
     },
