@@ -226,7 +226,7 @@ export function retryDelayMs(
   return delayMs - random(Math.floor(delayMs / 2) + 1)
 }
 
-/** How an attempt has ended, whoever has noticed it. */
+/** How an attempt has ended, as its runner or the host has found. */
 export type AttemptEnd = AttemptResult | { readonly type: 'timeout'; readonly message: string }
 
 export const timedOut = (timeoutMs: number): AttemptEnd => ({
