@@ -97,10 +97,10 @@ export function grpcOptionsOf(
     messageInterceptor: gate,
     callInterceptor,
     onCompleted(call, nowMs) {
+      onCompleted?.(call, nowMs)
       // A poll is meant to wait.
       if (call.method.name === POLL) return
       slowLog.record(call, nowMs)
-      onCompleted?.(call, nowMs)
       latency.record(call)
     },
     slots: new ConnectionSlots({ port, limit: limits.maxConnections, meter, log }),

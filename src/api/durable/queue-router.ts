@@ -17,11 +17,11 @@ import {
   checkReport,
   type PollRequest,
   parseAttemptId,
+  type QueuedEffect,
   type QueueStatus,
   type ReportOutcome,
   type ReportReply,
   type RoutedReport,
-  type Topic,
   type WorkerReport,
 } from '../../core/durable/queues.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
@@ -95,7 +95,7 @@ export class QueueRouter {
   }
 
   /** `declared` are listed even if they have neither workers nor work. */
-  list(declared: readonly Topic[], done: Done<readonly QueueStatus[]>): void {
+  list(declared: readonly QueuedEffect[], done: Done<readonly QueueStatus[]>): void {
     const { clients, timeoutMs, isFinalized } = this.#options
     const backoff = new Backoff(clients.external, timeoutMs)
     const request = { kind: 'list', declared: declared.slice(0, MAX_LISTED_QUEUES) } as const

@@ -35,9 +35,11 @@ const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
   id: `${kind}/${key}`,
 })
 
-/** The host checks that a reported attempt was taken from this queue. The router rejects a malformed name. */
-const working = ({ queue }: { readonly queue: string }): RequiredAccess[] =>
-  checkQueue(queue) ? [] : [{ action: 'actor:queue:work', resource: { kind: 'queue', id: queue } }]
+/** The host checks that a reported attempt was taken from this queue. No queue has the name that stands for a malformed one. */
+function working({ queue }: { readonly queue: string }): RequiredAccess[] {
+  const id = checkQueue(queue) === undefined ? queue : '(malformed)'
+  return [{ action: 'actor:queue:work', resource: { kind: 'queue', id } }]
+}
 
 /** Returns undefined for a malformed key. */
 function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {

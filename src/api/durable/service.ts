@@ -54,7 +54,7 @@ export interface ActorServiceOptions {
   readonly router: ActorRouter | undefined
   readonly sessions: Sessions
   /** Those that the node has loaded. */
-  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds' | 'topics'>>
+  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds' | 'queuedEffects'>>
   /** Undefined with `access: open`. */
   readonly projects?: Pick<ProjectAccess, 'lacksProject'> | undefined
   readonly meter: Meter
@@ -105,7 +105,9 @@ export class ActorService {
       this.#queues(origin, done)?.poll(request, () => origin.isClosed, done),
     report: (request, origin, done) => this.#queues(origin, done)?.report(request, done),
     listQueues: (_, origin, done) => {
-      const declared = [...this.#options.kinds().values()].flatMap(({ topics = [] }) => topics)
+      const declared = [...this.#options.kinds().values()].flatMap(
+        ({ queuedEffects = [] }) => queuedEffects,
+      )
       this.#queues(origin, done)?.list(declared, done)
     },
   }

@@ -4,7 +4,7 @@ import { count, type Infer, list, optional, struct, text } from '../../base/sche
 import { failure, type Outcome, success } from '../iam/outcome.ts'
 import type { KindAccess } from './iam.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
-import type { Topic } from './queues.ts'
+import type { QueuedEffect } from './queues.ts'
 
 /** A bundle is one ES module. Its size and hash are those of its compressed form. */
 export const MAX_BUNDLE_BYTES = 8 * 1024 * 1024
@@ -26,7 +26,7 @@ export interface KindManifest extends KindAccess {
   /** A deployment of Plasma 0.2.0 lacks it. */
   readonly indexIds?: Readonly<Record<string, string>> | undefined
   /** Its effects that run in workers. */
-  readonly topics?: readonly Topic[] | undefined
+  readonly queuedEffects?: readonly QueuedEffect[] | undefined
   /** Of a deployed kind: why Plasma 0.2.0 cannot load its bundle. */
   readonly addition?: string | undefined
   /** Likewise for 0.3.0. */

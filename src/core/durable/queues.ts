@@ -78,7 +78,7 @@ export interface RoutedReport extends Omit<WorkerReport, 'attempt'> {
 export type ReportOutcome = ({ readonly type: 'accepted' } & ReportReply) | Rejected
 
 /** An effect on a queue. */
-export interface Topic {
+export interface QueuedEffect {
   readonly queue: string
   readonly effect: string
 }

@@ -4,7 +4,7 @@
  * call fails or its work becomes a dead letter, which no restart or new leader forgets.
  *
  * An effect that has blocked the thread gets no second chance until the next deployment, because each death repeats the
- * other effects of its process. If it had never returned, that holds for all its inputs.
+ * other effects of its process. If it had never returned, it is also suspended for its other inputs, and for long.
  *
  * The death in an end user's request counts against that user. It takes several users to suspend a handler, and then
  * only for end users.
@@ -40,6 +40,9 @@ const DEATHS_OF_USER = 2
 const USERS_OF_HANDLER = 3
 const FIRST_SUSPENSION_MS = 15_000
 const MAX_SUSPENSION_MS = 300_000
+/** Of an effect that has blocked and never returned. It ends, because the cause may have been one hostile input. */
+const FIRST_BLOCKED_MS = 300_000
+const MAX_BLOCKED_MS = 86_400_000
 const MOVE_TO_QUEUE =
   'move it to a worker: give it a queue with declareEffect, and its code to serve of plasma-cluster/worker'
 
@@ -111,11 +114,13 @@ export class IncidentLog {
       this.#suspend({ subject, reason }, earlier.length - 1, fields)
       return
     }
-    this.#deps.log.error({ ...fields, reason }, 'effect suspended until the next deployment')
-    this.#suspensions.add({
+    const forMs = Math.min(MAX_BLOCKED_MS, FIRST_BLOCKED_MS * 4 ** earlier.length)
+    this.#deps.log.error({ ...fields, reason, forMs }, 'blocking effect suspended')
+    const suspension = {
       subject,
-      reason: `until the next deployment, because it has ${reason}`,
-    })
+      reason: `for ${forMs / 60_000} minutes, because it has ${reason}`,
+    }
+    this.#keep(this.#suspensions, suspension, forMs)
   }
 
   #onSuspect(incident: Omit<Incident, 'isProven'>, fields: object): void {

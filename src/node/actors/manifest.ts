@@ -8,7 +8,7 @@ import type { KindManifest } from '../../core/durable/deployments.ts'
 
 export function manifestOf(actor: DurableActor): KindManifest {
   const { kind, role, version, iam, handlers, collections } = actor
-  const topics = Object.values(handlers).flatMap(({ effect }) =>
+  const queuedEffects = Object.values(handlers).flatMap(({ effect }) =>
     effect?.queue === undefined ? [] : { queue: effect.queue, effect: effect.name },
   )
   return {
@@ -23,7 +23,7 @@ export function manifestOf(actor: DurableActor): KindManifest {
     collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
     indexIds: actor.indexes && indexesOf(actor).ids,
     // The nodes compare their manifests, and those of an older release have no such field.
-    topics: topics.length > 0 ? topics : undefined,
+    queuedEffects: queuedEffects.length > 0 ? queuedEffects : undefined,
     get openApi() {
       return describeKind(actor)
     },

@@ -189,3 +189,11 @@ describe('two tenants', { timeout: 120_000 }, () => {
     await drop('shop-admin')
   })
 })
+
+it('a malformed name of a queue does not spare a worker its permission', () => {
+  for (const rpc of ['plasma.v1.Actors/Poll', 'plasma.v1.Actors/Report']) {
+    const rule = RULES.get(rpc)
+    assert.ok(typeof rule === 'function')
+    assert.equal(rule(requestOf(rpc, { queue: 'a/*' }))[0]?.action, 'actor:queue:work')
+  }
+})

@@ -99,7 +99,7 @@ test('an effect that blocks the thread gets no second chance', (t) => {
       { activity: guard.run(effect, () => file.read()), reason: 'it was blocked for 2000 ms' },
       1,
     )
-    t.mock.timers.tick(86_400_000)
+    t.mock.timers.tick(299_999)
     assert.throws(
       () => guard.run(effect, assert.fail),
       /blocked the thread.*move it to a worker.*declareEffect/,
@@ -107,11 +107,23 @@ test('an effect that blocks the thread gets no second chance', (t) => {
     // One bad input must not stop an effect that works for others.
     if (hasReturned) assert.equal(guard.suspensionOf(other), undefined)
     else
-      assert.match(
-        guard.suspensionOf(other) ?? '',
-        /suspended until the next deployment.*blocked the thread/,
-      )
+      assert.match(guard.suspensionOf(other) ?? '', /suspended for 5 minutes.*blocked the thread/)
     incidents.clear()
     assert.deepEqual([guard.run(effect, () => true), guard.suspensionOf(other)], [true, undefined])
   }
+})
+
+test('the suspension of a blocking effect ends, and is longer each time', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { guard, incidents } = setUp()
+  const effectOf = (input: string) => ({ ...CALL, input, isEffect: true })
+  for (const minutes of [5, 20, 80, 320, 1280, 1440]) {
+    const activity = guard.run(effectOf(`${minutes}`), () => file.read())
+    incidents.report({ activity, reason: 'it was blocked for 2000 ms' }, 1)
+    t.mock.timers.tick(minutes * 60_000 - 1)
+    assert.notEqual(guard.suspensionOf(effectOf('other')), undefined)
+    t.mock.timers.tick(1)
+    assert.equal(guard.suspensionOf(effectOf('other')), undefined)
+  }
+  assert.throws(() => guard.run(effectOf('5'), assert.fail), /blocked the thread/)
 })

@@ -17,7 +17,14 @@ import {
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
-import { checkActorKey, checkKind, eventRow, keyRow, queueRow } from '../../../core/durable/keys.ts'
+import {
+  checkActorKey,
+  checkKind,
+  eventRow,
+  keyRow,
+  lineOf,
+  queueRow,
+} from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
   checkSize,
@@ -312,13 +319,11 @@ export class HandlerContext
   }
 
   readonly lacksWorker = (effect: Effect, options?: QueueOption): boolean => {
-    const { kind, handlers } = this.#actor
     const queue = this.#chosenQueue(effect, options?.queue)
-    const lineOf = (handler: string) => `${kind}/${queueOf({ type: 'effect', handler, queue })}`
-    return Object.keys(handlers).some(
-      (name) =>
-        handlers[name]?.effect?.name === effect.name && this.#services.lacksWorker?.(lineOf(name)),
-    )
+    return Object.entries(this.#actor.handlers).some(([handler, each]) => {
+      const line = lineOf(this.#active.row, queueOf({ type: 'effect', handler, queue }))
+      return each.effect?.name === effect.name && this.#services.lacksWorker?.(line)
+    })
   }
 
   readonly keepSaved = (): void => {

@@ -1,6 +1,6 @@
 /** Pairs polls with offers, for all queues of the cluster. It stores nothing and decides nothing, so it can be lost at any time. */
 
-import type { QueueStatus, Topic } from '../../../core/durable/queues.ts'
+import type { QueuedEffect, QueueStatus } from '../../../core/durable/queues.ts'
 import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
 import { MAX_LISTED_QUEUES, type MatcherRequests, type Poll } from './protocol.ts'
 import { bytesOf, Queue } from './queue.ts'
@@ -92,7 +92,7 @@ export class Matcher {
   }
 
   /** If there are too many, those that have waited longest. */
-  #list(declared: readonly Topic[]): QueueStatus[] {
+  #list(declared: readonly QueuedEffect[]): QueueStatus[] {
     const byQueue = Map.groupBy(declared, ({ queue }) => queue)
     const statusOf = (name: string): QueueStatus => {
       const effects = byQueue.get(name)?.map(({ effect }) => effect)

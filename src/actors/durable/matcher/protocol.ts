@@ -12,7 +12,11 @@ import {
   text,
 } from '../../../base/schema.ts'
 import { MAX_WORKER_BYTES } from '../../../core/durable/limits.ts'
-import { MAX_POLLED_EFFECTS, type QueueStatus, type Topic } from '../../../core/durable/queues.ts'
+import {
+  MAX_POLLED_EFFECTS,
+  type QueuedEffect,
+  type QueueStatus,
+} from '../../../core/durable/queues.ts'
 import { nameSchema, queueSchema } from '../../../core/durable/record.ts'
 import { epoch, region } from '../../../core/flaredb/region/types.ts'
 import { declareActor, type MessageOf, request } from '../../../runtime/index.ts'
@@ -27,7 +31,7 @@ export const OFFER_MS = 1000
 export const lineSchema = text(256)
 export const workerSchema = text(MAX_WORKER_BYTES)
 
-const topic = { queue: queueSchema, effect: nameSchema }
+const queuedEffect = { queue: queueSchema, effect: nameSchema }
 const host = { node: nodeNameSchema, region, epoch }
 
 /** A line of a region's backlog. */
@@ -36,7 +40,7 @@ const source = struct({ ...host, line: lineSchema })
 
 export type Offer = Infer<typeof offer>
 const offer = struct({
-  ...topic,
+  ...queuedEffect,
   line: lineSchema,
   /** The effects that can be taken now, and all that wait. */
   available: count,
@@ -73,9 +77,9 @@ export const matcherRequests = {
     { reply: optional(source), error },
   ),
   /** A worker that has no room does not poll, but renews. */
-  renewed: request({ ...topic, worker: workerSchema }, { reply: nothing, error }),
+  renewed: request({ ...queuedEffect, worker: workerSchema }, { reply: nothing, error }),
   list: request(
-    { declared: list(struct<Topic>(topic), MAX_LISTED_QUEUES) },
+    { declared: list(struct<QueuedEffect>(queuedEffect), MAX_LISTED_QUEUES) },
     { reply: list(status, MAX_LISTED_QUEUES), error },
   ),
 }
