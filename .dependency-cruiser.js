@@ -19,7 +19,7 @@ const PROTOCOLS = [
 /** The limits that also give the config its defaults. */
 const DEFAULTS = ['src/actors/**/options.ts', 'src/api/limits.ts', 'src/core/durable/limits.ts']
 const RUNTIME_API = 'src/runtime/index.ts'
-const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
+const PAGES = ['src/api/admin/console', 'sim/engine/html/page']
 const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
@@ -81,6 +81,7 @@ const LAYERS = {
     'src/formats/actors.ts',
     'src/formats/backup',
     'src/formats/history.ts',
+    'src/formats/omitted.ts',
     'src/client',
     'src/workflows/status.ts',
     'src/node',

@@ -34,7 +34,7 @@ const LIBRARIES = EXPORTS.map((target) => target['plasma-source'])
   .filter((source) => !PROGRAM.includes(posix.normalize(source)))
   .filter((source) => source !== BROWSER['plasma-source'])
 /** Browser code, which is read by path. */
-const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
+const PAGES = ['src/api/admin/console', 'sim/engine/html/page']
 
 const COMMON: BuildOptions = {
   absWorkingDir: import.meta.dirname,

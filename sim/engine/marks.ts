@@ -37,6 +37,10 @@ export const WORKFLOWS_MARKS = (
     'reused',
     'expired',
     'forced',
+    'retried',
+    'new-key',
+    'kept-later',
+    'supplied',
   ] as const
 ).map((name) => `workflows.${name}` as const)
 

@@ -184,7 +184,7 @@ class Interpreter {
       case 'uninterruptible':
         return yield* flow.uninterruptible(branch(node.body))
       case 'onFailure':
-        return flow.onFailure(branch(node.body))
+        return flow.onFailure(branch(node.body), node)
       case 'limit':
         return yield* flow.limit(
           name,

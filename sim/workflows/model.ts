@@ -17,6 +17,8 @@ type GroupNode = Extract<Node, { parts: unknown }>
 const CANCELLED: Outcome = { code: 'cancelled', isCancellation: true }
 
 class Branch {
+  /** The groups that it is within, outermost first. */
+  path: readonly { readonly group: Node; readonly index: number }[] = []
   isCancelled = false
   protections = 0
   /** How often it has been thrown its cancellation. */
@@ -36,6 +38,11 @@ class Branch {
   }
 }
 
+export interface Begun {
+  readonly id: string
+  readonly atMs: number
+}
+
 /** A step that the program waits for. */
 export interface Pending {
   readonly node: Node
@@ -46,9 +53,10 @@ export interface Pending {
   readonly seen: number
   readonly branch: Branch
   readonly isCompensation: boolean
+  readonly undoes: readonly string[]
   readonly resume: Then
   /** Set once it has begun. */
-  begun?: { readonly id: string; readonly atMs: number }
+  begun?: Begun
 }
 
 const AT_ONCE = ['send', 'unread', 'random', 'race', 'reply']
@@ -68,7 +76,10 @@ export class Round {
   /** Set instead at a checkpoint. */
   carried: unknown[] | undefined
   readonly #ready: (() => void)[] = []
-  readonly #compensations: Node[] = []
+  readonly #compensations: Extract<Node, { type: 'onFailure' }>[] = []
+  #undoes: readonly string[] = []
+  /** Marks a step as begun if an earlier try has begun it, and returns its outcome if it has one. */
+  recall: (step: Pending) => Outcome | undefined = () => undefined
   #isCompensating = false
   #seen = 0
 
@@ -115,8 +126,9 @@ export class Round {
     this.#isCompensating = true
     this.root.protections = 1
     const last = this.#compensations.pop()
+    this.#undoes = last?.undoes ?? []
     if (last === undefined) this.outcome = failure
-    else this.#run(last, this.root, () => this.#compensate(failure))
+    else this.#run(last.body, this.root, () => this.#compensate(failure))
   }
 
   #refuses(name: string, branch: Branch): boolean {
@@ -129,9 +141,11 @@ export class Round {
   #step(node: Node, type: string, name: string, branch: Branch, resume: Then): void {
     const isRefusable = type !== 'race' && type !== 'reply'
     if (isRefusable && this.#refuses(name, branch)) return resume(CANCELLED)
-    const isCompensation = this.#isCompensating
-    const step: Pending = { node, type, name, seen: this.#seen, branch, isCompensation, resume }
+    const marks = { isCompensation: this.#isCompensating, undoes: this.#undoes }
+    const step: Pending = { node, type, name, seen: this.#seen, branch, ...marks, resume }
     this.pending.add(step)
+    const kept = this.recall(step)
+    if (kept !== undefined) return this.#finish(step, kept)
     if (AT_ONCE.includes(type)) return
     branch.onCancel = () => {
       const mustLearn = (type === 'request' || type === 'child') && step.begun && !branch.isBare
@@ -164,7 +178,7 @@ export class Round {
       case 'fail':
         return then({ code: node.name })
       case 'onFailure':
-        this.#compensations.push(node.body)
+        this.#compensations.push(node)
         return then({ value: null })
       case 'sequence':
         return this.#sequence(node.parts, [], branch, then)
@@ -250,6 +264,7 @@ export class Round {
     const start = (i: number): void => {
       const [part, branch] = [parts[i] as Node, new Branch()]
       branch.isBare = type === 'race' && i === 0 && BARE.includes(part.type)
+      branch.path = [...parent.path, { group: node, index: i }]
       branches.push(branch)
       running++
       const onEnd = (outcome: Outcome): void => {

@@ -68,7 +68,10 @@ export class Observer implements Surroundings {
       this.#gates[Number(kind.at(-1))]?.follow(invocation, result.sends, nowMs)
     } else if (handler === 'apply' && result.type === 'returned') {
       const work = this.works.get(JSON.parse(input).label)
-      assert.ok(work && ++work.applied === 1, `${input} is applied twice, or has not begun`)
+      assert.ok(
+        work && ++work.applied <= work.begins,
+        `${input} is applied twice, or has not begun`,
+      )
     }
   }
 
@@ -76,6 +79,12 @@ export class Observer implements Surroundings {
     const { invocation, result, nowMs, entries } = commit
     const { key, handler } = invocation
     const state = JSON.parse(commit.state)
+    // The parent is then parked, and tries again.
+    if (
+      result.type === 'threw' &&
+      /^Error: (retry the child|.* has yet to end)/.test(`${result.name}: ${result.message}`)
+    )
+      return
     assert.ok(
       result.type === 'returned' || (result.type === 'threw' && result.code),
       `${handler} has failed: ${Object(result).message}`,
@@ -103,8 +112,9 @@ export class Observer implements Surroundings {
       )
   }
 
-  #answerTo({ invocation, nowMs }: Commit, id: string): Answer {
-    const { key, handler, source, caller } = invocation
+  #answerTo(commit: Commit, id: string): Answer {
+    const { invocation, nowMs } = commit
+    const { key, handler, source } = invocation
     const input =
       source === 'timer' || invocation.input === '' ? undefined : JSON.parse(invocation.input)
     const run = this.runs.get(key)
@@ -122,21 +132,15 @@ export class Observer implements Surroundings {
         return this.#signal(key, { name: handler, value: input, atMs: nowMs })
       case 'cancel':
         return this.#cancel(run, input?.force === true)
-      case 'start-child': {
-        const parent = this.history.find(([, each]) => each.stepOfChild(key))
-        assert.ok(
-          parent && parent[0] === caller.actor?.key && run === undefined,
-          'a child starts twice, or without a step',
-        )
-        this.#begin(key, id, input.input).parent = {
-          run: parent[1],
-          step: parent[1].stepOfChild(key),
-        }
+      case '$retry':
+        if (run) run.retryOptions = input
+        return run ? undefined : 'not-started'
+      case 'start-child':
+        this.#startChild(commit, id, input.input)
         return undefined
-      }
       case 'cancel-child':
       case '$withdrawn':
-        if (run?.parent && (handler === 'cancel-child' || input.kind === 'job')) {
+        if (run?.parent && run.parent.task === (input.kind === 'job' ? input.id : input)) {
           assert.ok(run.parent.run.hasGivenUp(run.parent.step), 'its parent still wants its result')
           this.#cancel(run, false)
         }
@@ -144,6 +148,31 @@ export class Observer implements Surroundings {
       default:
         return undefined
     }
+  }
+
+  /** A parent that is retried asks again. It then gets the same run, which is retried too, unless it has undone that. */
+  #startChild({ invocation, entries }: Commit, id: string, program: Program): void {
+    const { key, caller, task = 0 } = invocation
+    const [parentKey, parent] = this.history.findLast(([, each]) => each.stepOfChild(key)) ?? []
+    assert.ok(parent && parentKey === caller.actor?.key, 'a child starts without a step')
+    const step = parent.stepOfChild(key)
+    let run = this.runs.get(key)
+    if (run?.id === id) {
+      const isAgain = run.parent?.run === parent && run.parent.task !== task
+      const isRetried = entries.some(({ entry }) => entry === 'retried')
+      assert.ok(
+        isRetried || !isAgain || (run.end?.status ?? 'completed') === 'completed',
+        'it is not retried with its parent',
+      )
+      run.retryOptions = {}
+    } else {
+      assert.ok(run === undefined || run.end, 'a child starts twice')
+      // One that has expired gets its ID again.
+      for (const label of this.works.keys())
+        if (label.startsWith(`${id}/`)) this.works.delete(label)
+      run = this.#begin(key, id, program, true)
+    }
+    run.parent = { run: parent, step, task }
   }
 
   #start(key: string, id: string, program: Program, reuse = 'never'): Answer {
@@ -157,8 +186,11 @@ export class Observer implements Surroundings {
     return true
   }
 
-  #begin(key: string, id: string, program: Program): RunChecker {
-    assert.ok(!this.history.some(([, each]) => each.id === id), 'two runs have one ID')
+  #begin(key: string, id: string, program: Program, isChild = false): RunChecker {
+    const isTaken = this.history.some(
+      ([other, each]) => each.id === id && !(isChild && other === key),
+    )
+    assert.ok(!isTaken, 'two runs have one ID')
     const run = new RunChecker(id, program, this.#early.get(key) ?? [], this)
     this.#early.delete(key)
     this.runs.set(key, run)

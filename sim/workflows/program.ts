@@ -29,7 +29,8 @@ type Shape =
       readonly concurrency: number
     }
   | { readonly type: 'catch'; readonly body: Node; readonly handler: Node }
-  | { readonly type: 'uninterruptible' | 'onFailure' | 'answer'; readonly body: Node }
+  | { readonly type: 'uninterruptible' | 'answer'; readonly body: Node }
+  | { readonly type: 'onFailure'; readonly body: Node; readonly undoes?: readonly string[] }
   | {
       readonly type: 'limit'
       readonly body: Node
@@ -158,8 +159,10 @@ class Generator {
         return { type, body: part(), handler: part() }
       case 'uninterruptible':
         return { type, body: part({ ...scope, isProtected: true }) }
-      case 'onFailure':
-        return { type, body: this.#compensation(depth, scope) }
+      case 'onFailure': {
+        const undoes = random() < 0.8 && { undoes: [`s${random.between(1, this.#count + 3)}`] }
+        return { type, body: this.#compensation(depth, scope), ...undoes }
+      }
       case 'answer':
         return scope.isProtected ? this.#leaf(scope) : { type, body: part() }
       case 'child':

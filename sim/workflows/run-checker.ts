@@ -1,11 +1,13 @@
 /** Compares one run with the model, entry by entry, and each result with what has happened outside the run. */
 
 import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import type { End, Entry, Start } from '../../src/workflows/journal.ts'
-import type { RunStatus } from '../../src/workflows/status.ts'
+import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
 import { PLANTED } from './actors.ts'
 import { type Outcome, type Pending, Round } from './model.ts'
 import { type Node, PAUSE, type Program } from './program.ts'
+import { outcomeOf, type Past, replacedSteps, statusOf } from './retries.ts'
 
 /** What has become of the work of an effect, a request or a message. */
 export interface Work {
@@ -13,7 +15,11 @@ export interface Work {
   applied: number
   /** An effect has returned or refused. */
   isDone: boolean
-  key?: string
+  key?: string | undefined
+  /** Those that retries have replaced. */
+  readonly formerKeys: readonly string[]
+  /** How often it has begun. */
+  readonly begins: number
   /** The run was told that it was not applied, or that it was. */
   expected?: 0 | 1
 }
@@ -29,11 +35,25 @@ export interface Surroundings {
   readonly works: Map<string, Work>
   /** All runs so far, with their keys. */
   readonly history: readonly [string, RunChecker][]
-  mark(name: 'refused' | 'withdrawn' | 'parked' | 'checkpoint' | 'compensated' | 'unread'): void
+  mark(
+    name:
+      | 'retried'
+      | 'new-key'
+      | 'kept-later'
+      | 'supplied'
+      | 'refused'
+      | 'withdrawn'
+      | 'parked'
+      | 'checkpoint'
+      | 'compensated'
+      | 'unread',
+  ): void
 }
 
 /** Why a run may be parked: a bug of the program, or a fault of the simulator. */
-const CAUSES = new RegExp(`${PLANTED}|connection was reset|no response within|every attempt ended`)
+const CAUSES = new RegExp(
+  `${PLANTED}|connection was reset|no response within|every attempt ended|retry the child|has yet to end`,
+)
 
 const nameOf = (id: string): string => id.replace(/^.*\/|#\d+$/g, '')
 
@@ -43,7 +63,13 @@ export class RunChecker {
   /** Accepted, and not taken. Oldest first. */
   readonly signals: Signal[]
   /** The step of the run that has started it. */
-  parent: { readonly run: RunChecker; readonly step: Pending | undefined } | undefined
+  parent:
+    | { readonly run: RunChecker; readonly step: Past | undefined; readonly task: number }
+    | undefined
+  /** Those of the handler that is being followed. */
+  retryOptions: RunRetryOptions = {}
+  /** Of all its tries that have ended. */
+  readonly outcomes: Outcome[] = []
   isCancelled = false
   isForced = false
   /** As its clients get it. */
@@ -54,7 +80,18 @@ export class RunChecker {
   #view: string | undefined
   #refused: string[] = []
   /** By the keys of the children. */
-  readonly #children = new Map<string, Pending>()
+  readonly #children = new Map<string, Past>()
+  #carried: unknown = null
+  #state: RunStatus | undefined
+  /** Of this round, in order, without what retries have replaced. */
+  #events: ({ readonly began: Past } | { readonly ended: Past } | 'cancel')[] = []
+  /** By the IDs of the steps: when each has first begun, and whether one that was replaced gets a new key. */
+  #orders = new Map<string, number>()
+  #redone = new Map<string, boolean>()
+  /** The steps of earlier tries that the program has not come to again. */
+  readonly #kept = new Set<Past>()
+  #position = 0
+  #isRetried = false
 
   constructor(id: string, program: Program, signals: Signal[], world: Surroundings) {
     this.id = id
@@ -69,24 +106,41 @@ export class RunChecker {
     return this.isForced ? [] : [...this.#round.places].map((node) => Object(node).gate)
   }
 
-  stepOfChild(key: string): Pending | undefined {
+  stepOfChild(key: string): Past | undefined {
     return this.#children.get(key)
   }
 
   /** Whether it no longer wants the result of this step. */
-  hasGivenUp(step: Pending | undefined): boolean {
-    return (
-      this.isForced || step?.branch.mustThrow === true || !this.#round.pending.has(step as Pending)
-    )
+  hasGivenUp(past: Past | undefined): boolean {
+    const step = [...this.#round.pending].find(({ begun }) => begun === past)
+    if (this.isForced || step?.branch.mustThrow) return true
+    return step === undefined && (!this.#kept.has(past as Past) || this.#hasEnded)
+  }
+
+  get #hasEnded(): boolean {
+    return (this.#round.outcome ?? this.#round.carried) !== undefined
+  }
+
+  get #past(): Past[] {
+    return this.#events.flatMap((event) => Object(event).began ?? [])
   }
 
   follow(entry: Entry): void {
+    this.#position++
+    const past = this.#past.find(({ id }) => id === Object(entry).id)
+    if (entry.entry === 'end' && past && statusOf(past) === 'running') {
+      past.end = entry
+      this.#events.push({ ended: past })
+    }
     if (entry.entry === 'start') this.#onStart(entry)
     else if (entry.entry === 'end' && !this.isForced) this.#onEnd(entry)
+    else if (entry.entry === 'stop' && past) past.stopOrder = this.#position
     else if (entry.entry === 'cancel') {
       assert.ok(this.isCancelled, 'it is cancelled without a request')
+      this.#events.push('cancel')
       this.#round.cancel()
     } else if (entry.entry === 'refused') this.#refused.push(nameOf(entry.id))
+    else if (entry.entry === 'retried') this.#onRetry()
     else if (entry.entry === 'input' && entry.atMs !== undefined)
       this.#onCheckpoint(entry.given, entry.atMs)
   }
@@ -95,6 +149,7 @@ export class RunChecker {
   compare(state: RunStatus, isIdle: boolean, nowMs: number): void {
     const { status, error, unread = {} } = state
     const round = this.#round
+    this.#state = state
     const counts = Object.entries(Object.groupBy(this.signals, ({ name }) => name))
     assert.deepEqual(
       unread,
@@ -120,10 +175,10 @@ export class RunChecker {
       [],
       'steps have not begun',
     )
-    assert.deepEqual(
-      state.waitingFor,
-      pending.slice(0, 10).map(({ begun }) => begun?.id),
-    )
+    const ids = pending.map(({ begun }) => begun?.id)
+    // After a retry, the steps that it has kept come first.
+    if (!this.#isRetried) assert.deepEqual(state.waitingFor, ids.slice(0, 10))
+    else if (ids.length <= 10) assert.deepEqual(new Set(state.waitingFor), new Set(ids))
     assert.ok(
       status === 'running' || pending.some(({ begun }) => begun?.id === error?.step),
       'it is parked at a step that is over',
@@ -141,10 +196,11 @@ export class RunChecker {
         ? ['completed', outcome.value]
         : [outcome.isCancellation ? 'cancelled' : 'failed', outcome.code]
     assert.deepEqual([status, status === 'completed' ? value : error?.code], expected)
-    if (!this.isForced)
-      assert.deepEqual([view, this.#refused], [round.view ?? this.#view, round.refused])
+    if (!this.isForced) assert.equal(view, round.view ?? this.#view)
+    if (!this.isForced && !this.#isRetried) assert.deepEqual(this.#refused, round.refused)
     if (this.#refused.length > 0) this.#world.mark('refused')
     if (this.signals.length > 0) this.#world.mark('unread')
+    if (this.end === undefined) this.outcomes.push(outcome)
     this.end ??= { status, outcome, atMs: endedMs }
   }
 
@@ -152,18 +208,94 @@ export class RunChecker {
     const name = nameOf(id)
     const step = [...this.#round.pending].find((each) => !each.begun && each.name === name)
     assert.ok(step && step.type === type && !this.isForced, `step ${id} should not begin`)
-    step.begun = { id, atMs }
+    const order = this.#orders.get(id) ?? this.#position
+    const past = { id, atMs, step, order }
+    step.begun = past
+    this.#orders.set(id, order)
+    this.#events.push({ began: past })
     if (step.isCompensation) this.#world.mark('compensated')
-    if (type === 'child') this.#children.set(target.replace('job/', ''), step)
+    if (type === 'child') this.#children.set(target.replace('job/', ''), past)
     if (type !== 'run' && type !== 'request' && type !== 'send') return
     assert.equal(Object(given).seen, step.seen, `the branches came to ${id} in another order`)
-    const label = `${this.id}/${name}`
-    assert.ok(!this.#world.works.has(label), `step ${id} begins twice`)
-    this.#world.works.set(label, {
-      applied: 0,
-      isDone: false,
-      ...(type === 'send' && { expected: 1 }),
+    this.#beginWork(`${this.id}/${name}`, id, type)
+  }
+
+  #beginWork(label: string, id: string, type: string): void {
+    const { works, mark } = this.#world
+    const { applied = 0, begins = 0, key, formerKeys = [] } = works.get(label) ?? {}
+    const hasNewKey = this.#redone.get(id)
+    assert.ok(begins === 0 || hasNewKey !== undefined, `step ${id} begins twice`)
+    this.#redone.delete(id)
+    if (hasNewKey && key) mark('new-key')
+    const keys = hasNewKey && key ? { formerKeys: [...formerKeys, key] } : { key, formerKeys }
+    const expected = type === 'send' && begins === 0 && { expected: 1 as const }
+    works.set(label, { applied, begins: begins + 1, isDone: false, ...keys, ...expected })
+  }
+
+  /** Runs the program again, and gives it what has happened to the steps that are kept. */
+  #onRetry(): void {
+    const state = this.#state as RunStatus
+    assert.ok(state.status !== 'running', 'it is retried while it runs')
+    const all = this.#past.sort((a, b) => a.order - b.order)
+    const { replaced, staysFailed } = replacedSteps(
+      all,
+      { ...state, isForced: this.isForced },
+      this.retryOptions,
+    )
+    for (const [{ id }, hasNewKey] of replaced) this.#redone.set(id, hasNewKey)
+    this.#drop(replaced.keys(), staysFailed)
+    Object.assign(this, {
+      end: undefined,
+      isForced: false,
+      isCancelled: this.#events.includes('cancel'),
     })
+    this.#view = state.view as string | undefined
+    this.#isRetried = true
+    this.#world.mark('retried')
+    this.#replay()
+  }
+
+  #drop(steps: Iterable<Past>, keepsCancellation: boolean): void {
+    const dropped = new Set<unknown>(steps)
+    this.#events = this.#events.filter((event) =>
+      event === 'cancel' ? keepsCancellation : !dropped.has(Object.values(event)[0]),
+    )
+  }
+
+  #replay(): void {
+    const { rounds } = this.program
+    const round = new Round(
+      rounds[this.#rounds - 1] as Node,
+      this.#carried,
+      this.#rounds === rounds.length,
+    )
+    const ended = new Set<Past>()
+    const isSame = (a: Pending, b: Pending) => a.node === b.node && a.type === b.type
+    this.#round = round
+    this.#kept.clear()
+    round.recall = (step) => {
+      const past = this.#kept.values().find((each) => isSame(each.step, step))
+      if (past === undefined) return undefined
+      this.#kept.delete(past)
+      this.#world.mark('kept-later')
+      step.begun = past
+      return past.end && (ended.has(past) || !isReplaying) ? outcomeOf(past.end) : undefined
+    }
+    let isReplaying = true
+    for (const event of this.#events) {
+      const pending = [...round.pending]
+      if (event === 'cancel') round.cancel()
+      else if ('began' in event) {
+        const step = pending.find((each) => isSame(each, event.began.step))
+        if (step) step.begun = event.began
+        else this.#kept.add(event.began)
+      } else {
+        const step = pending.find(({ begun }) => begun === event.ended)
+        ended.add(event.ended)
+        if (step) round.end(step, outcomeOf(event.ended.end as End))
+      }
+    }
+    isReplaying = false
   }
 
   #onEnd(end: End): void {
@@ -180,6 +312,8 @@ export class RunChecker {
   #outcomeOf(step: Pending, end: End): Outcome {
     const { id, error, given, value = given ?? null } = end
     const { node, type } = step
+    if (end.isSupplied) this.#world.mark('supplied')
+    if (end.isSupplied) return { value }
     if (type === 'signal' || type === 'sleep') this.#takeWait(step, end)
     if (node.type === 'child') return this.#outcomeOfChild(step, end)
     if (type === 'run' || type === 'request') return this.#outcomeOfWork(step, end)
@@ -196,17 +330,17 @@ export class RunChecker {
     const { plan, isLimited = false, timeoutMs = Infinity } = Object(node)
     if (error === undefined) {
       assert.ok(
-        value === label && (work.isDone || work.applied === 1),
+        value === label && (work.isDone || work.applied > 0),
         `${id} has a result from nowhere`,
       )
       return { value }
     }
     const { reason, code = reason } = error
-    if (node.type === 'request' && !error.isUndetermined) work.expected = 0
+    if (node.type === 'request' && !error.isUndetermined && work.begins === 1) work.expected = 0
     if (reason === 'withdrawn') {
       assert.ok(branch.mustThrow, `${id} is withdrawn without a cancellation`)
       assert.ok(
-        work.applied === 0 || plan === 'later' || plan === 'never',
+        work.applied < work.begins || plan === 'later' || plan === 'never',
         `${id} has lost its reply`,
       )
       this.#world.mark('withdrawn')
@@ -224,10 +358,12 @@ export class RunChecker {
   }
 
   #outcomeOfChild(step: Pending, { id, value, error }: End): Outcome {
-    const child = this.#world.history.find(([, { parent }]) => parent?.step === step)?.[1]
-    const outcome = child?.end?.outcome
-    assert.ok(outcome, `${id} has ended before its child`)
-    assert.deepEqual(error ? error.code : value, 'value' in outcome ? outcome.value : outcome.code)
+    const child = this.#world.history.findLast(([, { parent }]) => parent?.step === step.begun)?.[1]
+    const got = error ? error.code : value
+    const outcome = child?.outcomes.find((each) =>
+      isDeepStrictEqual(got, 'value' in each ? each.value : each.code),
+    )
+    assert.ok(outcome, `${id} has ended with ${JSON.stringify(got)}, which its child has not`)
     if ('value' in outcome) return outcome
     const hasObeyed = outcome.code === 'cancelled' && step.branch.mustThrow
     return hasObeyed ? { code: outcome.code, isCancellation: true } : { code: outcome.code }
@@ -263,6 +399,11 @@ export class RunChecker {
     assert.deepEqual(input, { rounds, carried })
     this.#view = view ?? this.#view
     this.#refused = []
+    this.#carried = carried
+    this.#events = []
+    this.#orders = new Map()
+    this.#redone = new Map()
+    this.#kept.clear()
     this.#round = new Round(rounds[0] as Node, carried, rounds.length === 1)
     this.#world.mark('checkpoint')
   }

@@ -77,6 +77,8 @@ async function perform({ label, plan }: Work, context: FakeContext<Shared>): Pro
   const { works } = shared.observer
   const work = works.get(label)
   assert.ok(work, `${label} runs, but has not begun`)
+  // It may be a late attempt of the try before.
+  if (work.formerKeys.includes(idempotencyKey)) return label
   const owner = [...works].find(([, { key }]) => key === idempotencyKey)?.[0] ?? label
   assert.ok(
     owner === label && (work.key ?? idempotencyKey) === idempotencyKey,
@@ -86,11 +88,24 @@ async function perform({ label, plan }: Work, context: FakeContext<Shared>): Pro
   await sleep(random.pick([0, 0, 20, 300]))
   if (plan === 'bug' && attempt <= FAILED_ATTEMPTS) throw new Error(PLANTED)
   work.isDone = true
-  if (plan === 'refuse') throw new ApplicationError('refused')
+  if (plan === 'refuse' && work.formerKeys.length === 0) throw new ApplicationError('refused')
   return label
 }
 
-const ACTIONS = [start, start, start, signal, signal, signal, ask, cancel, awaitResult, pause]
+const ACTIONS = [
+  start,
+  start,
+  start,
+  signal,
+  signal,
+  signal,
+  ask,
+  cancel,
+  awaitResult,
+  pause,
+  retry,
+  retry,
+]
 
 async function workload(client: Client): Promise<void> {
   while (client.running()) await unlessItFails(client.random.pick(ACTIONS)(client))
@@ -144,6 +159,23 @@ function cancel(client: Client): Promise<unknown> {
   return client.random() < 0.2 ? run.resume() : run.cancel({ force: client.random() < 0.15 })
 }
 
+/** Mostly a run that has failed or is parked. */
+async function retry(client: Client): Promise<unknown> {
+  const { random, cluster, shared } = client
+  const keys = [...shared.observer.runs].flatMap(([key, { end }]) =>
+    end && end.status !== 'completed' ? key : [],
+  )
+  const key = keys.length > 0 && random() < 0.6 ? random.pick(keys) : anyKey(client)
+  const steps = (await runOf(client, key).steps()).filter(
+    ({ type, status }) => type !== 'race' && status !== 'refused',
+  )
+  const anyId = () => random.pick(steps).id
+  if (steps.length === 0 || random() < 0.3) return cluster.retry(NEW.job, key)
+  if (random() < 0.15) return cluster.retry(NEW.job, key, { result: 'supplied' })
+  const undone = random() < 0.5 ? [] : (anyId().match(/s\d+/g) ?? []).slice(-1)
+  return cluster.retry(NEW.job, key, { from: random() < 0.5 ? anyId() : undefined, undone })
+}
+
 async function awaitResult(client: Client): Promise<void> {
   const key = anyKey(client)
   const { history } = client.shared.observer
@@ -152,7 +184,7 @@ async function awaitResult(client: Client): Promise<void> {
   const got = reply.status === 'completed' ? reply.value : reply.error.code
   const outcomes = history
     .slice(Math.max(0, first))
-    .flatMap(([each, { end }]) => (each === key && end ? end.outcome : []))
+    .flatMap(([each, { outcomes }]) => (each === key ? outcomes : []))
   const isKnown = outcomes.some((each) =>
     isDeepStrictEqual(got, 'value' in each ? each.value : each.code),
   )
@@ -185,7 +217,11 @@ async function check(context: CheckContext<Shared>): Promise<void> {
   const { shared, states, rows, sleep, cluster } = context
   const { observer } = shared
   await checkIndex(context)
-  for (const key of KEYS) await runOf(context, key).cancel()
+  // A child that was retried by itself has no parent that would cancel it.
+  const orphans = [...observer.runs].flatMap(([key, { parent }]) =>
+    parent?.run.hasGivenUp(parent.step) ? key : [],
+  )
+  for (const key of [...KEYS, ...orphans]) await runOf(context, key).cancel()
   const leftovers = () => [
     ...liveKeys(observer).map((key) => `job/${key} is ${JSON.stringify(states(NEW.job).get(key))}`),
     ...NEW.gates.flatMap((gate) =>

@@ -66,6 +66,7 @@ export {
   type HandlerBudget,
   handler,
   internalHandler,
+  type KeyOption,
   type Messages,
   type None,
   type QueryContext,

@@ -74,6 +74,8 @@ export interface NodeActorDeps {
   readonly durableActors?: readonly DurableActor[]
   /** Default: the node has user threads, and no deployment. */
   codeStatus?(): CodeStatus
+  /** Send `pauses-changed` to the host when it changes. Default: none. */
+  readonly pauses?: UserCode['pauses']
   /** Starts a step of a deployment, and then sends `done` to the deployer. */
   deploy?(step: DeployStep, token: number): void
   /** Takes the reply to a save to the retired threads. */

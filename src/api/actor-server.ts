@@ -25,6 +25,7 @@ import {
 } from '../rpc/transport.ts'
 import type { Gate } from './access/gate.ts'
 import type { Catalog } from './durable/catalog.ts'
+import type { PauseService } from './durable/contracts.ts'
 import { BATCH_PATH, CallBatch } from './durable/grpc/call-batch.ts'
 import { actorMethods } from './durable/grpc/methods.ts'
 import { HttpApi } from './durable/http/server.ts'
@@ -122,11 +123,20 @@ export function actorService(
   { actors, meter, tracer }: Pick<ActorServerOptions, 'actors' | 'meter' | 'tracer'>,
   grpcOptions: PortGrpcOptions,
   projects: ProjectAccess | undefined,
+  pauses?: PauseService,
 ): { readonly port: ActorPort; readonly methods: readonly Method[] } {
   const { durable, catalog, secrets } = actors
   const sessions = new SessionSigner(secrets)
   const kinds = () => catalog.current.kinds
-  const service = new ActorService({ router: durable, sessions, kinds, projects, meter, tracer })
+  const service = new ActorService({
+    router: durable,
+    sessions,
+    kinds,
+    projects,
+    pauses,
+    meter,
+    tracer,
+  })
   const port = new ActorPort({ ...grpcOptions, service, projects })
   publishKinds(catalog, meter)
   return { port, methods: actorMethods({ service, port, durable, catalog, projects }) }

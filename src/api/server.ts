@@ -31,6 +31,7 @@ import { maintenanceService } from './chainfire/maintenance-service.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
+import { pauseService } from './deploy/pauses.ts'
 import { deployService } from './deploy/service.ts'
 import { DeploymentStore } from './deploy/store.ts'
 import { ProjectAccess } from './durable/project-access.ts'
@@ -84,18 +85,15 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const etcd = chainfireServices({ ...deps, leaders })
   const { authorizer } = deps.gate
   const projects = authorizer && new ProjectAccess(authorizer, deps.policy)
-  const actors = actorService(deps, grpcOptions, projects)
+  const deploy = { store: new DeploymentStore(deps.policy.store), membership: deps.membership }
+  const actors = actorService(deps, grpcOptions, projects, pauseService(deploy))
   const services = [
     ...etcd,
     ...flare,
     ...iamServices(deps),
     membershipService(deps.membership),
     importService(deps),
-    deployService({
-      store: new DeploymentStore(deps.policy.store),
-      membership: deps.membership,
-      refusal: deps.deployRefusal,
-    }),
+    deployService({ ...deploy, refusal: deps.deployRefusal }),
     actors.methods,
     health,
   ]

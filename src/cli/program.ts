@@ -267,6 +267,12 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
   ['deploy', 'Deploy actors to a running cluster', () => import('./deploy/command.ts')],
   ['actor', 'Call, inspect and repair actors', () => import('./actors/command.ts')],
   ['workflow', 'Start, signal and follow workflows', () => import('./actors/workflow.ts')],
+  [
+    'bulk',
+    'Cancel, retry or delete all runs that match a search',
+    () => import('./actors/bulk.ts'),
+  ],
+  ['effect', 'Pause and resume effects', () => import('./actors/effect.ts')],
   ['queue', 'Show the queues of workers', () => import('./actors/queue.ts')],
   [
     'flare',

@@ -1,7 +1,8 @@
 /** Wires up and opens the client server of one thread. */
 
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { hasClusterVersion } from '../actors/options.ts'
-import { dashboardPages } from '../api/admin/dashboard.ts'
+import { consolePages } from '../api/admin/console.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
 import {
@@ -11,10 +12,12 @@ import {
   memberIdOf,
   STORAGE_VERSION,
 } from '../api/chainfire/membership.ts'
+import { DeploymentStore } from '../api/deploy/store.ts'
 import { Origins } from '../api/durable/http/origins.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
+import { clusterReport } from '../api/membership/cluster-report.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import { VERSION_0_3, VERSION_0_4 } from '../base/versions.ts'
@@ -75,6 +78,23 @@ export function nodeChecks(
 export function pageGuard({ allowedOrigins, access }: NodeSpec): HttpGuard {
   const origins = new Origins({ allowedOrigins, isOpen: access === 'open' })
   return (request) => origins.checkPage(headerFieldsOf(request))?.message
+}
+
+/** The report at `/cluster`, on either port. */
+export function clusterPage(
+  spec: NodeSpec,
+  external: ReadyShard['external'],
+  roster: () => Roster | undefined,
+) {
+  const { cluster, version, access, sync, tree } = spec
+  const clientUrl = `${spec.tls ? 'https' : 'http'}://${spec.advertised.client}`
+  return clusterReport({
+    reporter: { cluster, node: tree.node, version, access, noSync: !sync, clientUrl },
+    roster,
+    groups: [CHAINFIRE, SYSTEM],
+    external,
+    flare: tree.flare && flareRouter(spec, external),
+  })
 }
 
 /** The shard request that delivers the members' client URLs. */
@@ -193,7 +213,11 @@ export async function startClientServer(
         ...health,
         checks: accessChecks(access, platform.clock),
         protect: access.protect,
-        extraRoutes: dashboardPages(packageFile('src/api/admin/dashboard'), 'inspector'),
+        reports: {
+          '/cluster': clusterPage(spec, ready.external, roster),
+          '/deployments': () => deploymentsPage(new DeploymentStore(policy.store)),
+        },
+        extraRoutes: consolePages(packageFile('src/api/admin/console')),
       },
       pageGuard(spec),
     ),
@@ -203,6 +227,12 @@ export async function startClientServer(
     await Promise.all([audit && closeAudit(access), tracer?.flush()])
   }
   return { ...server, access, close }
+}
+
+async function deploymentsPage(store: DeploymentStore): Promise<object> {
+  const record = await store.read()
+  if (!record.ok) throw new Error(record.problem.text)
+  return { deployments: record.value.history }
 }
 
 function createMembership(

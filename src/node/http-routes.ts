@@ -1,11 +1,11 @@
 /**
- * Wires up the HTTP port on the main thread: health, metrics, status, the dashboard, IAM's HTTP
+ * Wires up the HTTP port on the main thread: health, metrics, status, the console, IAM's HTTP
  * APIs and debug endpoints.
  */
 
 import { groupActor } from '../actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
-import { dashboardPages } from '../api/admin/dashboard.ts'
+import { consolePages } from '../api/admin/console.ts'
 import type { Faults } from '../api/admin/faults.ts'
 import { MetricText } from '../api/admin/metric-text.ts'
 import { HELP, metricsSnapshotOf, type NodeStats } from '../api/admin/metrics.ts'
@@ -14,7 +14,6 @@ import { CLUSTER_VERSION, ETCD_VERSION, memberIdOf } from '../api/chainfire/memb
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { oauthRoutes } from '../api/iam/oauth/routes.ts'
 import { iamServices, restGateway } from '../api/iam/services.ts'
-import { type ClusterReportDeps, clusterReport } from '../api/membership/cluster-report.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { MetricsRegistry, type MetricsSnapshot } from '../base/metrics-registry.ts'
 import type { Log } from '../base/ports.ts'
@@ -28,11 +27,11 @@ import type { ControlResponse } from '../runtime/threads/protocol.ts'
 import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { type AccessControl, accessChecks, createAccessControl } from './access-control.ts'
-import { nodeChecks, VERSIONS } from './client-server.ts'
+import { clusterPage, nodeChecks, VERSIONS } from './client-server.ts'
 import { packageFile } from './config/own-files.ts'
 import { groupLoadHandler } from './debug/group-load.ts'
 import { chainfireRouter, flareRouter } from './routers.ts'
-import { CHAINFIRE, type NodeSpec } from './spec.ts'
+import type { NodeSpec } from './spec.ts'
 import { serveMetrics } from './telemetry/metrics-channel.ts'
 import { type ReportDeps, shardReporter, statusReport } from './telemetry/report.ts'
 import { DRAIN_METRICS } from './telemetry/shard-report.ts'
@@ -126,10 +125,10 @@ export function nodeRoutes(
     protect: accessControl.protect,
     reports: {
       '/status': () => statusReport(report),
-      '/cluster': clusterReport(clusterReportDeps(report)),
+      '/cluster': clusterPage(spec, shards.external, roster),
     },
     extraRoutes: {
-      ...dashboardPages(packageFile('src/api/admin/dashboard'), 'dashboard'),
+      ...consolePages(packageFile('src/api/admin/console')),
       ...(accessControl.gate && oauthRoutes(accessControl.tokens)),
       ...(spec.faults || loadableGroups(spec).length > 1
         ? { '/debug/groups': groupLoadHandler(groupRouters(spec, shards)) }
@@ -137,18 +136,6 @@ export function nodeRoutes(
     },
     ...(spec.faults ? { faults: faultInjector(spec, shards, links) } : {}),
   })
-}
-
-function clusterReportDeps({ spec, shards: { external }, roster }: ReportDeps): ClusterReportDeps {
-  const { cluster, version, access, sync, tree } = spec
-  const clientUrl = `${spec.tls ? 'https' : 'http'}://${spec.advertised.client}`
-  return {
-    reporter: { cluster, node: tree.node, version, access, noSync: !sync, clientUrl },
-    roster,
-    groups: [CHAINFIRE, SYSTEM],
-    external,
-    flare: tree.flare && flareRouter(spec, external),
-  }
 }
 
 /** IAM's REST API. Undefined with `access: open`. */

@@ -34,6 +34,8 @@ export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value:
 export interface Origin {
   /** It must come back with the result. */
   readonly data: Ticket
+  /** It is the same after a restore, and for each attempt. */
+  readonly key: string
   /** The run's ID, and its unread signals by name. */
   readonly run: string
   readonly unread: Readonly<Record<string, number>> | undefined
@@ -119,8 +121,8 @@ export const effectCommand = (
   queue,
   input,
   schema: effect.output,
-  begin: (context, { data, repeats }) => ({
-    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats, queue }),
+  begin: (context, { data, repeats, key }) => ({
+    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats, queue, key }),
   }),
 })
 
@@ -129,11 +131,25 @@ const describeCall = ({ actor, key, method, input }: Call) => ({
   input,
 })
 
+const isWorkflow = (actor: Receiver): boolean => 'role' in actor && actor.role === 'workflow'
+
+/** A run that a step starts is named by that step. */
+function named(call: Call, id: string): Pick<Call, 'method' | 'input'> {
+  const { actor, method, input } = call
+  if (!isWorkflow(actor) || (method !== 'start' && method !== 'startWith')) return call
+  return {
+    method: 'startWith',
+    input: method === 'start' ? { id, input } : { id, ...Object(input) },
+  }
+}
+
 export const sendCommand = (name: string, call: Call): Command => ({
   name,
   type: 'send',
   ...describeCall(call),
-  begin: (context) => ({ value: invoke(context.send(call.actor, call.key), call) }),
+  begin: (context, { key }) => ({
+    value: invoke(context.send(call.actor, call.key), named(call, key)),
+  }),
 })
 
 export function requestCommand(
@@ -143,12 +159,12 @@ export function requestCommand(
 ): Command {
   const { actor, key, method } = call
   // It changes nothing, so a cancellation need not wait for it.
-  const isResult = 'role' in actor && actor.role === 'workflow' && method === 'result'
-  const begin: Command['begin'] = (context, { data, repeats, startMs, lineage }) => {
+  const isResult = isWorkflow(actor) && method === 'result'
+  const begin: Command['begin'] = (context, { data, repeats, startMs, lineage, key: id }) => {
     if (isResult) refuseCycle(lineage, { kind: actor.kind, key })
     const timeout = timeoutMs !== undefined && { timeoutMs: startMs + timeoutMs - context.nowMs }
     const options = { onResult: ON_REPLY, data, repeats, ...timeout }
-    return { task: invoke(context.request(actor, key, options), call) }
+    return { task: invoke(context.request(actor, key, options), named(call, id)) }
   }
   const common = { name, ...describeCall(call), timeoutMs, begin }
   if (isResult) return { ...common, type: 'result' }
@@ -177,13 +193,11 @@ export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy:
   return {
     ...common,
     begin(context, origin) {
-      const {
-        lineage,
-        run,
-        data: [journal, step],
-      } = origin
+      const { lineage, run, key: id } = origin
+      const [journal, step, , , tries] = origin.data
       refuseCycle(lineage, child)
-      return { task: request(context, origin, START_CHILD, { input, run, journal, step, lineage }) }
+      const start = { input, id, run, journal, step, tries, lineage }
+      return { task: request(context, origin, START_CHILD, start) }
     },
     withdraw: (context, task) =>
       invoke(context.send(actor, key), { method: CANCEL_CHILD, input: task }),

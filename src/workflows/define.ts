@@ -11,7 +11,7 @@ import {
 import { forEndUsers } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { handlersOf, onWithdraw, timersOf } from './handlers.ts'
-import { indexesOf, valuesOf } from './indexes.ts'
+import { indexesOf, TIME_INDEXES, valuesOf } from './indexes.ts'
 import { migrateState } from './legacy.ts'
 import { type Settings, settingsOf, WEEK_MS } from './settings.ts'
 import { checkSignals } from './signals.ts'
@@ -49,9 +49,11 @@ export function defineWorkflow<
     // The journal has the rest.
     history: {
       only: 'problems',
+      omit: workflow.history?.omit ?? [],
       keepMs: Math.ceil(Math.min(Math.max(workflow.keepMs, WEEK_MS), 500 * WEEK_MS)),
     },
     indexes: indexesOf(workflow) as never,
+    timeIndexes: [...TIME_INDEXES, ...(workflow.timeIndexes ?? [])] as never,
     check: (state, context) => checkRun(workflow, state as RunState, context),
     ...(iam && { iam: withDefaultActions(iam) }),
     ...(authorize && { authorize: forEndUsers(authorize as never) as never }),
@@ -70,7 +72,7 @@ function checkRun(
   if (!isLive(state)) return
   const execution = Execution.recall(workflow, state, context)
   let progress = 'more'
-  while (progress === 'more') progress = execution.replay(context.collections.journal)
+  while (progress === 'more') progress = execution.replay(context)
   if (execution.failure !== undefined) throw execution.failure
   if (progress === 'done') checkSignals(workflow, context)
 }

@@ -30,7 +30,7 @@ import { Inbox, reportUnread } from './signals.ts'
 import { isLive, type RunContext, type RunState } from './state.ts'
 import type { RunOutcome } from './status.ts'
 import type { OpenStep } from './step-table.ts'
-import { type Stored, sizeOf } from './values.ts'
+import { hashOf, type Stored, sizeOf } from './values.ts'
 
 /** What a handler must have left for the largest step, which is a checkpoint. */
 const STEP_BUDGET = { rows: 400, bytes: 2_260_000 }
@@ -49,21 +49,23 @@ type Progress = 'acted' | 'later' | 'stalled' | 'idle'
 
 export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)
 
-/** Begins a round. */
+/** Begins the round `id`. */
 export function beginJournal(
   state: RunState,
   context: RunContext,
+  id: string,
   input: Input,
   note?: Entry,
 ): void {
-  const { journal } = context.collections
+  const { journal, replaced } = context.collections
   const line = lineOf(input)
   if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
   append(journal, note ? [line, lineOf(note)] : [line])
-  state.journal = newId(context)
-  // It may be from a discarded handler, which had the same random numbers.
+  if (replaced.count() > 0) replaced.clear()
+  Object.assign(state, { journal: id, tries: undefined })
+  // It may be from a discarded handler, which had the same ID.
   context.memory.value = undefined
 }
 
@@ -101,7 +103,7 @@ class Driver {
   advance(entry: Entry | undefined): void {
     const [context, execution] = [this.#context, this.#execution]
     const { journal } = context.collections
-    const isReplayed = execution.replay(journal, context.log) === 'done'
+    const isReplayed = execution.replay(context, context.log) === 'done'
     context.memory.bytes = execution.bytes
     // A put reads the row that it replaces.
     journal.range({ from: journal.count(), limit: 1 })
@@ -247,7 +249,17 @@ class Driver {
     const { type, target, input } = command
     const atMs = this.#context.nowMs
     const begun = this.#beginWork(step)
-    const start = { entry: 'start', id, atMs, type, target, ...recordInput(input) } as const
+    const { isCompensating, undoes } = this.#execution
+    const marks = isCompensating && ({ isCompensation: true, undoes } as const)
+    const start = {
+      entry: 'start',
+      id,
+      atMs,
+      type,
+      target,
+      ...recordInput(input),
+      ...marks,
+    } as const
     const isLarge = type === 'run' && start.digest !== undefined && sizeOf(input) > SMALL_BYTES
     if ('value' in begun) {
       this.#record(start)
@@ -257,12 +269,16 @@ class Driver {
 
   #beginWork(step: OpenStep, repeats?: Origin['repeats']) {
     const { id, command, waiter } = step as Required<OpenStep>
-    const { id: run, journal, isLegacy, unread } = this.#state
+    const { id: run, journal, isLegacy, unread, tries } = this.#state
     const { lineage, isCompensating } = this.#execution
     const { self, nowMs, deployment } = this.#context
+    const purpose = isCompensating ? 'undo' : 'step'
     try {
       return command.begin(this.#context, {
-        data: [journal, id, isCompensating ? 'undo' : 'step', deployment],
+        data: tries
+          ? [journal, id, purpose, deployment, tries]
+          : [journal, id, purpose, deployment],
+        key: this.#execution.keyOf(id),
         run,
         unread,
         repeats,
@@ -335,7 +351,8 @@ class Driver {
   #checkpoint(input: Stored): void {
     const { lineage, dueCancellation: message } = this.#execution
     const atMs = this.#context.nowMs
-    beginJournal(this.#state, this.#context, { entry: 'input', atMs, ...input, lineage })
+    const id = hashOf([this.#state.journal])
+    beginJournal(this.#state, this.#context, id, { entry: 'input', atMs, ...input, lineage })
     this.#lines.length = 0
     if (message === undefined) this.#state.isCancelled = undefined
     else this.#lines.push(lineOf({ entry: 'cancel', message }))

@@ -1,7 +1,7 @@
 /** What end users may do with a run and see of it, whatever its `authorize` allows. */
 
 import type { Operation } from 'plasma-cluster/actors'
-import type { RunContext, RunState } from './state.ts'
+import { RETRY_RUN, type RunContext, type RunState } from './state.ts'
 import type { RunError } from './status.ts'
 import type { StartOptions } from './types.ts'
 import { hashOf } from './values.ts'
@@ -28,7 +28,7 @@ export const forEndUsers =
     if (operation.type !== 'call') return authorize(request)
     const { name, input } = operation
     // Force skips the compensations, and steps have the inputs and results of effects.
-    if (name === 'resume' || name === 'steps') return false
+    if (name === 'resume' || name === 'steps' || name === RETRY_RUN) return false
     if (name === 'cancel' && Object(input).force === true) return false
     // It tells nothing that `status` does not.
     if (name === 'result') return authorize(withOperation(request, callOf('status')))
@@ -45,9 +45,9 @@ const withOperation = (request: Request, operation: Operation, state = request.s
 
 /** As the start, and then as the signal to a run of this user. */
 function mayStartWith(authorize: Authorize, request: Request, options: StartOptions): boolean {
-  const { input, reuse = 'never', signal } = options
-  // It would let a user do again what a key is meant to allow once.
-  if (reuse !== 'never') return false
+  const { input, reuse = 'never', signal, id } = options
+  // It would let a user do again what a key is meant to allow once, or choose the keys of its steps.
+  if (reuse !== 'never' || id !== undefined) return false
   if (authorize(withOperation(request, callOf('start', input))) !== true) return false
   if (signal === undefined) return true
   const { name, value } = Object(signal)

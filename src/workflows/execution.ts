@@ -7,14 +7,16 @@ import {
   type Entry,
   type Input,
   JournalReader,
-  type JournalRows,
   type Lineage,
   type Refusal,
+  type Start,
 } from './journal.ts'
+import { PastSteps } from './past-steps.ts'
 import type { Settings } from './settings.ts'
-import type { RunState } from './state.ts'
+import type { RunRows, RunState } from './state.ts'
 import { StepError } from './step-error.ts'
 import { StepTable } from './step-table.ts'
+import { isSetAside, Replacements, TryFilter } from './tries.ts'
 import { load } from './values.ts'
 
 /** The characters that one handler replays: about 500 small steps. */
@@ -22,7 +24,7 @@ const SLICE_LENGTH = 100_000
 /** For estimates of memory. Code that has seen many values has probably dropped most of them. */
 const [BASE_BYTES, STEP_BYTES, MAX_BYTES] = [6144, 2048, 4 * 1024 * 1024]
 
-type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'isLegacy'>
+type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'isLegacy' | 'tries'>
 
 export class Execution {
   readonly reader = new JournalReader()
@@ -38,6 +40,8 @@ export class Execution {
   readonly #key: string
   readonly #identity: Identity
   readonly #scheduler: Scheduler
+  #filter: TryFilter | undefined
+  #past: PastSteps | undefined
   #root: Fiber | undefined
   #flow: RunFlow | undefined
   /** Set while the code runs for the first time. */
@@ -46,17 +50,24 @@ export class Execution {
   /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
   static recall(
     workflow: Settings,
-    { id, journal, forced, isLegacy }: Identity,
-    context: { self: { key: string }; memory: ActorMemory; collections: { journal: JournalRows } },
+    { id, journal, forced, isLegacy, tries }: Identity,
+    context: RunRows & { self: { key: string }; memory: ActorMemory },
   ): Execution {
     const kept = context.memory.value
     const isCurrent =
       kept instanceof Execution &&
       kept.#identity.journal === journal &&
       kept.#identity.forced === forced &&
-      kept.reader.row <= context.collections.journal.count()
+      kept.#identity.tries === tries &&
+      Math.max(kept.reader.row, kept.#past?.reader.row ?? 0) <= context.collections.journal.count()
     if (isCurrent) return kept
-    const execution = new Execution(workflow, context.self.key, { id, journal, forced, isLegacy })
+    const execution = new Execution(workflow, context.self.key, {
+      id,
+      journal,
+      forced,
+      isLegacy,
+      tries,
+    })
     context.memory.value = execution
     return execution
   }
@@ -82,6 +93,11 @@ export class Execution {
     return this.#scheduler.isCompensating
   }
 
+  /** What the compensation that runs has named. */
+  get undoes(): readonly string[] | undefined {
+    return this.#scheduler.undoes
+  }
+
   /** The JSON text that the code has last published in this round. */
   get view(): string | undefined {
     return this.#flow?.view
@@ -100,9 +116,25 @@ export class Execution {
     this.#scheduler.halt(error)
   }
 
+  /** What the step's idempotency key follows from. */
+  keyOf(step: string): string {
+    return `${this.#identity.journal}.${this.#filter?.replacements.keyTryOf(step) || ''}/${step}`
+  }
+
+  /** Reads a slice of the rows, apart from the replay. Undefined if that has not reached their end. */
+  readPast(rows: RunRows): PastSteps | undefined {
+    const replacements = this.#past?.replacements ?? Replacements.read(this.#identity, rows)
+    this.#past ??= replacements && new PastSteps(replacements)
+    return this.#past?.read(rows.collections.journal) ? this.#past : undefined
+  }
+
   /** Applies a slice of the rows. A rerun of a handler ends at the same place, so it needs few loads. */
-  replay(journal: JournalRows, log?: Logger): 'done' | 'more' | 'missed' {
+  replay(rows: RunRows, log?: Logger): 'done' | 'more' | 'missed' {
     const { reader } = this
+    const { journal } = rows.collections
+    const replacements = this.#filter?.replacements ?? Replacements.read(this.#identity, rows)
+    if (replacements === undefined) return 'missed'
+    this.#filter ??= new TryFilter(replacements)
     const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
     if (this.failure !== undefined || reader.row === journal.count()) return 'done'
     for (const entries of reader.read(journal)) {
@@ -117,8 +149,9 @@ export class Execution {
   }
 
   /** Runs the code until it waits again. Without `log`, what it logs is discarded. */
-  apply(entry: Entry, log?: Logger): void {
-    if (this.failure !== undefined) return
+  apply(recorded: Entry, log?: Logger): void {
+    const entry = this.#filter ? this.#filter.pass(recorded) : recorded
+    if (this.failure !== undefined || entry === undefined) return
     this.#log = log
     try {
       this.#dispatch(entry)
@@ -133,7 +166,7 @@ export class Execution {
 
   #dispatch(entry: Entry): void {
     if (entry.entry === 'input') this.#begin(entry)
-    else if (entry.entry === 'start') this.steps.onStart(entry)
+    else if (entry.entry === 'start') this.#onStart(entry)
     else if (entry.entry === 'end') this.steps.onEnd(entry)
     else if (entry.entry === 'stop') this.steps.onStop(entry.id)
     else if (entry.entry === 'withdraw') this.steps.onWithdraw(entry.id)
@@ -142,10 +175,15 @@ export class Execution {
       // It would hide a new step, by interrupting it.
       this.steps.verifyOrder()
       this.#root?.cancel(entry.message)
-    } else if (entry.entry !== 'parked' && entry.entry !== 'unread') {
+    } else if (entry.entry !== 'parked' && entry.entry !== 'unread' && entry.entry !== 'retried') {
       const problem = `the journal has the unknown entry ${JSON.stringify(entry satisfies never)}`
       this.steps.mismatch(problem, 'deploy with the release that has written it')
     }
+  }
+
+  #onStart(start: Start): void {
+    if (isSetAside(start.id)) this.steps.onReplaced(start)
+    else this.steps.onStart(start, this.#filter?.tries !== (this.#identity.tries ?? 0))
   }
 
   #begin(input: Input): void {

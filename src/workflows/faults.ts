@@ -34,6 +34,8 @@ export interface Repeater {
   repeat(step: OpenStep, repeats: Origin['repeats']): void
 }
 
+type TaskFault = Fault & { readonly task: number }
+
 const isIdle = (fault: Fault | undefined): boolean =>
   fault !== undefined && fault.repeatedMs === undefined
 
@@ -44,7 +46,7 @@ export class Faults {
   readonly #context: RunContext
   readonly #execution: Execution
   readonly #steps: StepTable
-  #first: readonly Fault[] = []
+  #first: readonly TaskFault[] = []
 
   constructor(state: RunState, context: RunContext, execution: Execution) {
     this.#state = state
@@ -56,13 +58,15 @@ export class Faults {
   /** Call it before the code goes on. */
   readAhead(): void {
     const { faults } = this.#context.collections
-    if (faults.count() > 0) this.#first = faults.range({ limit: PAGE }).map(({ value }) => value)
+    if (faults.count() > 0)
+      this.#first = faults.range({ limit: PAGE }).map(({ key, value }) => ({ ...value, task: key }))
   }
 
   /** The oldest that holds up the code. */
   get current(): Fault | undefined {
-    return this.#first.find(({ step, repeatedMs = Infinity }) => {
-      const type = this.#steps.awaited(step)?.command.type
+    return this.#first.find((fault) => {
+      const { repeatedMs = Infinity } = fault
+      const type = this.#stepOf(fault)?.command.type
       const isAccepted = type !== 'run' && repeatedMs + ACCEPTED_MS <= this.#context.nowMs
       return type !== undefined && !isAccepted
     })
@@ -75,7 +79,8 @@ export class Faults {
 
   /** Whether another handler should call `review`. */
   get needsReview(): boolean {
-    const isOver = (fault: Fault) => !this.#steps.awaited(fault.step) || this.#errorOf(fault)
+    const isOver = (fault: TaskFault) =>
+      !this.#steps.needs(fault.step, fault.task) || this.#errorOf(fault)
     return this.#state.retry !== undefined || this.#first.some(isOver)
   }
 
@@ -92,19 +97,25 @@ export class Faults {
     const { retry } = this.#state
     const page = faults.count() > 0 ? faults.range({ from: retry?.from ?? 0, limit: PAGE }) : []
     for (const { key: task, value: fault } of page) {
-      const step = this.#steps.awaited(fault.step)
-      const error = this.#errorOf(fault)
+      const step = this.#stepOf({ ...fault, task })
+      const error = this.#errorOf({ ...fault, task })
       if (error !== undefined) this.ends.push({ entry: 'end', id: fault.step, atMs, error })
       const mayHelp = retry?.isForced || fault.deployment !== deployment
-      if (step === undefined || error !== undefined) this.#drop(task, fault)
-      else if (retry !== undefined && isIdle(fault) && mayHelp) {
+      if (!this.#steps.needs(fault.step, task) || error !== undefined) this.#drop(task, fault)
+      else if (step !== undefined && retry !== undefined && isIdle(fault) && mayHelp) {
         if (!repeater.hasSpaceFor()) return
-        repeater.repeat(step, { id: task, retries: fault.retries })
+        repeater.repeat(step, { id: task, retries: fault.retries, key: fault.key })
         faults.put(task, { ...fault, repeatedMs: atMs })
       }
       if (retry !== undefined) retry.from = task + 1
     }
     if (retry !== undefined && page.length < PAGE) this.#state.retry = undefined
+  }
+
+  /** After a retry, another task may have its step. */
+  #stepOf({ step: id, task }: TaskFault): Required<OpenStep> | undefined {
+    const step = this.#steps.awaited(id)
+    return step?.start.task === task ? step : undefined
   }
 
   #drop(task: number, fault: Fault): void {
@@ -114,14 +125,14 @@ export class Faults {
   }
 
   /** Why its step ends after all. */
-  #errorOf(fault: Fault): ResultError | undefined {
-    if (isIdle(fault) && this.#steps.awaited(fault.step)?.isCancelled) return WITHDRAWN
+  #errorOf(fault: TaskFault): ResultError | undefined {
+    if (isIdle(fault) && this.#stepOf(fault)?.isCancelled) return WITHDRAWN
     return this.#dueMsOf(fault) <= this.#context.nowMs ? TIMED_OUT : undefined
   }
 
   /** A request in flight times out by itself, and a compensation does not give up. */
-  #dueMsOf(fault: Fault): number {
-    const step = this.#steps.awaited(fault.step)
+  #dueMsOf(fault: TaskFault): number {
+    const step = this.#stepOf(fault)
     if (step === undefined || !isIdle(fault) || this.#execution.isCompensating) return Infinity
     return step.start.atMs + (step.command.timeoutMs ?? Infinity)
   }

@@ -24,6 +24,8 @@ export class Scheduler {
   readonly refusals: Refusal[] = []
   /** The run's function has ended, and its compensations run. */
   isCompensating = false
+  /** The names of the steps that the present one undoes. */
+  undoes: readonly string[] | undefined
   readonly isLegacy: boolean
   #current: Fiber | undefined
   readonly #ready: [Fiber, Outcome][] = []

@@ -29,7 +29,15 @@ import type { Limiter } from './limiter.ts'
 import type { Settings } from './settings.ts'
 import { isExpected, StepError } from './step-error.ts'
 import type { OpenStep, StepTable } from './step-table.ts'
-import type { Branch, Branches, Flow, Receiver, Step, Workflow } from './types.ts'
+import type {
+  Branch,
+  Branches,
+  CompensationOptions,
+  Flow,
+  Receiver,
+  Step,
+  Workflow,
+} from './types.ts'
 import { byteLength, copyJson, describeIssue, store } from './values.ts'
 
 /** How the function has ended, or the input with which it starts again. */
@@ -61,7 +69,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   readonly #scheduler: Scheduler
   readonly #table: StepTable
   readonly #onCheckpoint: (ending: Ending) => void
-  readonly #compensations: (() => Steps)[] = []
+  readonly #compensations: { steps: () => Steps; undoes: readonly string[] | undefined }[] = []
   readonly #changes = new Map<string, unknown>()
   /** The signals whose senders wait. */
   #unanswered = 0
@@ -220,8 +228,11 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     )
   }
 
-  readonly onFailure = (branch: Branch): void => {
-    this.#compensations.push(this.#stepsOf('onFailure', branch))
+  readonly onFailure = (branch: Branch, options?: CompensationOptions): void => {
+    const undoes = options?.undoes === undefined ? undefined : [options.undoes].flat()
+    const isValid = undoes?.every((name) => typeof name === 'string') ?? true
+    this.#require(isValid, 'onFailure', 'needs the names of steps in "undoes"')
+    this.#compensations.push({ steps: this.#stepsOf('onFailure', branch), undoes })
   }
 
   readonly uninterruptible = (branch: Branch) => {
@@ -416,13 +427,14 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   *#compensate(): Steps<void> {
     this.#scheduler.isCompensating = true
     let first: Error | undefined
-    for (let steps = this.#compensations.pop(); steps; steps = this.#compensations.pop()) {
-      const outcome = yield* settle(steps)
+    for (let next = this.#compensations.pop(); next; next = this.#compensations.pop()) {
+      this.#scheduler.undoes = next.undoes
+      const outcome = yield* settle(next.steps)
       if (!outcome.ok) first ??= outcome.error as Error
     }
     if (first === undefined) return
     const subject = first instanceof StepError ? `step "${first.step}"` : 'a branch'
-    const fix = 'catch that error, or cancel the run by force'
+    const fix = 'retry the run, catch that error, or cancel the run by force'
     throw new Error(`${subject} of onFailure has failed: ${first.message}; ${fix}`, {
       cause: first,
     })

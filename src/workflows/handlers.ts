@@ -17,6 +17,7 @@ import type { Lineage } from './journal.ts'
 import { answerWaiters, outcomeFor, scheduleExpiry, storedValue } from './outcome.ts'
 import { scheduleRetry } from './parking.ts'
 import { resultHandlersOf } from './results.ts'
+import { continueRetry, onRetry, resume, retryOptions } from './retry.ts'
 import { MIN_KEEP_MS, type Settings } from './settings.ts'
 import { waitsOf } from './shown-waits.ts'
 import { addSignal, addWaiter, reportUnread, type Signal } from './signals.ts'
@@ -29,12 +30,14 @@ import {
   isLive,
   LEGACY_CHILD,
   nameOf,
+  RETRY_RUN,
   type RunContext,
   type RunState,
   START_CHILD,
 } from './state.ts'
 import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
+import { Replacements } from './tries.ts'
 import type { StartOptions } from './types.ts'
 
 type Reader = QueryContext<typeof collections>
@@ -45,7 +48,9 @@ const CLIENT_METHOD = 'until'
 const cancelOptions = z
   .strictObject({ reason: z.string().max(500).optional(), force: z.boolean().optional() })
   .optional()
-const stepCursor = z.object({ journal: z.string(), row: z.int().min(0) }).optional()
+const stepCursor = z
+  .object({ journal: z.string(), row: z.int().min(0), tries: z.int().optional() })
+  .optional()
 const holders = z.array(z.object({ kind: z.string(), key: z.string() }))
 
 /** JSON drops a member that is undefined, so its schema must get that. */
@@ -62,13 +67,20 @@ function startOptions({ input, signals }: Settings): z.ZodType {
   const reuse = z.enum(['never', 'unless-completed', 'always']).optional()
   const names = [...signals.keys()].join(', ') || 'none'
   const error = `it must be { name, value } with a valid value; the signals are: ${names}`
-  return withMembers({ input, reuse, signal: z.union(each, { error }).optional() })
+  return withMembers({
+    input,
+    reuse,
+    id: z.string().min(1).max(1000).optional(),
+    signal: z.union(each, { error }).optional(),
+  })
 }
 
 export function handlersOf(workflow: Settings): Record<string, never> {
   const { input } = workflow
   const child = withMembers({
     input,
+    id: z.string(),
+    tries: z.int().optional(),
     run: z.string(),
     journal: z.string(),
     step: z.string(),
@@ -86,6 +98,7 @@ export function handlersOf(workflow: Settings): Record<string, never> {
     view: query(z.void(), bound(viewOf)),
     steps: query(stepCursor, bound(steps)),
     result: handler(z.void(), result),
+    [RETRY_RUN]: handler(retryOptions, bound(onRetry)),
     [START_CHILD]: internalHandler(child, bound(onStartChild)),
     [CANCEL_CHILD]: internalHandler(z.int(), bound(ifStarted(onCancelChild))),
     [LEGACY_CHILD]: internalHandler(input, bound(onLegacyChild)),
@@ -130,13 +143,19 @@ export function timersOf(workflow: Settings) {
       state.retry ??= { from: 0, isForced: false }
       advance(workflow, state, context)
     },
+    plan: (state: RunState, _: string, context: RunContext) =>
+      continueRetry(workflow, state, context),
     answer: (state: RunState, _: string, context: RunContext) => answerWaiters(state, context, 1),
     expire: (state: RunState, _: string, context: RunContext) => expire(workflow, state, context),
   }
 }
 
 function onStart(workflow: Settings, state: RunState, input: unknown, context: RunContext) {
-  const isNew = start(workflow, state, context, { given: context.rawInput, input })
+  const isNew = start(workflow, state, context, {
+    given: context.rawInput,
+    input,
+    id: context.callDigest,
+  })
   if (isNew) advance(workflow, state, context)
   return isNew
 }
@@ -144,11 +163,17 @@ function onStart(workflow: Settings, state: RunState, input: unknown, context: R
 function onStartWith(
   workflow: Settings,
   state: RunState,
-  { input, reuse, signal }: StartOptions,
+  { input, reuse, signal, id }: StartOptions,
   context: RunContext,
 ): boolean {
   const given = context.rawInput as StartOptions
-  const isNew = start(workflow, state, context, { given: given.input, input }, reuse)
+  const isNew = start(
+    workflow,
+    state,
+    context,
+    { given: given.input, input, id: id ?? context.callDigest },
+    reuse,
+  )
   if (signal !== undefined) {
     const { name, value } = signal
     return onSignal(workflow, state, { name, given: given.signal?.value, value }, context)
@@ -162,13 +187,14 @@ function onStartChild(
   state: RunState,
   {
     input,
+    id,
     lineage,
     ...place
-  }: Pick<Owner, 'run' | 'journal' | 'step'> & { input: unknown; lineage: Lineage },
+  }: Omit<Owner, keyof Requester> & { input: unknown; id: string; lineage: Lineage },
   context: RunContext,
 ): void {
   const requester = context.defer()
-  const request = { given: Object(context.rawInput).input, input, lineage }
+  const request = { given: Object(context.rawInput).input, input, id, lineage }
   startChild(workflow, state, context, request, { ...requester, ...place })
   addWaiter(state, context, requester)
   if (isLive(state)) advance(workflow, state, context)
@@ -241,14 +267,6 @@ function cancel(
   return true
 }
 
-function resume(workflow: Settings, state: RunState, _: unknown, context: RunContext): boolean {
-  if (state.status !== 'parked') return false
-  context.memory.value = undefined
-  state.retry = { from: 0, isForced: true }
-  advance(workflow, state, context)
-  return true
-}
-
 function status(workflow: Settings, state: RunState, _: unknown, context: Reader) {
   const { lastEvent, caller, self } = context
   const { status, id, waitingFor, owner, unread, error, startedMs, endedMs } = state
@@ -267,13 +285,19 @@ function status(workflow: Settings, state: RunState, _: unknown, context: Reader
 
 function steps(
   { history }: Settings,
-  { journal, startedMs = 0 }: RunState,
+  state: RunState,
   given: StepCursor | undefined,
   context: Reader,
 ): StepPage {
+  const { journal, startedMs = 0 } = state
   const cursor = given ?? { journal, row: 0 }
-  if (cursor.journal !== journal) return { steps: [], ends: [], notes: [] }
-  return readSteps(context.collections.journal, cursor, startedMs, history?.omit ?? [])
+  const replacements = Replacements.read(state, context)
+  if (cursor.journal !== journal || !replacements) return { steps: [], ends: [], notes: [] }
+  return readSteps(context.collections.journal, cursor, {
+    startedMs,
+    omit: history?.omit ?? [],
+    replacements,
+  })
 }
 
 function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {

@@ -8,10 +8,21 @@ export {
   type ScheduleOptions,
   type ScheduleStatus,
 } from './schedule.ts'
-export type { RunEnd, RunError, RunOutcome, RunStatus, RunWait, StepStatus } from './status.ts'
+export type {
+  RetriedStep,
+  RetryPlan,
+  RunEnd,
+  RunError,
+  RunOutcome,
+  RunRetryOptions,
+  RunStatus,
+  RunWait,
+  StepStatus,
+} from './status.ts'
 export { StepError } from './step-error.ts'
 export type {
   Branch,
+  CompensationOptions,
   Flow,
   Settled,
   SignalOptions,

@@ -5,14 +5,17 @@ import { type Input, inputOf } from './journal.ts'
 import type { Settings } from './settings.ts'
 import { indexedStepsOf } from './shown-waits.ts'
 import { isLive, type RunRows, type RunState } from './state.ts'
+import type { RunError } from './status.ts'
 import { stepNamesOf } from './step-names.ts'
 import type { RunIndex } from './types.ts'
-import { jsonOf, load } from './values.ts'
+import { jsonOf, load, shorten } from './values.ts'
 
 type Index = (state: RunState, context: RunRows) => Indexed
 
 /** The other half of what an actor may have is for these. */
 const MAX_VALUES = 32
+/** In any script, it fits in the value of an index. */
+const MAX_SUMMARY_LENGTH = 150
 
 const RUN_INDEXES: Record<RunIndex, Index> = {
   status: (state) =>
@@ -25,6 +28,23 @@ const RUN_INDEXES: Record<RunIndex, Index> = {
   retries: (state) => state.retries,
   slow: ({ slowest }) => slowest && [slowest.ms, stepNamesOf(slowest.step).at(-1) ?? ''],
   unread: ({ unread, endedMs }) => unread && endedMs,
+  error: ({ status, error }) => (error && status !== 'cancelled' ? summaryOf(status, error) : null),
+}
+
+export const TIME_INDEXES: readonly RunIndex[] = ['status', 'step', 'started', 'unread']
+
+/** Runs with the same cause get the same text, so it has none of their numbers and IDs. */
+function summaryOf(status: string, { step, code, message }: RunError): string {
+  const parts = new Set([
+    status,
+    step && stepNamesOf(step).at(-1),
+    code,
+    message.replace(/\w*\d\w*/g, 'N'),
+  ])
+  return shorten(
+    [...parts].filter(Boolean).join(': ').replaceAll('\0', ' ').toWellFormed(),
+    MAX_SUMMARY_LENGTH,
+  )
 }
 
 /** A new copy. Undefined also if the present schema rejects it, until the code publishes another. */

@@ -50,6 +50,9 @@ export interface Start extends RecordedInput {
   /** That task has a large input. */
   readonly isLarge?: boolean
   readonly dueMs?: number
+  /** It is within `onFailure`, which may have named the steps that it undoes. */
+  readonly isCompensation?: true
+  readonly undoes?: readonly string[] | undefined
   /** The message to send if it is stopped. */
   readonly onStop?: ActorId & { readonly handler: string; readonly input?: unknown }
 }
@@ -61,6 +64,8 @@ export interface End extends Stored {
   readonly error?: ResultError
   /** Of a signal that has a reply. */
   readonly waiter?: number
+  /** An operator has given this result. */
+  readonly isSupplied?: true
 }
 
 /** A step that a cancellation has kept from beginning. `isRepeated`: its branch had been thrown that before. */
@@ -94,6 +99,8 @@ export type Entry =
   | { readonly entry: 'withdraw'; readonly id: string; readonly atMs: number }
   | ({ readonly entry: 'refused'; readonly atMs: number } & Refusal)
   | { readonly entry: 'cancel'; readonly message: string }
+  /** Begins the next try. `message` says how the last one had ended. */
+  | { readonly entry: 'retried'; atMs: number; message: string; by?: string | undefined }
   /** Written when the run continues. A replay ignores it. */
   | { readonly entry: 'parked'; atMs: number; endedMs: number; message: string }
   /** Written when the run ends, and again for the one that replaces it. */

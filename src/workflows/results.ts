@@ -15,6 +15,7 @@ import {
   ticket,
 } from './state.ts'
 import type { RunOutcome } from './status.ts'
+import { Replacements } from './tries.ts'
 import { accepts, type Stored, unwrapOutput } from './values.ts'
 
 type StepResult = Result<unknown, Ticket>
@@ -46,10 +47,11 @@ function onResult(
   result: StepResult,
   judge: (result: StepResult) => Verdict,
 ): void {
-  const { id: task, data, retries = 0 } = result
-  const [journal, id, , deployment] = data
+  const { id: task, data, retries = 0, key } = result
+  const [journal, id, , deployment, tries = 0] = data
   const isStopped = !result.ok && result.error.reason === 'cancelled'
   if (journal !== state.journal || !isLive(state) || isStopped) return
+  if (tries < (state.tries ?? 0) && Replacements.read(state, context)?.has(id, tries)) return
   const { faults } = context.collections
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
@@ -61,7 +63,7 @@ function onResult(
     const { fault: error } = verdict
     // The work is done, so the same code would only do it again.
     const code = error.reason === 'invalid-output' && { deployment }
-    faults.put(task, { step: id, error, retries, ...code })
+    faults.put(task, { step: id, error, retries, key, ...code })
     context.keepSaved()
     advance(workflow, state, context)
     return

@@ -129,6 +129,7 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
   }
   return defineDurableActor({
     kind: options.kind,
+    role: 'schedule',
     state: scheduleState,
     collections,
     timers: { tick: (state, _, context) => tick(options, state, context) },
@@ -251,7 +252,7 @@ function start({ workflow, input }: ScheduleOptions, context: Context, atMs: num
   const value = input?.({ key: context.self.key, atMs })
   context
     .request(workflow, runKey(context.self, atMs), { onResult: 'started', data: atMs })
-    .start(value)
+    .startWith({ input: value, id: `${atMs}` })
   context.collections.running.put(atMs, { isCancelled: false })
 }
 

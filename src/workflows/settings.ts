@@ -25,6 +25,7 @@ const RUN_INDEXES: readonly RunIndex[] = [
   'retries',
   'slow',
   'unread',
+  'error',
 ]
 
 const isSchema = (value: unknown): value is z.ZodType =>
@@ -66,6 +67,7 @@ const workflowOptions = z.strictObject({
       `every workflow has ${RUN_INDEXES.join(', ')}; choose another name`,
     )
     .optional(),
+  timeIndexes: z.array(z.string()).optional(),
   history: z.strictObject({ omit: z.array(z.string()).optional() }).optional(),
   iam: z.unknown().optional(),
   authorize: z.unknown().optional(),

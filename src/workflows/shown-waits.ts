@@ -70,23 +70,27 @@ export function hideWaits(state: RunState): void {
 export function waitsOf(
   { waitingFor, sinceMs, awaited, heldBy }: RunState,
   effects: readonly Effect[],
-  context: Pick<QueryContext, 'lacksWorker'>,
+  context: Pick<QueryContext, 'lacksWorker' | 'isPaused'>,
 ): RunWait[] {
   return waitingFor.map((step, i) => {
     const [type = '', detail, chosen] = awaited?.[i] ?? []
     const common = { step, type, sinceMs: sinceMs?.[i] ?? 0 }
     if (typeof detail !== 'string') return { ...common, dueMs: detail }
     const effect = type === 'run' ? effects.find(({ name }) => name === detail) : undefined
-    if (effect?.queue !== undefined) {
-      const queue = chosen ?? effect.queue
-      return {
-        ...common,
-        target: detail,
-        queue,
-        lacksWorker: context.lacksWorker(effect, { queue }),
-      }
+    const wait = {
+      ...common,
+      target: detail,
+      heldBy: type === 'limit' ? heldBy?.[detail] : undefined,
     }
-    return { ...common, target: detail, heldBy: type === 'limit' ? heldBy?.[detail] : undefined }
+    if (effect === undefined) return wait
+    const queue = chosen ?? effect.queue
+    const lacksWorker = queue === undefined ? undefined : context.lacksWorker(effect, { queue })
+    return {
+      ...wait,
+      queue,
+      lacksWorker,
+      isPaused: context.isPaused(effect, { queue }) || undefined,
+    }
   })
 }
 

@@ -4,6 +4,7 @@ import { ApplicationError } from 'plasma-cluster/actors'
 import { beginJournal, newId } from './driver.ts'
 import type { Entry, Lineage } from './journal.ts'
 import { keepForWaiters } from './outcome.ts'
+import { retryChild } from './retry.ts'
 import type { Settings } from './settings.ts'
 import { describeUnread } from './signals.ts'
 import type { Owner } from './state.ts'
@@ -15,6 +16,8 @@ export interface Start {
   /** The input as it was sent, and what its schema has made of that. */
   readonly given: unknown
   readonly input: unknown
+  /** The run's ID follows from it. Without it, that is random. */
+  readonly id: string | undefined
   readonly lineage?: Lineage | undefined
 }
 
@@ -50,7 +53,10 @@ export function startChild(
   const isOfEarlierRound = old !== undefined && old.journal !== owner.journal
   // A forced recovery can make the parent begin its step again.
   const isOfSameStep = !isOfEarlierRound && old?.step === owner.step
-  if (state.status === 'none' || (isOfEarlierRound && !isLive(state)))
+  // The parent's retry has given the step a new key.
+  const isRenewed = isOfSameStep && state.origin !== hashOf(request.id)
+  if (isRenewed && isLive(state)) throw new Error(`${nameOf(context.self)} has yet to end its run`)
+  if (state.status === 'none' || isRenewed || (isOfEarlierRound && !isLive(state)))
     beginRun(workflow, state, context, request)
   else if (!isOfSameStep) {
     const fix = 'leave out the key, or wait for that run with flow.result'
@@ -58,22 +64,31 @@ export function startChild(
       'already-started',
       `${nameOf(context.self)} has a run already; ${fix}`,
     )
-  }
+  } else if (
+    owner.tries !== old?.tries &&
+    (state.status === 'failed' || state.status === 'cancelled')
+  )
+    retryChild(workflow, state, context)
   state.owner = owner
 }
 
 function beginRun(workflow: Settings, state: RunState, context: RunContext, request: Start): void {
   const { given, input, lineage } = request
+  const origin = request.id === undefined ? undefined : hashOf(request.id)
+  // It must differ from the run that it replaces.
+  const journal =
+    origin && origin === state.origin ? hashOf([origin, state.id]) : (origin ?? newId(context))
   const note = state.status === 'none' ? undefined : forget(state, context)
   const [inputHash, givenHash] = hashesOf(request)
   // Those that sent early signals wait for this run.
-  const id = state.id || newId(context)
+  const id = state.id || journal
   Object.assign(state, { status: 'running', id, startedMs: context.nowMs, inputHash, givenHash })
-  Object.assign(state, { startedBy: context.caller.user?.id, signalledMs: undefined })
+  Object.assign(state, { origin, startedBy: context.caller.user?.id, signalledMs: undefined })
   context.cancelTimer('expire')
   beginJournal(
     state,
     context,
+    journal,
     { entry: 'input', ...store(workflow.input, given, input), lineage },
     note,
   )
@@ -84,6 +99,11 @@ function forget(state: RunState, context: RunContext): Entry | undefined {
   const message = state.unread && `${describeUnread(state.unread)}, in the run before`
   keepForWaiters(state, context)
   context.collections.signals.clear()
+  if (state.planning)
+    context.reply(
+      state.planning.requester,
+      new ApplicationError('running', 'another run has begun'),
+    )
   for (const name of Object.keys(state)) Reflect.deleteProperty(state, name)
   Object.assign(state, runState.parse({}))
   return message === undefined ? undefined : { entry: 'unread', atMs: context.nowMs, message }

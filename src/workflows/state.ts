@@ -9,7 +9,7 @@ import {
   type ResultError,
   z,
 } from 'plasma-cluster/actors'
-import type { RunEnd, RunError } from './status.ts'
+import type { RunEnd, RunError, RunRetryOptions } from './status.ts'
 import type { Stored } from './values.ts'
 
 /** The request by which a parent waits, with its run, its round and its step. */
@@ -17,14 +17,24 @@ export interface Owner extends Requester {
   readonly run: string
   readonly journal: string
   readonly step: string
+  /** How often the parent had been retried. */
+  readonly tries?: number | undefined
 }
 
 export const runState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   /** Empty for a run of Plasma 0.3.0. */
   id: z.string().default(''),
-  /** Names the round. It changes at each checkpoint, so that a late result cannot end a new step with the same ID. */
+  /** Names the round. It changes at each checkpoint, so that a late result cannot end a new step with the same ID. The steps' keys follow from it. */
   journal: z.string().default(''),
+  /** A hash of what its start was named by, if anything. */
+  origin: z.string().optional(),
+  /** How often this round has been retried. */
+  tries: z.int().optional(),
+  /** A retry that waits until the journal is read. */
+  planning: z
+    .custom<{ options: RunRetryOptions; by?: string | undefined; requester: Requester }>()
+    .optional(),
   /** See `legacy.ts`. */
   isLegacy: z.boolean().optional(),
   /** Of a child: the step that has started it. */
@@ -91,6 +101,8 @@ export interface Fault {
   readonly step: string
   readonly error: ResultError
   readonly retries: number
+  /** Of its effect. */
+  readonly key?: string | undefined
   /** When it has begun again, if it has had no result since. */
   readonly repeatedMs?: number
   /** If only other code can help: the deployment that has begun it. */
@@ -101,6 +113,9 @@ export type EndedRun = Pick<
   RunState,
   'id' | 'status' | 'value' | 'isValueLarge' | 'error' | 'startedMs'
 >
+
+/** The entries of this step before the try `since` no longer count, and it has the key of the try `keyTry`. */
+export type Replaced = [step: string, since: number, keyTry: number]
 
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),
@@ -114,12 +129,14 @@ export const collections = {
   result: collection(z.unknown()),
   /** Likewise the runs that were replaced before all their waiters had a reply. */
   earlier: collection(z.custom<EndedRun>()),
+  /** One row, once the round has been retried. See `tries.ts`. */
+  replaced: collection(z.custom<Replaced[]>(), { key: z.int() }),
 }
 
 export const events = { ended: z.custom<RunEnd>() }
 
 /** `wake` ends a sleep, and `proceed` continues work that was too much for one handler. */
-type Timer = 'wake' | 'retry-parked' | 'proceed' | 'index' | 'answer' | 'expire'
+type Timer = 'wake' | 'retry-parked' | 'proceed' | 'index' | 'answer' | 'expire' | 'plan'
 
 export type RunContext = DurableContext<Timer, typeof collections, typeof events>
 export type RunRows = Pick<QueryContext<typeof collections>, 'collections'>
@@ -129,11 +146,12 @@ export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
 
 export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 
-/** What comes back with the result of a step. Plasma 0.3.0 has left out the last two parts. */
+/** What comes back with the result of a step. Plasma 0.3.0 has only the first two parts. */
 export const ticket = z.tuple([
   z.string(),
   z.string(),
   z.enum(['step', 'undo']).optional(),
+  z.int().optional(),
   z.int().optional(),
 ])
 export type Ticket = [
@@ -141,6 +159,7 @@ export type Ticket = [
   step: string,
   purpose?: 'step' | 'undo' | undefined,
   deployment?: number | undefined,
+  tries?: number | undefined,
 ]
 
 /** The names of handlers that are stored with pending tasks, or that other actors send to. */
@@ -151,4 +170,5 @@ export const onEffect = ({ name }: { readonly name: string }): string => `ran-${
 export const START_CHILD = 'start-child'
 export const CANCEL_CHILD = 'cancel-child'
 export const LEGACY_CHILD = 'as-child'
+export const RETRY_RUN = '$retry'
 export const HELD_BY = 'held-by'

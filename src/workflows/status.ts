@@ -37,6 +37,8 @@ export interface RunWait {
   /** Of an effect that runs in workers: its queue, and whether no worker of that runs it. */
   readonly queue?: string | undefined
   readonly lacksWorker?: boolean | undefined
+  /** An operator has paused its effect. */
+  readonly isPaused?: boolean | undefined
   /** The oldest holders of a limiter that has stopped giving out places. */
   readonly heldBy?: readonly ActorId[] | undefined
 }
@@ -60,6 +62,36 @@ export interface RunStatus<Value = unknown, View = unknown> {
   readonly endedMs?: number | undefined
 }
 
+export interface RunRetryOptions {
+  /** The ID of the step or group to go on from. Default: the step that has failed. */
+  readonly from?: string | undefined
+  /** The names or IDs of steps whose work no longer stands, besides those that compensations have named with `undoes`. */
+  readonly undone?: readonly string[] | undefined
+  /** Ends the step at which the run is parked with this value, instead of running it. `null` also stands for none. */
+  readonly result?: unknown
+  /** Changes nothing. */
+  readonly preview?: boolean | undefined
+}
+
+/** An effect, a request, a message or a child that a retry does again, if the code reaches it. */
+export interface RetriedStep {
+  readonly id: string
+  readonly type: string
+  readonly target?: string | undefined
+  /** `later`: it is the chosen step, or follows that in its branch. `unfinished`: it was cancelled, or is parked. */
+  readonly reason: 'failed' | 'undone' | 'unfinished' | 'later'
+  /** Of an effect or a child. The others have no key, and are applied again. */
+  readonly key?: 'same' | 'new' | undefined
+  /** Its work may have been done. */
+  readonly isUndetermined: boolean
+}
+
+export interface RetryPlan {
+  /** The first 200, in the order in which they had begun. */
+  readonly steps: readonly RetriedStep[]
+  readonly count: number
+}
+
 /** A step since the last checkpoint. Long inputs and values are abbreviated. */
 export interface StepStatus {
   readonly id: string
@@ -78,14 +110,26 @@ export interface StepStatus {
   /** Of a sleep. */
   readonly dueMs?: number | undefined
   readonly endedMs?: number | undefined
+  /** It is within `onFailure`, which may have named the steps that it undoes. */
+  readonly isCompensation?: boolean | undefined
+  readonly undoes?: readonly string[] | undefined
+  /** An operator has given its result. */
+  readonly isSupplied?: boolean | undefined
+  /** A retry has set it aside. A later step may have the same ID. */
+  readonly isReplaced?: boolean | undefined
 }
 
-export type StepEnd = Pick<StepStatus, 'id' | 'status' | 'value' | 'error' | 'endedMs'>
+export type StepEnd = Pick<
+  StepStatus,
+  'id' | 'status' | 'value' | 'error' | 'endedMs' | 'isSupplied'
+>
 
-/** What has happened besides steps: the run got its input, at the start or a checkpoint, was parked, or has left signals unread. */
+/** What has happened besides steps: the run got its input, at the start or a checkpoint, was parked or retried, or has left signals unread. */
 export interface RunNote {
-  readonly type: 'started' | 'continued' | 'parked' | 'unread'
+  readonly type: 'started' | 'continued' | 'parked' | 'retried' | 'unread'
   readonly atMs: number
+  /** The principal that has retried it. */
+  readonly by?: string | undefined
   readonly input?: unknown
   readonly message?: string
   readonly endedMs?: number
@@ -95,11 +139,13 @@ export interface RunNote {
 export interface StepCursor {
   readonly journal: string
   readonly row: number
+  /** The retries before that row. */
+  readonly tries?: number | undefined
 }
 
 export interface StepPage {
   readonly steps: StepStatus[]
-  /** Of steps on earlier pages. Only the first for each counts. */
+  /** Of steps on earlier pages: each of the latest with its ID, unless that has ended. */
   readonly ends: StepEnd[]
   readonly notes: RunNote[]
   /** Undefined on the last page, and if a checkpoint has replaced the journal. */

@@ -5,6 +5,7 @@ import { excerpt, omitMembers } from './inputs.ts'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
 import { isAbbreviated } from './legacy.ts'
 import type { RunNote, StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
+import { isSetAside, type Replacements } from './tries.ts'
 import type { Stored } from './values.ts'
 import { byteLength } from './values.ts'
 
@@ -16,28 +17,40 @@ type Change = StepStatus | StepEnd | RunNote
 
 export function readSteps(
   rows: JournalRows,
-  { journal, row }: StepCursor,
-  startedMs: number,
-  omit: readonly string[],
+  { journal, row, tries = 0 }: StepCursor,
+  {
+    startedMs,
+    omit,
+    replacements,
+  }: { startedMs: number; omit: readonly string[]; replacements: Replacements },
 ): StepPage {
   const reader = new JournalReader(row)
-  const steps = new Map<string, StepStatus>()
+  const steps: StepStatus[] = []
+  const latest = new Map<string, StepStatus>()
   const ends: StepEnd[] = []
   const notes: RunNote[] = []
   let bytes = 0
   for (const entries of reader.read(rows)) {
     for (const change of entries.flatMap((entry) => changeOf(entry, startedMs, omit))) {
-      const step = 'id' in change ? steps.get(change.id) : undefined
-      if (!('id' in change)) notes.push(change)
-      else if ('type' in change) steps.set(change.id, change)
-      else if (step === undefined) ends.push(change)
+      const step = 'id' in change ? latest.get(change.id) : undefined
+      if (!('id' in change)) {
+        notes.push(change)
+        if (change.type === 'retried') tries++
+      } else if ('type' in change) {
+        const isReplaced = replacements.has(change.id, tries)
+        steps.push(Object.assign(change, isReplaced && { isReplaced }))
+        latest.set(change.id, change)
+      } else if (step === undefined) ends.push(change)
       else if (step.status === 'running') Object.assign(step, change)
       bytes += byteLength(stringifyJson(change))
     }
     if (bytes >= PAGE_BYTES || reader.length >= MAX_READ_LENGTH) break
   }
-  const next = reader.row < rows.count() ? { journal, row: reader.row } : undefined
-  return { steps: [...steps.values()], ends, notes, next }
+  const next =
+    reader.row < rows.count()
+      ? { journal, row: reader.row, ...(tries > 0 && { tries }) }
+      : undefined
+  return { steps, ends, notes, next }
 }
 
 function changeOf(entry: Entry, startedMs: number, omit: readonly string[]): Change[] {
@@ -47,18 +60,32 @@ function changeOf(entry: Entry, startedMs: number, omit: readonly string[]): Cha
     const input = shown(entry)
     return [{ type: entry.atMs ? 'continued' : 'started', atMs: entry.atMs ?? startedMs, input }]
   }
-  if (entry.entry === 'parked' || entry.entry === 'unread') {
+  if (entry.entry === 'parked' || entry.entry === 'retried' || entry.entry === 'unread') {
     const { entry: type, ...note } = entry
     return [{ type, ...note }]
   }
   const { id, atMs } = entry
+  if (isSetAside(id)) return []
   if (entry.entry === 'start') {
-    const { type, target, task, dueMs } = entry
+    const { type, target, task, dueMs, isCompensation, undoes } = entry
     const input =
       entry.input === undefined
         ? omitMembers(entry.given, omit)
         : omitMembers(entry.input, omit, isAbbreviated)
-    return [{ id, type, target, input, status: 'running', startedMs: atMs, task, dueMs }]
+    return [
+      {
+        id,
+        type,
+        target,
+        input,
+        status: 'running',
+        startedMs: atMs,
+        task,
+        dueMs,
+        isCompensation,
+        undoes,
+      },
+    ]
   }
   if (entry.entry === 'refused') {
     const { type, target } = entry
@@ -66,7 +93,9 @@ function changeOf(entry: Entry, startedMs: number, omit: readonly string[]): Cha
   }
   if (entry.entry === 'stop') return [{ id, status: 'cancelled', endedMs: atMs }]
   if (entry.error === undefined)
-    return [{ id, status: 'completed', value: shown(entry), endedMs: atMs }]
+    return [
+      { id, status: 'completed', value: shown(entry), endedMs: atMs, isSupplied: entry.isSupplied },
+    ]
   const { reason, code = reason, message, isUndetermined, causes } = entry.error
   if (code === 'withdrawn' || code === 'cancelled')
     return [{ id, status: 'cancelled', endedMs: atMs }]

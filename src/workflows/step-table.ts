@@ -26,6 +26,8 @@ export interface OpenStep {
   start?: Start
   end?: End
   isStopped?: boolean
+  /** An earlier try has begun it. It stands, wherever the code now has it, and whatever its input. */
+  isKept?: boolean
   /** Its branch is cancelled, and waits to learn what has become of it. */
   isCancelled?: boolean
 }
@@ -45,6 +47,8 @@ export class StepTable {
   readonly #open = new Map<string, OpenStep>()
   /** The journal's steps that the code has not asked for. It may have removed or moved them. */
   readonly #unclaimed = new Set<OpenStep>()
+  /** Likewise those of earlier tries, which the code may reach later, or never. */
+  readonly #kept = new Set<OpenStep>()
   /** The code's steps that the journal has stopped. */
   readonly #stranded = new Set<OpenStep>()
   /** The IDs of the `changed` steps that the run has passed without them. */
@@ -79,7 +83,7 @@ export class StepTable {
       fiber.onCancel = () => this.#interrupt(step, fiber)
       this.names.add(step, command.type === 'sleep')
     }
-    if (this.#unclaimed.delete(step)) this.#match(step)
+    if (this.#unclaimed.delete(step) || this.#kept.delete(step)) this.#match(step)
     else this.todo.add(step)
     return step
   }
@@ -100,6 +104,19 @@ export class StepTable {
 
   onCodeEnded(): void {
     this.#endOrder = this.#order
+    this.#abandonKept()
+  }
+
+  /** The run must stop such a step if it is still in progress. */
+  onReplaced(start: Start): void {
+    this.abandon(Object.assign(this.#add(start.id), { start }))
+  }
+
+  /** Whether the step has begun with this task, and the code waits for it or is yet to reach it. */
+  needs(id: string, task: number): boolean {
+    const step = this.#open.get(id)
+    const isWanted = step?.waiter !== undefined || this.#kept.has(step as OpenStep)
+    return isWanted && step?.start?.task === task && step.end === undefined
   }
 
   /** The start of a step that has not ended. */
@@ -114,14 +131,18 @@ export class StepTable {
     return step?.start && step.waiter && (step as Required<OpenStep>)
   }
 
-  onStart(start: Start): void {
+  onStart(start: Start, isKept: boolean): void {
     const { id } = start
     while (!this.#open.has(id) && this.#passChange(id)) this.#scheduler.run()
     if (this.#passed.has(id)) this.mismatch(`a step just before "${id}" is missing`, 'keep it')
     const step = this.#open.get(id) ?? this.#add(id)
     step.start = start
+    step.isKept = isKept
     if (this.todo.delete(step)) this.#match(step)
-    else {
+    else if (isKept) {
+      this.#kept.add(step)
+      if (this.#endOrder < Infinity) this.#abandonKept()
+    } else {
       this.#unclaimed.add(step)
       if (++this.#skipped % MAX_SKIPPED === 0) this.verifyOrder()
     }
@@ -172,6 +193,11 @@ export class StepTable {
     this.#scheduler.halt(withoutStack(error))
   }
 
+  #abandonKept(): void {
+    for (const step of this.#kept) this.abandon(step)
+    this.#kept.clear()
+  }
+
   #add(id: string): OpenStep {
     const step = { id, order: ++this.#order }
     this.#open.set(id, step)
@@ -188,10 +214,12 @@ export class StepTable {
   #match(step: OpenStep): void {
     const { id, command, start } = step as Required<OpenStep>
     this.#skipped = 0
-    if (command.type !== start.type || command.target !== start.target)
+    // A step in that race may have been replaced.
+    const mayDiffer = step.isKept && start.type === 'race'
+    if (command.type !== start.type || (command.target !== start.target && !mayDiffer))
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
-    const difference = isExact ? undefined : this.#differenceOf(start, command.input)
+    const difference = isExact || step.isKept ? undefined : this.#differenceOf(start, command.input)
     if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end !== undefined) this.#deliver(step, step.end)

@@ -86,6 +86,11 @@ type Methods<A, Hidden, Fixed = never> = A extends { inputs: infer I }
       }
     : never
 
+export interface CompensationOptions {
+  /** The names of the steps or groups whose work it takes back, or none. A retry does every such step again, with a new key. */
+  readonly undoes?: string | readonly string[]
+}
+
 /** Creates the steps of a run. A step that fails or is cancelled throws a `StepError`. */
 export interface Flow<
   S extends Signals = None,
@@ -188,7 +193,7 @@ export interface Flow<
   /** A number in [0, 1). Not for secrets. */
   random(): Step<number>
   /** Adds a compensation. If the run fails or is cancelled, these run in reverse order. */
-  onFailure(branch: Branch): void
+  onFailure(branch: Branch, options?: CompensationOptions): void
   /** Runs a branch that no cancellation reaches. */
   uninterruptible<T>(branch: Branch<T>): Step<T>
   /** False if the run passed this place with code that lacked this step. A name keeps its answer until a checkpoint. */
@@ -236,7 +241,9 @@ export interface WorkflowOptions<
       view: z.output<NoInfer<View>> | undefined,
     ) => Indexed
   }
-  /** `omit` names members, at any depth, whose values `steps` and the history do not show. The journal keeps them. */
+  /** Those of them whose value is a time, as for an actor. */
+  readonly timeIndexes?: readonly NoInfer<Index>[]
+  /** `omit` names members, at any depth, whose values operators do not see. The code still gets them. */
   readonly history?: { readonly omit?: readonly string[] }
   /** As for an actor. Clients can call `startWith` only if it has an action, which then covers any signal. */
   readonly iam?: ActorIam
@@ -269,6 +276,8 @@ export type StartOptions<Input = unknown, Signal = { name: string; value?: unkno
 > & {
   /** Whether a new run replaces one that has ended, and is still kept. Default: `never`. End users cannot set it. */
   readonly reuse?: 'never' | 'unless-completed' | 'always'
+  /** Names the start, as the call's idempotency key does, so that a run which a restore has lost gets the same ID and keys again. End users cannot set it. */
+  readonly id?: string
   /** It goes to the new run before that begins, or to the one in progress. The reply is then that of the signal. */
   readonly signal?: Signal
 }
@@ -278,7 +287,15 @@ type AnySignal<S> = {
 }[keyof S & string]
 
 /** The indexes that every workflow has. */
-export type RunIndex = 'status' | 'step' | 'started' | 'duration' | 'retries' | 'slow' | 'unread'
+export type RunIndex =
+  | 'status'
+  | 'step'
+  | 'started'
+  | 'duration'
+  | 'retries'
+  | 'slow'
+  | 'unread'
+  | 'error'
 
 /** The result of `defineWorkflow`: a durable actor with these handlers. Those that return false have changed nothing. */
 export type Workflow<

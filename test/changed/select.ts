@@ -19,7 +19,7 @@ const PLACED = [
   '**/*.md',
   '{contrib,docs,examples,proto}/**',
   'sim/**/schedules/**',
-  '{sim/engine/html/page,src/api/admin/dashboard}/*',
+  '{sim/engine/html/page,src/api/admin/console}/*',
   'test/**/*.{py,sh}',
   'test/{core/raft/scenarios,formats/dump,releases/*}/*',
 ]

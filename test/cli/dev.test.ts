@@ -80,7 +80,7 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
     writeFileSync(join(cwd, 'lib/step.tmp'), text)
     renameSync(join(cwd, 'lib/step.tmp'), join(cwd, 'lib/step.ts'))
   }
-  const urlIn = (output: string) => new URL(/(\S+)\/inspector/.exec(output)?.[1] ?? '')
+  const urlIn = (output: string) => new URL(/(\S+)\/console/.exec(output)?.[1] ?? '')
   const call = async (handler: string) =>
     (await fetch(`${url}v1/actors/counter/a/${handler}`, { method: 'POST' })).text()
 
@@ -168,7 +168,7 @@ await serve({}, implement(labour, () => ({ attempt: 1, key: '${reply}' })))`
       () => dev.output,
       () => pids().length > i,
     )
-    const run = `${/(\S+)\/inspector/.exec(dev.output)?.[1]}/v1/actors/chain/${reply}`
+    const run = `${/(\S+)\/console/.exec(dev.output)?.[1]}/v1/actors/chain/${reply}`
     await fetch(`${run}/start`, { method: 'POST', body: '[{"ms":0}]' })
     assert.match(
       await (await fetch(`${run}/result`, { method: 'POST' })).text(),

@@ -188,17 +188,17 @@ cat release/SHA256SUMS`
     assert.equal(status.code, 0, status.stderr)
     assert.match(status.stdout, /n1 .*leader/)
     for (const path of [
-      '/dashboard',
-      '/dashboard/main.js',
-      '/dashboard/style.css',
-      '/dashboard/uplot.js',
-      '/dashboard/preact.js',
-      '/dashboard/htm-preact.js',
+      '/console',
+      '/console/main.js',
+      '/console/style.css',
+      '/console/uplot.js',
+      '/console/preact.js',
+      '/console/htm-preact.js',
     ]) {
       const { status: code, body } = await fetchPage({ address: ready.http, path })
       assert.equal(code, 200, `${path}: ${body}`)
     }
-    assert.equal((await fetchPage({ address: ready.client, path: '/inspector' })).status, 200)
+    assert.equal((await fetchPage({ address: ready.client, path: '/console' })).status, 200)
   })
 
   it('provides plasma-cluster/browser as one file', () => {
@@ -382,7 +382,7 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
     it("refuses the README's deployment with the README's words", (t) =>
       refuseReadmeEdit(t, project()))
 
-    it('reloads the shop when it is saved, and approves in the inspector', (t) =>
+    it('reloads the shop when it is saved, and approves in the console', (t) =>
       develop(t, project()))
 
     it('finds, draws, replays and debugs the bug, and passes with the fix', (t) =>

@@ -137,7 +137,7 @@ export async function develop(t: TestContext, project: string): Promise<void> {
   edit(project, IN_CENTS)
   await waitForOutput(dev, /running order/)
 
-  await browse(`http://${env.PLASMA_ENDPOINTS}/inspector`, async (page) => {
+  await browse(`http://${env.PLASMA_ENDPOINTS}/console`, async (page) => {
     const keys = page.getByRole('navigation', { name: 'Actors' })
     await keys.getByRole('link', { name: 'ada', exact: true }).click()
     await shows(page, '#state', 'approval/given')

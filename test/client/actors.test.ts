@@ -97,6 +97,9 @@ function scripted(...script: (Step | Promise<Step>)[]) {
     poll: () => assert.fail('not used'),
     report: () => assert.fail('not used'),
     listQueues: () => assert.fail('not used'),
+    count: () => assert.fail('not used'),
+    pause: () => assert.fail('not used'),
+    listPauses: () => assert.fail('not used'),
     list: async ({ after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
   }

@@ -1,4 +1,4 @@
-/** An actor with something in every part of the inspector. */
+/** An actor with something in every part of the console. */
 
 import { collection, defineDurableActor, defineEffect, handler, z } from '../../src/actors/index.ts'
 

@@ -202,7 +202,19 @@ it('the old code resumes every parked run by itself', async () => {
 it('halts at an entry that a later release has written, and does not take it for a cancellation', () => {
   const journal = { get: unused, count: unused, range: unused }
   const memory = { value: undefined, bytes: 0 }
-  const context = { self: { key: 'a' }, memory, collections: { journal } }
+  const context = {
+    self: { key: 'a' },
+    memory,
+    collections: {
+      journal,
+      signals: journal,
+      waiters: journal,
+      faults: journal,
+      result: journal,
+      earlier: journal,
+      replaced: journal,
+    },
+  }
   const workflow = settingsOf({ kind: 'a', input: z.void(), *run() {} }, unused)
   const execution = Execution.recall(workflow, { id: 'r', journal: 'j' }, context)
   // @ts-expect-error: unknown entry

@@ -48,17 +48,8 @@ import type { Model } from './model.ts'
 const TIMER = { node: '', kind: 'model.timer' }
 
 /** The model builds an index at once. */
-function positionsIn(
-  id: string,
-  definition: DurableActor,
-  { id: { key }, record, active }: ModelActor,
-) {
-  const { entries = [] } =
-    entriesOf(definition, record, loadState(definition, record), active) ?? {}
-  return entries
-    .filter((each) => each.startsWith(id))
-    .map((each) => `${each.slice(id.length)}\0${toUtf8(key)}`)
-}
+const entriesIn = (definition: DurableActor, { record, active }: ModelActor) =>
+  entriesOf(definition, record, loadState(definition, record), active)?.entries ?? []
 
 export class ModelRouter implements ActorRouter {
   readonly timeoutMs = Infinity
@@ -154,13 +145,20 @@ export class ModelRouter implements ActorRouter {
     const definition = this.#kinds.get(request.kind)
     const search = Search.of(request, definition && indexesOf(definition).ids)
     if (definition === undefined || !search.ok) return void done(search as never)
-    const all = [...this.#model.actors.values()]
-      .filter((actor) => actor.id.kind === request.kind && actor.record.stateVersion > 0)
-      .flatMap((actor) => positionsIn(search.value.id, definition, actor))
+    const actors = [...this.#model.actors.values()].filter(
+      (actor) => actor.id.kind === request.kind && actor.record.stateVersion > 0,
+    )
+    const listed = new Map(actors.map((actor) => [actor.id.key, entriesIn(definition, actor)]))
+    const { id } = search.value
+    const all = [...listed].flatMap(([key, entries]) =>
+      entries.flatMap((entry) =>
+        entry.startsWith(id) ? `${entry.slice(id.length)}\0${toUtf8(key)}` : [],
+      ),
+    )
     while (true) {
       const { from, to } = search.value.range
       const positions = all.filter((position) => position >= from && position < to)
-      const page = search.value.add([{ positions, readTo: undefined }], () => true)
+      const page = search.value.add([{ positions, readTo: undefined }], () => true, listed)
       if (page !== undefined) return void done(page)
     }
   }

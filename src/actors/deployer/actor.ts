@@ -35,6 +35,7 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
           load: begin,
           check: begin,
           follow: begin,
+          'read-pauses': begin,
           report: ({ report }) => relay.send(report),
           'count-reports': (_, caller) => caller.replyNow(relay.size),
           done({ token, report }) {

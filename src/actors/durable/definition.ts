@@ -120,7 +120,7 @@ export interface DurableActorOptions<
 > {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
   readonly kind: string
-  /** For libraries: tells tools that the kind has the handlers of `defineWorkflow` or `defineLimiter`. */
+  /** For libraries: tells tools that the kind has the handlers of `defineWorkflow`, `defineLimiter` or `defineSchedule`. */
   readonly role?: KindRole
   /**
    * A JSON object. A new actor starts with the schema's defaults, so every field needs one. The schema is
@@ -174,6 +174,8 @@ export interface DurableActorOptions<
       ) => Indexed
     >
   >
+  /** The indexes whose value is a time in Unix milliseconds, or ends with one. Tools then take and show dates. */
+  readonly timeIndexes?: readonly NoInfer<Index>[]
   /** The version of the stored formats. Raise it with each incompatible change of a schema. Default: 1. */
   readonly version?: number
   /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
@@ -250,6 +252,7 @@ export interface DurableActor<
   readonly onWithdraw?: (state: never, requester: never, context: never) => unknown
   readonly history?: boolean | HistoryOptions
   readonly indexes?: Readonly<Record<string, (state: never, context: never) => unknown>>
+  readonly timeIndexes?: readonly string[]
   readonly version: number
   readonly migrations: Readonly<Record<number, (state: unknown) => unknown>>
   readonly reverseMigrations: Readonly<Record<number, (state: unknown) => unknown>>

@@ -70,10 +70,14 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly budget: HandlerBudget
   /** A new copy of the handler's input as it was sent, before its schema has changed anything. */
   readonly rawInput: unknown
+  /** Of a call with an idempotency key: a digest of that key, its caller, and its handler and input. */
+  readonly callDigest: string | undefined
   /** The number of the deployment that runs, or 0. */
   readonly deployment: number
   /** Whether work of this kind waits for the effect, and no worker runs it. It can be a few seconds out of date. */
   lacksWorker(effect: Effect, options?: QueueOption): boolean
+  /** Whether an operator has paused the effect, or its queue. */
+  isPaused(effect: Effect, options?: QueueOption): boolean
   /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
   nextTime(repeat: Repeat, afterMs: number): number | undefined
 }
@@ -88,7 +92,21 @@ export interface ResultOptions {
    * A result with an error, whose effect or request this starts again under the same ID. An effect keeps its
    * idempotency key, and goes on counting its attempts, but gets at least one.
    */
-  readonly repeats?: { readonly id: number; readonly retries?: number | undefined } | undefined
+  readonly repeats?:
+    | {
+        readonly id: number
+        readonly retries?: number | undefined
+        readonly key?: string | undefined
+      }
+    | undefined
+}
+
+export interface KeyOption {
+  /**
+   * Names the work within this actor, in up to 2 KiB, such as `charge-17`. The effect's idempotency key then follows from
+   * that instead of its ID, so it stays the same if a restore makes the handler run again.
+   */
+  readonly key?: string | undefined
 }
 
 export interface QueueOption {
@@ -174,7 +192,7 @@ export interface DurableContext<
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
     input: z.input<Input>,
-    options: ResultOptionsFor<R, Name> & QueueOption,
+    options: ResultOptionsFor<R, Name> & QueueOption & KeyOption,
   ): number
   /** In the result handler of an effect: keeps what that has saved, until it `repeats` or you `cancel` its ID. */
   keepSaved(): void
@@ -303,6 +321,8 @@ export type Result<Value, Data = undefined> = {
   readonly data: Data
   /** The attempts of the effect before the last, if there were any and it was not cancelled. */
   readonly retries?: number
+  /** With an error: the `key` that the effect was given. */
+  readonly key?: string
 } & (
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly error: ResultError }
@@ -386,7 +406,7 @@ export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown
   const common = { id: z.number(), data, retries: z.number().optional() }
   const result = z.discriminatedUnion('ok', [
     z.object({ ok: z.literal(true), ...common, value }),
-    z.object({ ok: z.literal(false), ...common, error: z.unknown() }),
+    z.object({ ok: z.literal(false), ...common, error: z.unknown(), key: z.string().optional() }),
   ])
   const input = z.preprocess(
     (json) => ({ data: undefined, value: undefined, ...Object(json) }),

@@ -336,6 +336,7 @@ const hostProtocol = {
   'thread-load': message({ busyMs: count }),
   'take-attempts': request({ region, ...take }, assignments),
   'report-work': request({ region, report: workerReport }, reported),
+  'pauses-changed': message({}),
   /** From `StartAttempt`. The reply is whether it is committed, and the error why nothing can be saved yet. */
   save: request({ token: count, value: savedValue }, { reply: bool, error: errorSchema }),
   /** From the node, to a retired thread. */

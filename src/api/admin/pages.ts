@@ -22,13 +22,13 @@ export interface PublicPagesDeps extends HealthDeps {
   readonly log: Log
   /** Adds access control to the metrics and reports. Without it they are open to everyone. */
   readonly protect?: ((path: string, page: HttpHandler) => HttpHandler) | undefined
+  /** JSON reports by path, such as `/status` and `/cluster`. */
+  readonly reports?: Readonly<Record<string, () => Promise<object>>>
   /** Additional pages by path. */
   readonly extraRoutes?: HttpRoutes
 }
 
 export interface AdminPagesDeps extends PublicPagesDeps {
-  /** JSON reports by path, such as `/status` and `/cluster`. */
-  readonly reports: Readonly<Record<string, () => Promise<object>>>
   /** Present if the configuration enables fault injection. */
   readonly faults?: Faults
 }
@@ -39,27 +39,23 @@ export const publicPages = (deps: PublicPagesDeps, guard?: HttpGuard): RequestLi
 
 /** Returns the public pages and those that only the HTTP port serves. */
 export function adminPages(deps: AdminPagesDeps): HttpRoutes {
-  const { protect = unprotected } = deps
-  const reports = Object.entries(deps.reports).map(([path, report]) => [
+  const faults: HttpRoutes = deps.faults ? { '/debug/faults/': faultsPage(deps.faults) } : {}
+  return { ...publicPageTable(deps), ...faults }
+}
+
+function publicPageTable(deps: PublicPagesDeps): HttpRoutes {
+  const { protect = unprotected, reports = {} } = deps
+  const pages = Object.entries(reports).map(([path, report]) => [
     path,
     protect(path, reportPage(report)),
   ])
-  const faults: HttpRoutes = deps.faults ? { '/debug/faults/': faultsPage(deps.faults) } : {}
   return {
-    ...publicPageTable(deps),
-    ...Object.fromEntries(reports),
-    ...faults,
+    ...healthPages(deps),
+    '/metrics': protect('/metrics', onlyMethod('GET', metricsPage(deps.metrics))),
+    ...Object.fromEntries(pages),
+    ...deps.extraRoutes,
   }
 }
-
-const publicPageTable = (deps: PublicPagesDeps): HttpRoutes => ({
-  ...healthPages(deps),
-  '/metrics': (deps.protect ?? unprotected)(
-    '/metrics',
-    onlyMethod('GET', metricsPage(deps.metrics)),
-  ),
-  ...deps.extraRoutes,
-})
 
 const unprotected = (_path: string, page: HttpHandler): HttpHandler => page
 

@@ -207,16 +207,19 @@ function obstacleToRollback(reports: readonly NodeReport[], clusterVersion: numb
 }
 
 /** Returns the reports of the nodes that are up, and sends each to `call` as it arrives. */
-async function askAll(
-  { membership: { external } }: DeployDeps,
+export async function askAll(
+  { membership: { external } }: Pick<DeployDeps, 'membership'>,
   nodes: readonly NodeName[],
-  step: { readonly kind: 'load'; readonly hash: string } | { readonly kind: 'follow' },
+  step:
+    | { readonly kind: 'load'; readonly hash: string }
+    | { readonly kind: 'follow' | 'read-pauses' },
   call: DeployCall | undefined,
+  timeoutMs = STEP_TIMEOUT_MS,
 ): Promise<Map<NodeName, NodeReport>> {
   const reports = new Map<NodeName, NodeReport>()
   const caller = new LinkAwareCaller(external)
   const ask = async (node: NodeName): Promise<void> => {
-    const result = await caller.askAsync(deployerActor.ref(node, ''), step, STEP_TIMEOUT_MS)
+    const result = await caller.askAsync(deployerActor.ref(node, ''), step, timeoutMs)
     if (result.ok) reports.set(node, result.value)
     else if (external.isConnected(node)) {
       reports.set(node, { error: `no reply (${result.reason})`, manifest: undefined })

@@ -19,6 +19,12 @@ import {
   NO_DEPLOYMENTS,
   withoutGarbage,
 } from '../../core/durable/deployments.ts'
+import {
+  changePauses,
+  NO_PAUSES,
+  type PauseRequest,
+  type Pauses,
+} from '../../core/durable/pauses.ts'
 import { failure, type Outcome, success } from '../../core/iam/outcome.ts'
 import type { UploadRequest } from '../../rpc/proto/plasma/v1/deploy.ts'
 import type { RecordStore, StoredRows } from '../iam/state/record-store.ts'
@@ -107,6 +113,20 @@ export class DeploymentStore {
         summary: JSON.stringify(record.value.history.at(-1)),
       }
       return success({ rows: [manifest, ...rowsOf(record.value)], value: record.value, auditInfo })
+    })
+    return committed.ok ? success(committed.value.value) : committed
+  }
+
+  /** One transaction changes the pauses, and appends the audit record. */
+  async pause(request: PauseRequest, auditInfo: AdminAuditInfo): Promise<Outcome<Pauses>> {
+    const origin = { author: auditInfo.actor, atMs: auditInfo.atMs }
+    const committed = await this.#store.change([RECORD_KEY], (found) => {
+      const record = recordIn(found)
+      const pauses = changePauses(record.pauses ?? NO_PAUSES, request, origin)
+      if (!pauses.ok) return pauses
+      const value = deploymentsRecord.encode({ ...record, pauses: pauses.value })
+      const rows = [{ key: RECORD_KEY, value, summary: JSON.stringify(request) }]
+      return success({ rows, value: pauses.value, auditInfo })
     })
     return committed.ok ? success(committed.value.value) : committed
   }

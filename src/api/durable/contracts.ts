@@ -1,6 +1,8 @@
 /** What the service of actors needs of the router behind it, and of the codecs in front of it. */
 
+import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import type { ClientPush, ServiceOutcome } from '../../core/durable/operations.ts'
+import type { Pause, PauseReply, PauseRequest } from '../../core/durable/pauses.ts'
 import type { ActorIam, ClientIdentity } from '../../core/durable/types.ts'
 import type { CallTrace } from '../../rpc/grpc/service.ts'
 import type { UserAccount } from '../access/gate.ts'
@@ -15,8 +17,9 @@ export interface ActorRouter
     | ('timeoutMs' | 'after' | 'openSession' | 'call' | 'attach')
     | ('readRecord' | 'readEvents' | 'inspect' | 'list' | 'search')
   > {
-  /** The model has no workers. */
+  /** The model has no workers, and no counts. */
   readonly queues?: DurableRouter['queues']
+  readonly readCounts?: DurableRouter['readCounts']
   within(timeoutMs: number): ActorRouter
 }
 
@@ -32,8 +35,16 @@ export interface Origin {
   readonly account?: UserAccount | undefined
   /** Undefined if the caller may see every actor. */
   readableKeys?(kind: string, iam: ActorIam | undefined): KeyFilter | undefined
+  /** Default: it may. */
+  mayReadAll?(kind: string, iam: ActorIam | undefined): boolean
+  auditInfoOf?(action: string, target: string): AdminAuditInfo
   /** Gets what the slow log shows of a call. */
   onTrace?(trace: CallTrace): void
+}
+
+export interface PauseService {
+  list(): Promise<ServiceOutcome<readonly Pause[]>>
+  change(request: PauseRequest, auditInfo: AdminAuditInfo): Promise<ServiceOutcome<PauseReply>>
 }
 
 export type Answer<T> = (outcome: ServiceOutcome<T>) => void

@@ -2,6 +2,7 @@
 
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { VERSIONS } from '../../base/versions.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
 import { checkProjectKey, checkStoredIam, type KindAccess } from '../../core/durable/iam.ts'
 import {
   actorOfRow,
@@ -31,11 +32,12 @@ import { statusOf } from './status.ts'
 
 export interface ExportRequest {
   readonly selections: readonly ActorSelection[]
+  readonly withOmitted: boolean
   /** Whether the caller may read an actor. Undefined if that cannot be decided at present. */
   mayRead(actor: ActorId): boolean | undefined
 }
 
-type Kinds = ReadonlyMap<string, KindAccess>
+type Kinds = ReadonlyMap<string, KindAccess & Pick<KindManifest, 'details'>>
 type Row = ExportActorsResponse['rows'][number]
 
 /** Events need another permission, and a simulation has no use for the other rows. */
@@ -44,9 +46,15 @@ const SCAN = { limit: 1000, reverse: false, keysOnly: false }
 const TOO_OLD = 'the export took so long that its snapshot was collected; export fewer actors'
 
 /** Returns an error message if the request is malformed. */
-export function checkExport({ selections }: ExportRequest, kinds: Kinds): string | undefined {
+export function checkExport(
+  { selections, withOmitted }: ExportRequest,
+  kinds: Kinds,
+): string | undefined {
   if (selections.length === 0 || selections.length > MAX_EXPORT_SELECTIONS)
     return `an export takes 1 to ${MAX_EXPORT_SELECTIONS} keys and prefixes`
+  const hiding = selections.find(({ kind }) => kinds.get(kind)?.details?.omit.length)
+  if (hiding && !withOmitted)
+    return `an export has the values that ${hiding.kind} omits; ask for those with --with-omitted, which needs the permission to take a backup`
   const checkKey = ({ kind, key, isPrefix }: ActorSelection) => {
     if (isPrefix) return key === '' ? undefined : checkActorKey(key)
     return checkProjectKey(kinds.get(kind), key) ?? checkActorKey(key)

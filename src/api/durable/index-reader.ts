@@ -1,6 +1,6 @@
 /** Reads an index from all regions of its kind, at one timestamp. See `core/durable/indexes.ts` for the rows. */
 
-import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import {
   decodeIndexState,
   type IndexState,
@@ -10,25 +10,20 @@ import {
   roleOfRegion,
 } from '../../core/durable/index-state.ts'
 import { actorOfEntry, entriesPrefix } from '../../core/durable/indexes.ts'
-import { listRange } from '../../core/durable/keys.ts'
-import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
-import type { RegionEntries, Search } from '../../core/durable/search.ts'
+import { actorOfRow, actorRow, listRange } from '../../core/durable/keys.ts'
+import { actorRecord } from '../../core/durable/record.ts'
+import type { ListedEntries, RegionEntries, Search } from '../../core/durable/search.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
-import type {
-  QueryResult,
-  RegionQuery,
-  RoutedRegion,
-  Timestamp,
-} from '../../core/flaredb/region/types.ts'
-import type { Clients } from '../flaredb/router/clients.ts'
-import { andThen, type Done, errorOutcome, runAll, success } from '../flaredb/router/outcome.ts'
-import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import type { ResultRow, RoutedRegion } from '../../core/flaredb/region/types.ts'
+import { andThen, type Done, success } from '../flaredb/router/outcome.ts'
+import type { Reader } from '../flaredb/router/reader.ts'
+import { type RegionReader, readEach, UNREADABLE } from './region-reader.ts'
 
-const CONCURRENT_REGIONS = 16
 /** Of all regions together, unless each then read too few. */
 const ROUND_ENTRIES = 10_000
 const MIN_REGION_ENTRIES = 16
-const UNREADABLE = errorOutcome('unavailable', 'the index cannot be read at present')
+/** A record may have nearly 1 MiB, and one read 16 MiB. */
+const RECORDS_PER_READ = 16
 
 interface RegionPage extends RegionRows {
   readonly from: KeyText
@@ -36,20 +31,16 @@ interface RegionPage extends RegionRows {
 }
 
 export class IndexReader {
-  /** A read has failed because a region lacked the index at this timestamp. */
+  /** A read has failed because a region lacked an index at this timestamp. */
   isBuilding = false
-  readonly #clients: Clients
-  readonly #backoff: TracedBackoff
+  readonly #regions: RegionReader
   readonly #search: Search
   readonly #kind: string
-  readonly #snapshot: { readonly readTs: Timestamp; readonly bypassTxns: [] }
 
-  constructor(clients: Clients, backoff: TracedBackoff, search: Search, readTs: Timestamp) {
-    this.#clients = clients
-    this.#backoff = backoff
+  constructor(regions: RegionReader, search: Search) {
+    this.#regions = regions
     this.#search = search
     this.#kind = search.id.slice(0, search.id.indexOf('/'))
-    this.#snapshot = { readTs, bypassTxns: [] }
   }
 
   /** Reads the first entries of the search's range. After a failure, the regions may have changed since the timestamp. */
@@ -64,32 +55,38 @@ export class IndexReader {
     }
     const readAll = (regions: readonly RoutedRegion[]): void =>
       this.#readAll(regions, andThen(done, join))
-    this.#locate(listRange(this.#kind, '').from, [], andThen(done, readAll))
+    this.#regions.locate(listRange(this.#kind, ''), andThen(done, readAll))
   }
 
-  #locate(from: KeyText, regions: RoutedRegion[], done: Done<readonly RoutedRegion[]>): void {
-    const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(from) }
-    const onRegion = (region: RoutedRegion): void => {
-      const to = keyText(region.descriptor.to)
-      regions.push(region)
-      if (to === '' || to >= listRange(this.#kind, '').to) done(success(regions))
-      else this.#locate(to, regions, done)
+  /** Reads the records of these actors, a few at a time, and keeps only their entries. */
+  readListed(
+    reader: Reader,
+    keys: readonly string[],
+    done: Done<ListedEntries>,
+    listed = new Map<string, readonly string[]>(),
+  ): void {
+    const some = keys.slice(0, RECORDS_PER_READ)
+    const onRows = (rows: readonly ResultRow[]): void => {
+      for (const { key, value } of rows)
+        listed.set(actorOfRow(keyText(key)).key, actorRecord.decode(value).indexed?.entries ?? [])
+      this.readListed(reader, keys.slice(some.length), done, listed)
     }
-    this.#clients.cache.locate(position, this.#backoff, andThen(done, onRegion))
+    const rows = some.map((key) => keyBytes(actorRow({ kind: this.#kind, key })))
+    if (rows.length === 0) done(success(listed))
+    else reader.get(rows, this.#regions.snapshot.readTs, andThen(done, onRows))
   }
 
   /** The pages are in the order of the regions. */
   #readAll(regions: readonly RoutedRegion[], done: Done<readonly RegionPage[]>): void {
     const share = Math.max(MIN_REGION_ENTRIES, Math.floor(ROUND_ENTRIES / regions.length))
     const limit = Math.min(this.#search.wanted, share)
-    const pages = new Array<RegionPage>(regions.length)
-    const readOne = ([index, region]: [number, RoutedRegion], next: Done<void>): void =>
-      this.#readRegion(region, limit, (outcome) => {
-        if (outcome.ok) pages[index] = outcome.value
-        next(outcome.ok ? success(undefined) : outcome)
-      })
-    const end = (): void => this.#addLeftPart(pages, limit, done)
-    runAll([...regions.entries()], readOne, done, end, CONCURRENT_REGIONS)
+    const readOne = (region: RoutedRegion, next: Done<RegionPage>) =>
+      this.#readRegion(region, limit, next)
+    readEach(
+      regions,
+      readOne,
+      andThen(done, (pages) => this.#addLeftPart(pages, limit, done)),
+    )
   }
 
   /** The left part of a split may have entries of the kind, but none of its actors. */
@@ -99,27 +96,29 @@ export class IndexReader {
       done(success(pages))
       return
     }
-    const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(first.from), below: true }
     const add = (page: RegionPage): void => done(success([page, ...pages]))
     const read = (region: RoutedRegion): void => this.#readRegion(region, limit, andThen(done, add))
-    this.#clients.cache.locate(position, this.#backoff, andThen(done, read))
+    this.#regions.locateOne(first.from, true, andThen(done, read))
   }
 
   #readRegion(region: RoutedRegion, limit: number, done: Done<RegionPage>): void {
     const start = keyText(region.descriptor.from)
-    const keys = indexStateRows(start).map(keyBytes)
-    this.#query(region, { op: 'get', keys, ...this.#snapshot }, done, ({ rows }) => {
-      const values = new Map(rows.map(({ key, value }) => [keyText(key), value]))
-      const state = decodeIndexState(start, (row) => values.get(row))
-      this.#scan(region, state, limit, done)
-    })
+    const scan = (rows: ReadonlyMap<KeyText, Bytes>) =>
+      this.#scan(
+        region,
+        decodeIndexState(start, (row) => rows.get(row)),
+        limit,
+        done,
+      )
+    this.#regions.get(region, indexStateRows(start), andThen(done, scan))
   }
 
   #scan(region: RoutedRegion, state: IndexState, limit: number, done: Done<RegionPage>): void {
-    const { id, range, reverse } = this.#search
+    const { id, otherIds, range, reverse } = this.#search
     const { version } = region.descriptor.epoch
     const [from, to] = [keyText(region.descriptor.from), keyText(region.descriptor.to)]
-    const role = roleOfRegion(state, version, id)
+    const lacksOthers = otherIds.some((each) => roleOfRegion(state, version, each) === 'building')
+    const role = lacksOthers ? 'building' : roleOfRegion(state, version, id)
     const prefix = entriesPrefix(from, state.built?.generation ?? 0) + id
     const positionOf = (row: Uint8Array): KeyText => keyText(row).slice(prefix.length)
     const bounds = { from: keyBytes(prefix + range.from), to: keyBytes(prefix + range.to) }
@@ -129,33 +128,17 @@ export class IndexReader {
       limit,
       reverse,
       keysOnly: false,
-      ...this.#snapshot,
+      ...this.#regions.snapshot,
     } as const
     const page: RegionPage = { from, to, version, role, rows: [], readTo: undefined }
     if (role === 'building' || range.from >= range.to) done(success(page))
     else
-      this.#query(region, query, done, (reply) => {
+      this.#regions.query(region, query, done, (reply) => {
         const rows = unpackRows(reply.rows).map(({ key, value }) => {
           const position = positionOf(key)
           return { position, actor: actorOfEntry(id + position), isRemoved: value.length > 0 }
         })
         done(success({ ...page, rows, readTo: reply.next && positionOf(reply.next) }))
       })
-  }
-
-  /** Unlike a `Reader`, it does not follow the keys into a region with another epoch. */
-  #query<Query extends RegionQuery>(
-    region: RoutedRegion,
-    query: Query,
-    fail: Done<never>,
-    next: (reply: Extract<QueryResult, { op: Query['op'] }>) => void,
-  ): void {
-    const request = { kind: 'read', epoch: region.descriptor.epoch, query } as const
-    const options = { idempotent: true, backoff: this.#backoff }
-    this.#clients.sender.send<'read'>(region, request, options, (response) => {
-      if (response.type !== 'reply') fail(response.failure)
-      else if (response.value.op === query.op) next(response.value as Parameters<typeof next>[0])
-      else fail(UNREADABLE)
-    })
   }
 }

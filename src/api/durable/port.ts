@@ -3,6 +3,7 @@
  * the same for the requests that it decodes itself.
  */
 
+import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import { must } from '../../base/assert.ts'
 import { MIN_POOLED_BYTES } from '../../base/buffer-pool.ts'
 import { CONNECT } from '../../core/durable/connections.ts'
@@ -34,6 +35,7 @@ import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { HeaderFields, Peer } from '../../rpc/transport.ts'
 import { endUserCallerOf, identityOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
+import { auditInfoOf } from '../iam/handler-support.ts'
 import type { Answer, Attached, Origin, Sink } from './contracts.ts'
 import type { KeyFilter } from './list.ts'
 import type { ProjectAccess } from './project-access.ts'
@@ -139,6 +141,14 @@ class CallOrigin implements Origin {
 
   readableKeys(kind: string, iam: ActorIam | undefined): KeyFilter | undefined {
     return this.#projects?.readableKeys(this.#call, kind, iam)
+  }
+
+  mayReadAll(kind: string, iam: ActorIam | undefined): boolean {
+    return this.#projects?.mayReadAll(this.#call, kind, iam) ?? true
+  }
+
+  auditInfoOf(action: string, target: string): AdminAuditInfo {
+    return auditInfoOf(action, target, this.#call)
   }
 
   onTrace(trace: CallTrace): void {

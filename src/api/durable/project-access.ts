@@ -5,7 +5,7 @@ import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import type { Authorizer } from '../access/gate.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import type { KeyFilter } from './list.ts'
-import { readAccess } from './rules.ts'
+import { listAccess, readAccess } from './rules.ts'
 
 export class ProjectAccess {
   readonly #authorizer: Authorizer
@@ -36,6 +36,10 @@ export class ProjectAccess {
       if (this.#authorizer.allows(call, required)) return true
       return this.#policy.snapshot === undefined ? undefined : false
     }
+  }
+
+  mayReadAll(call: InterceptedCall, kind: string, iam: ActorIam | undefined): boolean {
+    return this.#authorizer.allows(call, listAccess(iam, { kind, key: '' }))
   }
 
   #exists(id: string): boolean {

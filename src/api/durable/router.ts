@@ -21,8 +21,7 @@ import { checkOldSize, UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import { actorRecord, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
-import { HISTORY } from '../../core/durable/reserved-names.ts'
-import { type RegionEntries, Search } from '../../core/durable/search.ts'
+import { BULK, HISTORY } from '../../core/durable/reserved-names.ts'
 import type {
   ActorId,
   ActorPage,
@@ -36,24 +35,26 @@ import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { type Clients, createClients } from '../flaredb/router/clients.ts'
-import { andThen, errorOutcome, type OnFailure } from '../flaredb/router/outcome.ts'
+import { andThen, type OnFailure } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
+import { readCounts, type Sum } from './count-reader.ts'
 import type { EventRange } from './event-reader.ts'
 import { EventReader } from './event-reader.ts'
 import { checkExport, ExportReader, type ExportRequest } from './export-reader.ts'
-import { IndexReader } from './index-reader.ts'
 import type { KeyFilter, ListRequest } from './list.ts'
-import { checkList, listKeys, STALE_POLICY } from './list.ts'
+import { checkList, listKeys } from './list.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type CallDeps, PendingCall } from './pending-call.ts'
 import { QueueRouter } from './queue-router.ts'
+import { RegionReader } from './region-reader.ts'
 import type { ClientCall } from './requests.ts'
 import { accessOf, checkActor, checkAttachment, checkCall, routedCall } from './requests.ts'
+import { readSearch } from './search-reader.ts'
 
 export interface DurableRouterOptions {
   readonly node: NodeName
@@ -80,13 +81,6 @@ interface Shared
 
 const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
 const NO_WAITS = `no call waits ${UNTIL_FINALIZED}`
-const TOO_MANY_HIDDEN = problem(
-  'unavailable',
-  'the search has met too many actors that you may not read; narrow it',
-)
-const building = ({ kind, index }: SearchRequest) =>
-  errorOutcome('unavailable', `the index ${index} of ${kind} is being built; search again later`)
-const BUILDING_RETRY_MS = 100
 const OLD_POLL_MS = 250
 
 export class DurableRouter {
@@ -282,7 +276,9 @@ export class DurableRouter {
   }
 
   /** A node of an earlier release could not read the request. */
-  #checkFinalized({ user, input, withdraws }: ClientCall): string | undefined {
+  #checkFinalized({ actor, user, input, withdraws }: ClientCall): string | undefined {
+    if (actor.kind === BULK && this.#shared.isBefore0_4?.())
+      return `jobs are refused ${UNTIL_FINALIZED}`
     if (withdraws !== undefined && this.#shared.isBefore0_4?.()) return NO_WAITS
     if (!this.#shared.isUpgrading?.()) return undefined
     return user ? NOT_FINALIZED : checkOldSize('the input', input)
@@ -322,44 +318,23 @@ export class DurableRouter {
     const tooEarly = this.#shared.isUpgrading?.()
       ? `searches are refused ${UNTIL_FINALIZED}`
       : undefined
-    this.#begin(tooEarly, done, (backoff) => this.#search(request, filter, backoff, false, done))
+    const definition = this.#kinds.get(request.kind)
+    const ids = definition && (definition.indexIds ?? {})
+    this.#begin(tooEarly, done, (backoff) =>
+      readSearch({ clients: this.#clients, backoff, request, ids, filter, done }),
+    )
   }
 
-  /** `wasBuilding` is kept, because the last attempt before the deadline has too little time to learn the reason. */
-  #search(
-    request: SearchRequest,
-    filter: KeyFilter | undefined,
-    backoff: TracedBackoff,
-    wasBuilding: boolean,
-    done: Done<SearchPage>,
-  ): void {
-    const definition = this.#kinds.get(request.kind)
-    const search = Search.of(request, definition && (definition.indexIds ?? {}))
-    if (!search.ok) return void done(search)
-    let reader: IndexReader | undefined
-    const restart: OnFailure = (failure) => {
-      const isBuilding = wasBuilding || reader?.isBuilding === true
-      const retry = () => this.#search(request, filter, backoff, isBuilding, done)
-      if (isBuilding) backoff.retry(BUILDING_RETRY_MS, building(request), retry, failWith(done))
-      else backoff.retry(0, failure, retry, failWith(done))
-    }
-    const onEntries = (regions: readonly RegionEntries[]): void => {
-      let isStale = false
-      const page = search.value.add(regions, (key) => {
-        const isShown = filter === undefined || filter(key)
-        isStale ||= isShown === undefined
-        return isShown === true
-      })
-      if (isStale) done(STALE_POLICY)
-      else if (page !== undefined) done(page)
-      else if (backoff.remainingMs <= 0) done(TOO_MANY_HIDDEN)
-      else reader?.read(andThen(restart, onEntries))
-    }
-    const onTimestamp = (readTs: Timestamp): void => {
-      reader = new IndexReader(this.#clients, backoff, search.value, readTs)
-      reader.read(andThen(restart, onEntries))
-    }
-    this.#clients.timestamps.next(backoff, andThen(restart, onTimestamp))
+  /** Reads one row of each region. */
+  readCounts(done: Done<Sum>): void {
+    this.#begin(undefined, done, (backoff) => {
+      const restart: OnFailure = (failure) => backoff.retry(0, failure, begin, failWith(done))
+      const onSum = andThen(restart, (value: Sum) => done({ ok: true, value }))
+      const read = (readTs: Timestamp) =>
+        readCounts(new RegionReader(this.#clients, backoff, readTs), onSum)
+      const begin = (): void => this.#clients.timestamps.next(backoff, andThen(restart, read))
+      begin()
+    })
   }
 
   #checkRead(actor: ActorId): string | undefined {

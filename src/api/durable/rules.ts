@@ -3,6 +3,7 @@
  * option.
  */
 
+import { parseJobKey } from '../../core/durable/bulk.ts'
 import {
   actionOf,
   isRepair,
@@ -11,6 +12,7 @@ import {
   STEPS,
 } from '../../core/durable/iam.ts'
 import { checkQueue } from '../../core/durable/queues.ts'
+import { BULK, RETRY } from '../../core/durable/reserved-names.ts'
 import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import { idPrefixOf } from '../../core/iam/policy/records.ts'
@@ -29,6 +31,7 @@ export type KindLookup = Pick<ReadonlyMap<string, KindAccess>, 'get'>
 
 const ACTOR = 'actor'
 const READ = 'actor:durable:read'
+export const PAUSE_ACTION = 'actor:effect:pause'
 
 const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
   kind: ACTOR,
@@ -80,6 +83,20 @@ function inScope(action: string, resource: ResourceRef): RequiredAccess {
   return { action, resource, target: `${kind}/${id}${end === undefined ? '' : '*'} in ${scope}` }
 }
 
+/** What a list of the actors whose keys begin with this one requires. */
+export function listAccess(iam: ActorIam | undefined, prefix: ActorId): RequiredAccess {
+  if (iam !== undefined) return inScope(iam.read, prefixResource(iam, prefix.kind, prefix.key))
+  return { action: READ, resource: rangeFrom(actorResource(prefix)) }
+}
+
+/** A job acts on any actor of a kind, and its key names both. See `core/durable/bulk.ts`. */
+function bulkAccess(key: string, kinds: KindLookup): RequiredAccess {
+  const { action = 'unknown', kind = '' } = parseJobKey(key) ?? {}
+  const isOfProjects = kind === '' || kinds.get(kind)?.iam !== undefined
+  const resource = isOfProjects ? SYSTEM_RESOURCE : rangeFrom(actorResource({ kind, key: '' }))
+  return { action: `actor:bulk:${action}`, resource }
+}
+
 /**
  * A malformed key, or a handler without an action, requires only authentication: the router rejects
  * both with a precise error.
@@ -91,21 +108,22 @@ export function actorRules(kinds: KindLookup) {
     const resource = projectResource(iam, actor)
     return resource === undefined ? [] : [inScope(iam.read, resource)]
   }
-  const listing = ({ kind, key: prefix }: ActorId): RequiredAccess[] => {
-    const iam = kinds.get(kind)?.iam
-    if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
-    return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
-  }
+  const listing = (prefix: ActorId) => [listAccess(kinds.get(prefix.kind)?.iam, prefix)]
   return rulesFor(ActorsDefinition, {
     openSession: AUTHENTICATED,
     call(request) {
       const { kind, handler } = request
       const iam = kinds.get(kind)?.iam
       if (handler === STEPS) return reading(READ)(request)
-      if (isRepair(handler)) {
+      if (kind === BULK)
+        return [
+          { ...bulkAccess(request.key, kinds), ...(handler !== 'status' && { unsampled: true }) },
+        ]
+      if (isRepair(handler) || handler === RETRY) {
         // A project's patterns must not reach the actors of other projects.
         const resource = iam === undefined ? actorResource(request) : SYSTEM_RESOURCE
-        return [{ action: 'actor:durable:repair', resource, unsampled: true }]
+        const action = handler === RETRY ? 'actor:durable:retry' : 'actor:durable:repair'
+        return [{ action, resource, unsampled: true }]
       }
       if (iam === undefined) {
         const resource = withHandler(actorResource(request), handler)
@@ -128,11 +146,16 @@ export function actorRules(kinds: KindLookup) {
     poll: working,
     report: working,
     listQueues: onSystem('actor:queue:read'),
+    // The service decides on each kind.
+    count: AUTHENTICATED,
+    pause: () => [{ action: PAUSE_ACTION, resource: SYSTEM_RESOURCE, unsampled: true }],
+    listPauses: onSystem('actor:queue:read'),
     // The router rejects a longer list.
-    export: ({ selections }) =>
+    export: ({ selections, withOmitted }) =>
       selections
         .slice(0, MAX_EXPORT_SELECTIONS)
         .flatMap((each) => (each.isPrefix ? listing(each) : reading(READ)(each)))
+        .concat(withOmitted ? { action: 'cluster:backup:create', resource: SYSTEM_RESOURCE } : [])
         .map((access) => ({ ...access, unsampled: true })),
   })
 }

@@ -5,28 +5,30 @@
 
 import type { Meter } from '../../base/ports.ts'
 import type { Tracer } from '../../base/tracer.ts'
-import type { KindManifest } from '../../core/durable/deployments.ts'
+import { parseJobKey } from '../../core/durable/bulk.ts'
+import { type ClusterCounts, countsOfKind, STATUS_INDEX } from '../../core/durable/counts.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
-import type { KindAccess } from '../../core/durable/iam.ts'
 import {
   actionOf,
-  callableHandlers,
   handlerOf,
   missingProject,
   parseProjectKey,
   roleOf,
 } from '../../core/durable/iam.ts'
+import type { SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import { MAX_DATA_BYTES } from '../../core/durable/limits.ts'
 import type {
   AttachRequest,
   CallRequest,
   ClientPush,
-  LoadedKind,
   Replies,
   RequestName,
   Requests,
   ServiceProblem,
 } from '../../core/durable/operations.ts'
+import type { PauseReply, PauseRequest } from '../../core/durable/pauses.ts'
+import { BULK } from '../../core/durable/reserved-names.ts'
+import { Search } from '../../core/durable/search.ts'
 import { resultBytes } from '../../core/durable/sessions.ts'
 import type {
   ActorCall,
@@ -35,16 +37,21 @@ import type {
   CallResult,
   ClientIdentity,
   Deferred,
+  InspectRequest,
 } from '../../core/durable/types.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorCallTrace } from './call-trace.ts'
 import { ClientAttachment } from './client-attachment.ts'
 import { outcomeFor } from './concealment.ts'
-import type { ActorRouter, Answer, Attached, Origin, Sink } from './contracts.ts'
+import type { ActorRouter, Answer, Attached, Origin, PauseService, Sink } from './contracts.ts'
+import { pageOfCounts, statusesOf } from './count-reader.ts'
 import type { KeyFilter } from './list.ts'
+import { withoutOmitted } from './omission.ts'
 import { problem } from './outcome.ts'
+import { checkPause, countsFor, listKinds, type ServedKind } from './overview.ts'
 import type { ProjectAccess } from './project-access.ts'
 import type { ClientCall } from './requests.ts'
+import { PAUSE_ACTION } from './rules.ts'
 import type { Sessions } from './session-signer.ts'
 import { SharedSession } from './shared-session.ts'
 import { problemOf } from './status.ts'
@@ -54,7 +61,9 @@ export interface ActorServiceOptions {
   readonly router: ActorRouter | undefined
   readonly sessions: Sessions
   /** Those that the node has loaded. */
-  kinds(): ReadonlyMap<string, KindAccess & Pick<KindManifest, 'indexIds' | 'queuedEffects'>>
+  kinds(): ReadonlyMap<string, ServedKind>
+  /** Only the client port of a real node has it. */
+  readonly pauses?: PauseService | undefined
   /** Undefined with `access: open`. */
   readonly projects?: Pick<ProjectAccess, 'lacksProject'> | undefined
   readonly meter: Meter
@@ -83,6 +92,8 @@ const FOREIGN_SESSION = problem(
   'the session was not opened by this principal, or the cluster secret has changed',
 )
 
+const ONLY_REAL = problem('invalid', 'a simulation has no counts and no pauses')
+
 const INVALID_AFTER = problem('invalid', '"after" must be the number of an event, or 0')
 
 export class ActorService {
@@ -96,11 +107,15 @@ export class ActorService {
   readonly #handlers: Handlers = {
     openSession: (_, origin, done) => this.#openSession(origin, done),
     call: (request, origin, done) => this.#admitCall(request, origin, done),
-    inspect: (request, origin, done) => this.#router(origin, done)?.inspect(request, done),
+    inspect: (request, origin, done) => this.#inspect(request, origin, done),
     list: (request, origin, done) => this.#list(request, origin, done),
-    search: (request, origin, done) =>
-      this.#router(origin, done)?.search(request, this.#filterFor(request.kind, origin), done),
-    listKinds: (_request, _origin, done) => done({ ok: true, value: this.#listKinds() }),
+    search: (request, origin, done) => this.#search(request, origin, done),
+    listKinds: (_request, _origin, done) =>
+      done({ ok: true, value: listKinds(this.#options.kinds()) }),
+    count: (_, origin, done) => this.#readCounts(origin, done),
+    pause: (request, origin, done) => this.#pause(request, origin, done),
+    listPauses: (_request, _origin, done) =>
+      void (this.#options.pauses?.list().then(done) ?? done(ONLY_REAL)),
     poll: (request, origin, done) =>
       this.#queues(origin, done)?.poll(request, () => origin.isClosed, done),
     report: (request, origin, done) => this.#queues(origin, done)?.report(request, done),
@@ -310,13 +325,51 @@ export class ActorService {
     })
   }
 
-  #listKinds(): LoadedKind[] {
-    return Array.from(this.#options.kinds().values(), (each) => ({
-      kind: each.kind,
-      handlers: callableHandlers(each),
-      indexes: Object.keys(each.indexIds ?? {}),
-      role: each.role ?? '',
-    }))
+  #inspect(request: InspectRequest, origin: Origin, done: Answer<Replies['inspect']>): void {
+    const kind = request.kind === BULK ? parseJobKey(request.key)?.kind : request.kind
+    const definition = this.#options.kinds().get(kind ?? '')
+    this.#router(origin, done)?.inspect(request, (outcome) => {
+      if (!outcome.ok || outcome.value === undefined) return done(outcome)
+      done({ ok: true, value: withoutOmitted(outcome.value, request.rows?.collection, definition) })
+    })
+  }
+
+  /** A count by status needs no entries. */
+  #search(request: SearchRequest, origin: Origin, done: Answer<SearchPage>): void {
+    const { kind, index, countOnly } = request
+    const { role, iam, indexIds } = this.#options.kinds().get(kind) ?? {}
+    const router = this.#router(origin, done)
+    const scan = () => router?.search(request, this.#filterFor(kind, origin), done)
+    const isOfRuns = countOnly && role === 'workflow' && index === STATUS_INDEX && !iam
+    const search =
+      isOfRuns && origin.mayReadAll?.(kind, iam) ? Search.of(request, indexIds) : undefined
+    const statuses = search?.ok ? statusesOf(search.value) : undefined
+    if (statuses === undefined || router?.readCounts === undefined) return void scan()
+    router.readCounts((sum) => {
+      if (!sum.ok || !sum.value.isExact) return scan()
+      done({
+        ok: true,
+        value: pageOfCounts(countsOfKind(sum.value.counts, kind).statuses, statuses),
+      })
+    })
+  }
+
+  #readCounts(origin: Origin, done: Answer<ClusterCounts>): void {
+    const router = this.#router(origin, done)
+    if (router && !router.readCounts) done(ONLY_REAL)
+    router?.readCounts?.((sum) =>
+      done(sum.ok ? { ok: true, value: countsFor(origin, this.#options.kinds(), sum.value) } : sum),
+    )
+  }
+
+  #pause({ scope, name, isPaused }: PauseRequest, origin: Origin, done: Answer<PauseReply>): void {
+    const { pauses, kinds } = this.#options
+    const request = { scope, name, isPaused }
+    const error = checkPause(request, kinds())
+    if (error !== undefined) return void done(problem('invalid', error))
+    const auditInfo = origin.auditInfoOf?.(PAUSE_ACTION, name ? `${scope}/${name}` : 'effects')
+    if (pauses && auditInfo) void pauses.change(request, auditInfo).then(done)
+    else done(ONLY_REAL)
   }
 }
 

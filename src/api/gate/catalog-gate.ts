@@ -3,8 +3,10 @@
  * know waits for the current deployment, and one is admitted again if the kinds change before it is served.
  */
 
+import { parseJobKey } from '../../core/durable/bulk.ts'
 import { CONNECT } from '../../core/durable/connections.ts'
 import { checkCallable, handlerOf, isRepair } from '../../core/durable/iam.ts'
+import { BULK } from '../../core/durable/reserved-names.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { ActorsDefinition, type ExportActorsRequest } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Gate } from '../access/gate.ts'
@@ -15,7 +17,12 @@ import { WaitingCalls } from './waiting-calls.ts'
 
 const { fullName, methods } = ActorsDefinition
 
-const LISTING: readonly string[] = [methods.listKinds.name, methods.listQueues.name]
+const LISTING: readonly string[] = [
+  methods.listKinds,
+  methods.listQueues,
+  methods.count,
+  methods.pause,
+].map(({ name }) => name)
 /** An attachment is put to the gate again. */
 const UNCHECKED: readonly string[] = [methods.callLocal.name, methods.attach.name]
 
@@ -31,6 +38,8 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
     const { kind, key = '', handler } = request as Partial<Record<string, string>>
     if (LISTING.includes(method.name)) return catalog.isLoaded
     if (kind === undefined || UNCHECKED.includes(method.name)) return true
+    // Its permission depends on the kind that it acts on.
+    if (kind === BULK) return catalog.isLoaded && !!catalog.get(parseJobKey(key)?.kind ?? '')
     if (!catalog.isDeployable(kind)) return true
     const known = catalog.isLoaded ? catalog.get(kind) : undefined
     if (known === undefined || handler === undefined || handler === CONNECT || isRepair(handler))

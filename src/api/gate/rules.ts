@@ -22,6 +22,7 @@ const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
   [`${HTTP_SERVICE}/metrics`, readServer],
   [`${HTTP_SERVICE}/status`, readServer],
   [`${HTTP_SERVICE}/cluster`, readServer],
+  [`${HTTP_SERVICE}/deployments`, onSystem('cluster:code:list')],
 ]
 
 /** By `service/method`. `IamGate` replaces the rules for actors with those for the loaded kinds. */

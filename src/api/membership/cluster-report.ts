@@ -55,7 +55,7 @@ interface HealthDeps {
   readonly flare: AsyncFlareRouter | undefined
 }
 
-/** Half of the dashboard's own timeout. */
+/** Well within the console's own timeout. */
 const TIMEOUT_MS = 2_500
 /** Reports are cached, so that the load on the cluster does not grow with the number of viewers. */
 const CACHE_TTL_MS = 500

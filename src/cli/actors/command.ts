@@ -7,10 +7,11 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
+import { notePauses } from './effect.ts'
 import { defineExportCommand } from './export.ts'
 import { defineHistoryCommands } from './history.ts'
+import { kindOf } from './selection.ts'
 import {
-  checkLoaded,
   indentedJson,
   printReply,
   printTable,
@@ -90,7 +91,7 @@ async function list(session: Session, kind?: string) {
   }
   if (rows.length > 0) out.table(['key'], rows)
   if (count === 0) {
-    await checkLoaded(session, kind)
+    await kindOf(session, kind)
     out.print(`no actors of kind ${kind}${options.prefix ? ' with this prefix' : ''}`)
   }
   if (count > limit) printNotice('more actors available; raise --limit or use --after')
@@ -127,7 +128,7 @@ async function inspect(session: Session, kind: string, key: string) {
     limit: limit === undefined ? undefined : parseCount('--limit', limit),
   })
   if (actor === undefined) {
-    await checkLoaded(session, kind)
+    await kindOf(session, kind)
     printActorError(
       session.options,
       new ActorError('not-found', `${kind}/${key} has no stored state`),
@@ -143,6 +144,7 @@ async function inspect(session: Session, kind: string, key: string) {
   const oldestDeadLetters = await oldest(actor.deadLetters, actors.deadLetters(kind, key))
   if (out.json) out.line({ kind, key, ...actor, oldestTasks, oldestDeadLetters })
   else printActor(out, actor, oldestTasks, oldestDeadLetters)
+  if (actor.tasks > 0) await notePauses(session)
   return EXIT.ok
 }
 
@@ -157,7 +159,7 @@ async function subscribe(session: Session, kind: string, key: string) {
   const given = options.after
   const after = given === undefined ? undefined : given === '0' ? 0 : parseCount('--after', given)
   // The subscription itself would wait for a misspelled kind, and for a cluster that is down.
-  await checkLoaded(session, kind)
+  await kindOf(session, kind)
   for await (const event of actors.subscribe(kind, key, { after })) {
     const data = stringifyJson(event.data)
     out.result(event, escapeText(`${event.number} ${event.name} ${data}`.trimEnd()))

@@ -15,6 +15,7 @@ interface ExportFlags {
   readonly out: string
   readonly prefix?: readonly string[]
   readonly force?: boolean
+  readonly withOmitted?: boolean
 }
 
 export function defineExportCommand(actor: Command): void {
@@ -29,14 +30,20 @@ export function defineExportCommand(actor: Command): void {
       (prefix: string, earlier: string[] = []) => [...earlier, prefix],
     )
     .option('--force', 'replace the file if it exists')
+    .option('--with-omitted', 'allow a kind with history.omit, whose values the file then has')
     .action(withActors(exportActors))
 }
 
 async function exportActors({ actors, out, options }: Session, names: string[]) {
-  const { out: file, prefix = [], force = false } = options as unknown as ExportFlags
+  const {
+    out: file,
+    prefix = [],
+    force = false,
+    withOmitted = false,
+  } = options as unknown as ExportFlags
   const selections = await selectionsOf(names, prefix)
   try {
-    const summary = await save(actors.export(selections), file, force)
+    const summary = await save(actors.export(selections, { withOmitted }), file, force)
     const count = `${summary.actors} ${summary.actors === 1 ? 'actor' : 'actors'}`
     out.result(summary, `saved ${count} as of ${timeOf(summary.timeMs)} in ${file}`)
     return EXIT.ok

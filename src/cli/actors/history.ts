@@ -9,21 +9,9 @@ import { show, showDuration } from '../../formats/history.ts'
 import type { RunStatus, StepStatus } from '../../workflows/status.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, printNotice } from '../output.ts'
-import {
-  checkLoaded,
-  printTable,
-  type Session,
-  TERMINAL_LIMIT,
-  timeOf,
-  withActors,
-} from './session.ts'
-import { describeCauses, describeNote } from './workflow.ts'
-
-const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
-const ISO_DATE = /^\d{4}-\d\d-\d\d/
-const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-/** An index has no types, so a number between the years 2001 and 2096 is taken for a time, as in the inspector. */
-const [MIN_TIME_MS, MAX_TIME_MS] = [1e12, 4e12]
+import { boundOf, conditionsOf, kindOf, withWhereFlag } from './selection.ts'
+import { printTable, type Session, TERMINAL_LIMIT, timeOf, withActors } from './session.ts'
+import { describeCauses, describeNote, marksOf } from './workflow.ts'
 
 /** What is shown of a run's stored state. */
 type RunState = RunStatus & { readonly parkedMs?: number }
@@ -36,8 +24,7 @@ interface Shown {
 }
 
 export function defineHistoryCommands(actor: Command): void {
-  actor
-    .command('search <kind> <index> [equals...]')
+  withWhereFlag(actor.command('search <kind> <index> [equals...]'))
     .description(
       'List the actors whose value in an index begins with these parts, each JSON or text',
     )
@@ -57,27 +44,14 @@ export function defineHistoryCommands(actor: Command): void {
     .action(withActors(history))
 }
 
-/** A date can also be a string of the index, so an entry tells which is meant. */
-async function boundOf(text: string | undefined, sample: () => Promise<unknown>) {
-  if (text === undefined) return undefined
-  const [, amount, unit = ''] = AGO.exec(text) ?? []
-  if (amount) return Date.now() - Number(amount) * (UNITS_MS[unit] as number)
-  const ms = ISO_DATE.test(text) && Date.parse(text)
-  return ms && typeof (await sample()) === 'number' ? ms : jsonOrText(text)
-}
-
 async function search(session: Session, kind: string, index: string, parts: string[]) {
   const { actors, out, options } = session
-  await checkLoaded(session, kind)
+  const loaded = await kindOf(session, kind)
   const { prefix, reverse } = options
   const equals = parts.flatMap((part) => jsonOrText(part)) as string[]
-  const sample = async (): Promise<unknown> => {
-    const { value: first } = await actors.search(kind, index, { equals }).next()
-    return first && [first.value].flat()[equals.length]
-  }
-  const from = await boundOf(options.from, sample)
-  const to = await boundOf(options.to, sample)
-  const selection = { equals, prefix, reverse, from, to } as SearchOptions
+  const [from, to] = [options.from, options.to].map((text) => text && boundOf(loaded, index, text))
+  const where = options.where && conditionsOf(session, loaded)
+  const selection = { equals, prefix, reverse, from, to, where } as SearchOptions
   if (options.count) {
     const count = await actors.count(kind, index, selection)
     out.result({ count }, `${count}`)
@@ -90,7 +64,7 @@ async function search(session: Session, kind: string, index: string, parts: stri
   for await (const { key, value } of actors.search(kind, index, selection)) {
     if (++count > limit) break
     if (out.json) out.line({ kind, key, value })
-    else rows.push([key, showValue(value)])
+    else rows.push([key, showValue(value, loaded.timeIndexes.includes(index))])
   }
   printTable(out, ['key', index], rows)
   if (count === 0) out.print('no such actors')
@@ -98,10 +72,13 @@ async function search(session: Session, kind: string, index: string, parts: stri
   return EXIT.ok
 }
 
-function showValue(value: IndexEntry['value']): string {
-  if (typeof value === 'object') return value.map(showValue).join(', ')
-  const isTime = typeof value === 'number' && value >= MIN_TIME_MS && value < MAX_TIME_MS
-  return isTime ? timeOf(value) : stringifyJson(value)
+function showValue(value: IndexEntry['value'], isTime: boolean): string {
+  const parts = [value].flat()
+  const show = (part: string | number, i: number) =>
+    isTime && i === parts.length - 1 && typeof part === 'number'
+      ? timeOf(part)
+      : stringifyJson(part)
+  return parts.map(show).join(', ')
 }
 
 async function history(session: Session, kind: string, key: string) {
@@ -129,7 +106,7 @@ async function history(session: Session, kind: string, key: string) {
     out.result(entry, lines.map(escapeText).join('\n'))
   }
   if (all.length > 0) return EXIT.ok
-  await checkLoaded(session, kind)
+  await kindOf(session, kind)
   if (actor === undefined) throw new ActorError('not-found', `there is no actor ${kind}/${key}`)
   printNotice(
     `${kind}/${key} has no history${hasSteps ? '' : '; it may have expired or been erased, or its kind lacks the option `history`'}`,
@@ -144,7 +121,13 @@ function describeStep(step: StepStatus) {
   const after = endedMs === undefined ? '' : ` after ${showDuration(endedMs - startedMs)}`
   const outcome = error?.message ?? (value === undefined ? '' : show(value))
   const notes = [`${status}${after}${outcome && `: ${outcome}`}`]
-  return { type: 'step', atMs: startedMs, step, heading: `step "${id}": ${call}`, notes }
+  return {
+    type: 'step',
+    atMs: startedMs,
+    step,
+    heading: `step "${id}"${marksOf(step)}: ${call}`,
+    notes,
+  }
 }
 
 function describeError({ status, error, parkedMs = 0, endedMs = parkedMs }: RunState) {

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import type { QueueStatus } from '../../client/index.ts'
 import { showDuration } from '../../formats/history.ts'
 import { EXIT } from '../output.ts'
+import { notePauses } from './effect.ts'
 import { printTable, type Session, withActorFlags, withActors } from './session.ts'
 
 export function defineCommand(queue: Command): void {
@@ -13,7 +14,8 @@ export function defineCommand(queue: Command): void {
     .action(withActors(list))
 }
 
-async function list({ actors, out }: Session) {
+async function list(session: Session) {
+  const { actors, out } = session
   const queues = await actors.queues()
   if (out.json) for (const each of queues) out.line(each)
   else
@@ -23,6 +25,7 @@ async function list({ actors, out }: Session) {
       queues.map(rowOf),
     )
   if (queues.length === 0) out.print('no queues')
+  await notePauses(session)
   return EXIT.ok
 }
 

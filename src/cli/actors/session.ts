@@ -38,6 +38,16 @@ interface Options extends ClusterFlags {
   readonly to?: string
   readonly reverse?: boolean
   readonly count?: boolean
+  readonly where?: readonly string[]
+  readonly step?: string
+  readonly error?: string
+  readonly undone?: string
+  readonly result?: string
+  readonly dryRun?: boolean
+  readonly queue?: boolean
+  readonly rate?: string
+  readonly yes?: boolean
+  readonly wait?: boolean
 }
 
 export interface Session {
@@ -74,16 +84,6 @@ export const withActors = <Args extends unknown[]>(
       ...(await connectOptionsOf(options)),
     }),
   )
-
-/** Reads accept any kind, since its actors outlive its code. If they find none, it may be misspelled. */
-export async function checkLoaded({ actors }: Session, kind: string): Promise<void> {
-  const loaded = (await actors.kinds()).map((each) => each.kind)
-  if (loaded.includes(kind)) return
-  throw new ActorError(
-    'not-found',
-    `there is no kind ${kind}; loaded: ${loaded.join(', ') || 'none'}`,
-  )
-}
 
 /** Prints nothing if there are no rows. */
 export function printTable(

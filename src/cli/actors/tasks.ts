@@ -7,7 +7,8 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
-import { checkLoaded, type Session, TERMINAL_LIMIT, timeOf, withActors } from './session.ts'
+import { kindOf } from './selection.ts'
+import { type Session, TERMINAL_LIMIT, timeOf, withActors } from './session.ts'
 
 const REPAIRS = {
   replay: { done: 'replayed', description: 'Run the handlers of dead letters again' },
@@ -82,7 +83,7 @@ async function list(session: Session, only?: string, onlyKey?: string) {
       return EXIT.ok
     }
   }
-  if (count === 0 && only) await checkLoaded(session, only)
+  if (count === 0 && only) await kindOf(session, only)
   if (count === 0) out.print('no dead letters')
   return EXIT.ok
 }
@@ -114,7 +115,7 @@ const repairer =
         }
       }
     }
-    if (count === 0 && options.all) await checkLoaded(session, kind)
+    if (count === 0 && options.all) await kindOf(session, kind)
     if (options.all) out.print(`dead letters ${done}: ${count}`)
     return code
   }

@@ -4,12 +4,23 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { stringifyJson } from '../../base/json.ts'
 import { journalOf } from '../../client/actors/workflow-run.ts'
-import { ActorError } from '../../client/index.ts'
+import { ActorError, type LoadedKind } from '../../client/index.ts'
 import { show, showCauses, showDuration } from '../../formats/history.ts'
+import { hide } from '../../formats/omitted.ts'
 import { NodeError } from '../../node/error.ts'
 import type { RunError, RunNote, RunStatus, RunWait, StepStatus } from '../../workflows/status.ts'
 import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
+import { notePauses } from './effect.ts'
+import { printPlan, retryOptionsOf, withRetryFlags } from './retry.ts'
+import {
+  conditionsOf,
+  kindOf,
+  STATUSES,
+  searchFor,
+  withSelectionFlags,
+  workflowsOf,
+} from './selection.ts'
 import {
   printReply,
   printTable,
@@ -23,7 +34,6 @@ import {
 
 /** A workflow's other handlers are its signals. */
 const HANDLERS = ['start', 'startWith', 'cancel', 'resume', 'status', 'view', 'steps', 'result']
-const STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled']
 const REUSE = ['never', 'unless-completed', 'always']
 /** The types of steps that wait for one. */
 const OTHER_ACTORS = ['request', 'child', 'result', 'limit']
@@ -56,21 +66,34 @@ export function defineCommand(workflow: Command): void {
     '--all',
     'select all parked runs',
   )
-  const only = new Option('--status <status>', 'list only such runs').choices(STATUSES)
-  add('list <kind>', 'List the runs of a workflow', list).addOption(only)
+  withRetryFlags(
+    add('retry <kind> <key>', 'Make a run that is parked or has ended go on from a step', retry),
+  )
+    .option('--result <json>', 'end the step at which it is parked with this value instead')
+    .option('--dry-run', 'only list what would run again')
+  withSelectionFlags(workflow.command('list [kind]'))
+    .description('List the runs of a workflow, or of all')
+    .option('--count', 'print only their number, by status')
+    .action(withActors(list))
+  withSelectionFlags(workflow.command('errors [kind]'))
+    .description('Count the parked and failed runs by their errors')
+    .action(withActors(errors))
 }
 
 /** Throws if the kind is not a workflow. */
-async function signalsOf({ actors }: Session, kind: string): Promise<string[]> {
-  const kinds = await actors.kinds()
-  const workflows = kinds.filter(({ role }) => role === 'workflow')
-  const found = workflows.find((each) => each.kind === kind)
-  if (found !== undefined) return found.handlers.filter((name) => !HANDLERS.includes(name))
-  if (kinds.some((each) => each.kind === kind))
-    throw new NodeError(`${kind} is an actor, not a workflow; use plasma actor`)
-  const loaded = workflows.map((each) => each.kind).join(', ') || 'none'
-  const fix = 'export it from the file that you deploy'
-  throw new ActorError('not-found', `there is no workflow ${kind}; loaded: ${loaded}; ${fix}`)
+async function signalsOf(session: Session, kind: string): Promise<string[]> {
+  const [found] = await workflowsOf(session, kind)
+  return found?.handlers.filter((name) => !HANDLERS.includes(name)) ?? []
+}
+
+/** Without the members that its workflow omits. */
+async function statusOf(
+  { actors }: Session,
+  { kind, omit }: LoadedKind,
+  key: string,
+): Promise<RunStatus> {
+  const { lastEvent: _, view, value, error, ...run } = await actors.workflow(kind, key).status()
+  return { ...run, ...(hide({ view, value, error }, omit) as object) }
 }
 
 /** Calls a handler, and prints the status that follows. Returns false if it had nothing to do. */
@@ -85,10 +108,7 @@ async function change(
   const callId = options.all ? undefined : options.callId
   const reply = await actors.call(kind, key, handler, input, { callId })
   // The call has taken place, even if the caller may not read the status.
-  const run = await actors
-    .workflow(kind, key)
-    .status()
-    .catch(() => undefined)
+  const run = await statusOf(session, await kindOf(session, kind), key).catch(() => undefined)
   // A signal may have a reply of its own. Without one, it returns false only after the end.
   const isSignal = !HANDLERS.includes(handler) || session.options.signal !== undefined
   const applied = reply !== false || (isSignal && run?.status === 'running')
@@ -130,7 +150,7 @@ async function resume(session: Session, kind: string, only?: string) {
     throw new NodeError('give either the key of the run to resume, or --all')
   let count = 0
   for await (const { key } of only === undefined
-    ? runsOf(session, kind, 'parked')
+    ? session.actors.search(kind, 'status', { equals: 'parked', to: Date.now() })
     : [{ key: only }]) {
     await change(session, kind, key, 'resume')
     count++
@@ -169,7 +189,7 @@ async function showProgress({ actors }: Session, kind: string, key: string, sign
 
 async function status(session: Session, kind: string, key: string) {
   const { actors, out } = session
-  const { lastEvent: _, ...run } = await actors.workflow(kind, key).status()
+  const run = await statusOf(session, await kindOf(session, kind), key)
   if (run.status === 'none') return notFound(session, kind, key)
   const { steps, notes } = await journalOf({ call: (name, at) => actors.call(kind, key, name, at) })
   const failing = await failingOf(session, kind, key, steps)
@@ -214,10 +234,19 @@ async function failingOf({ actors }: Session, kind: string, key: string, steps: 
 }
 
 export function describeNote(note: RunNote) {
-  const { type, atMs, input, message, endedMs } = note
-  const detail = endedMs ? ` for ${showDuration(endedMs - atMs)}` : ''
+  const { type, atMs, input, message, endedMs, by } = note
+  const detail = endedMs ? ` for ${showDuration(endedMs - atMs)}` : by ? ` by ${by}` : ''
   const heading = `${type}${input === undefined ? detail : ` with ${show(input)}`}`
   return { ...note, heading, notes: message ? [message] : [] }
+}
+
+export function marksOf({ isCompensation, isSupplied, isReplaced }: StepStatus): string {
+  const marks = [
+    isCompensation && 'compensation',
+    isSupplied && 'supplied',
+    isReplaced && 'earlier try',
+  ].filter(Boolean)
+  return marks.length > 0 ? ` (${marks.join(', ')})` : ''
 }
 
 function printSteps(out: Output, steps: StepStatus[]): void {
@@ -225,39 +254,103 @@ function printSteps(out: Output, steps: StepStatus[]): void {
     const { id, type, target = '', status, startedMs, dueMs, value, error } = step
     const due = status === 'running' && dueMs !== undefined ? `due at ${timeOf(dueMs)}` : ''
     const outcome = Buffer.from(error?.message ?? (stringifyJson(value) || due))
-    return [id, `${type} ${target}`, status, timeOf(startedMs), out.cell(outcome)]
+    return [id + marksOf(step), `${type} ${target}`, status, timeOf(startedMs), out.cell(outcome)]
   })
   if (steps.length > rows.length) printNotice('earlier steps are omitted; use --json')
   printTable(out, ['step', 'type', 'status', 'started', 'result'], rows)
 }
 
-async function list(session: Session, kind: string) {
+async function retry(session: Session, kind: string, key: string) {
+  const { actors, out, options } = session
+  const result = await readInput(options.result, '--result')
+  const plan = await actors.retry(kind, key, {
+    ...retryOptionsOf(session),
+    result,
+    preview: options.dryRun,
+  })
+  const what =
+    result === undefined ? `${plan.count} of its steps` : 'its step has that result, and the rest'
+  out.result(
+    { kind, key, ...plan },
+    escapeText(
+      `${kind}/${key}: ${what} ${options.dryRun ? 'would' : 'will'} run${result === undefined ? ' again' : ''}`,
+    ),
+  )
+  if (!out.json) printPlan(out, plan)
+  await notePauses(session)
+  return EXIT.ok
+}
+
+async function list(session: Session, name?: string) {
   const { out, options } = session
+  const kinds = await workflowsOf(session, name)
+  if (options.count) return countRuns(session, kinds)
   const rows: string[][] = []
-  for await (const run of runsOf(session, kind, options.status)) {
-    const row = [
-      run.key,
-      run.status,
-      timeOf(run.startedMs ?? 0),
-      out.cell(Buffer.from(detailOf(run))),
-    ]
-    if (out.json) out.line({ kind, ...run })
+  for await (const { kind, key, ...run } of runsOf(session, kinds)) {
+    const detail = out.cell(Buffer.from(detailOf(run)))
+    const row = [name ? key : `${kind}/${key}`, run.status, timeOf(run.startedMs ?? 0), detail]
+    if (out.json) out.line({ kind, key, ...run })
     else if (rows.push(row) > TERMINAL_LIMIT) break
   }
   printTable(out, ['key', 'status', 'started', 'detail'], rows.slice(0, TERMINAL_LIMIT))
   if (rows.length === 0) out.print(options.status ? `no ${options.status} runs` : 'no runs')
-  if (rows.length > TERMINAL_LIMIT) printNotice('more runs available; use --status or --json')
+  if (rows.length > TERMINAL_LIMIT)
+    printNotice('more runs available; use --status, --where or --json')
   return EXIT.ok
 }
 
-async function* runsOf({ actors }: Session, kind: string, only: string | undefined) {
-  const selected =
-    only === undefined ? actors.list(kind) : actors.search(kind, 'status', { equals: only })
-  for await (const each of selected) {
-    const key = typeof each === 'string' ? each : each.key
-    const { lastEvent: _, ...run } = await actors.workflow(kind, key).status()
-    if (only === undefined ? run.status !== 'none' : run.status === only) yield { key, ...run }
+async function* runsOf(session: Session, kinds: readonly LoadedKind[]) {
+  const { actors, options } = session
+  for (const loaded of kinds) {
+    const { kind } = loaded
+    const conditions = conditionsOf(session, loaded)
+    const isAll = Object.keys(conditions).length === 0
+    for await (const each of isAll
+      ? actors.list(kind)
+      : actors.search(kind, ...searchFor(conditions))) {
+      const key = typeof each === 'string' ? each : each.key
+      const run = await statusOf(session, loaded, key)
+      if (run.status !== 'none' && run.status === (options.status ?? run.status))
+        yield { kind, key, ...run }
+    }
   }
+}
+
+async function countRuns(session: Session, kinds: readonly LoadedKind[]) {
+  const { actors, out, options } = session
+  const statuses = options.status ? [options.status] : STATUSES
+  const rows: string[][] = []
+  for (const loaded of kinds) {
+    const { kind } = loaded
+    const conditions = conditionsOf(session, loaded)
+    const countOf = (equals: string) =>
+      actors.count(kind, ...searchFor({ ...conditions, status: { ...conditions.status, equals } }))
+    const counts = await Promise.all(statuses.map(countOf))
+    if (out.json)
+      out.line({ kind, ...Object.fromEntries(statuses.map((each, i) => [each, counts[i]])) })
+    else rows.push([kind, ...counts.map(String)])
+  }
+  printTable(out, ['workflow', ...statuses], rows)
+  return EXIT.ok
+}
+
+async function errors(session: Session, name?: string) {
+  const { actors, out } = session
+  const groups = []
+  for (const loaded of await workflowsOf(session, name)) {
+    const { kind } = loaded
+    const { error: own, ...where } = conditionsOf(session, loaded)
+    for (const [error, count] of await actors.countBy(kind, 'error', { ...own, where }))
+      groups.push({ kind, count, error })
+  }
+  groups.sort((a, b) => b.count - a.count)
+  const rows = groups
+    .slice(0, TERMINAL_LIMIT)
+    .map(({ kind, count, error }) => [kind, `${count}`, `${error}`])
+  if (out.json) for (const group of groups) out.line(group)
+  else printTable(out, ['workflow', 'runs', 'error'], rows)
+  if (groups.length === 0) out.print('no parked or failed runs')
+  return EXIT.ok
 }
 
 function notFound({ options }: Session, kind: string, key: string): number {
@@ -274,9 +367,11 @@ function describe(kind: string, key: string, run: RunStatus): string {
 function detailOf({ error, value, waitingFor, waits = [] }: RunStatus): string {
   const unserved = new Set(waits.flatMap(({ queue, lacksWorker }) => (lacksWorker ? queue : [])))
   const notes = Array.from(unserved, (queue) => `; the queue ${queue} has no worker for it`)
+  for (const effect of new Set(waits.flatMap(({ target, isPaused }) => (isPaused ? target : []))))
+    notes.push(`; the effect ${effect} is paused`)
   if (error === undefined && waitingFor.length > 0)
     return `waiting for ${waitingFor.join(', ')}${notes.join('')}`
   if (error === undefined) return stringifyJson(value)
   const parts = new Set([error.step && `step "${error.step}"`, error.code, error.message])
-  return [...parts].filter(Boolean).join(': ')
+  return [...parts].filter(Boolean).join(': ') + notes.join('')
 }

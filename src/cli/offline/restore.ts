@@ -3,6 +3,7 @@
 import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { describeDefect } from '../../formats/backup/defects.ts'
+import { showDuration } from '../../formats/history.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
 import type { BackupPass, Restored } from '../../node/restore/restore.ts'
@@ -17,6 +18,7 @@ import {
 interface Flags extends NewClusterFlags {
   readonly config: string
   readonly allowIncomplete?: boolean
+  readonly pauseEffects?: boolean
 }
 
 export function addRestoreCommand(program: Command): void {
@@ -29,6 +31,7 @@ export function addRestoreCommand(program: Command): void {
       "the new cluster's config directory, or the config file of its first node",
     )
     .option('--allow-incomplete', 'accept a backup with parts that may be stale or are missing')
+    .option('--pause-effects', 'begin no effect until plasma effect resume')
   withNewClusterFlags(command).action(restore)
 }
 
@@ -39,8 +42,9 @@ async function restore(file: string, flags: Flags): Promise<void> {
   const restored = await restoreBackup(configs as [NodeConfig, ...NodeConfig[]], passesOver(file), {
     ...newClusterOptions(flags),
     allowIncomplete: flags.allowIncomplete === true,
+    pauseEffects: flags.pauseEffects === true,
   })
-  const { clusterId, config, backup } = restored
+  const { clusterId, config, backup, work, pauses } = restored
   const out = outputOf(flags)
   const manifest = { ...backup.manifest, defects: backup.manifest.defects.map(defectObject) }
   const result = {
@@ -48,6 +52,9 @@ async function restore(file: string, flags: Flags): Promise<void> {
     node: config.node,
     data: config.data,
     backup: { ...backup, manifest },
+    lost: { fromMs: backup.header.createdMs, toMs: Date.now() },
+    repeated: work,
+    pauses,
   }
   out.result(result, messageOf(restored))
 }
@@ -76,7 +83,32 @@ function passesOver(file: string): BackupPass {
   }
 }
 
-function messageOf({ clusterId, config, backup: { header, manifest } }: Restored): string {
+function describeLoss({ backup: { header }, work, pauses }: Restored): string {
+  const age = showDuration(Math.max(0, Date.now() - header.createdMs))
+  const lost = `What the old cluster has done since then, for up to ${age}, is lost.\n`
+  const lines = work.map(({ kind, runs, effects, timers, messages }) => {
+    const counts = Object.entries({
+      'unfinished runs': runs,
+      'effects in progress': effects,
+      'due timers': timers,
+      'unsent messages': messages,
+    })
+    return `  ${kind}: ${counts.flatMap(([name, count]) => (count > 0 ? `${name}: ${count}` : [])).join(', ')}\n`
+  })
+  const isPaused = pauses.some(({ scope }) => scope === 'all')
+  const next = isPaused
+    ? 'Effects are paused; run plasma effect resume --all when you are ready.\n'
+    : 'It begins at the start. To look first, empty the data directory, and restore with --pause-effects.\n'
+  if (lines.length === 0) return lost + (isPaused ? next : '')
+  return (
+    `${lost}This work goes on from the backup, so it repeats what it has done since:\n${lines.join('')}` +
+    `Steps of workflows and effects in progress keep their idempotency keys. The later effects of other actors get new ones, unless they have a key.\n${next}`
+  )
+}
+
+function messageOf(restored: Restored): string {
+  const { clusterId, config, backup } = restored
+  const { header, manifest } = backup
   const others = config.cluster.nodes.filter((name) => name !== config.node)
   const next =
     others.length === 0
@@ -89,6 +121,6 @@ function messageOf({ clusterId, config, backup: { header, manifest } }: Restored
   })
   return (
     `${warnings.join('')}${config.data} now holds cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}, ` +
-    `with the new ID ${clusterId}.\nMake sure that no node of the old cluster runs. ${next}`
+    `with the new ID ${clusterId}.\n${describeLoss(restored)}Make sure that no node of the old cluster runs. ${next}`
   )
 }

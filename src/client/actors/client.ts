@@ -14,7 +14,7 @@ import type {
 import { parseJson } from '../../base/json.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
 import type { DescribedEntry } from '../../core/durable/history-entry.ts'
-import type { IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
+import type { EntryGroup, IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
 import type {
   AttachRequest,
   LoadedKind,
@@ -27,9 +27,11 @@ import {
   DISCARD,
   HISTORY,
   REPLAY,
+  RETRY,
   TASKS,
 } from '../../core/durable/reserved-names.ts'
 import type { ListOptions } from '../../core/durable/types.ts'
+import type { RetryPlan, RunRetryOptions } from '../../workflows/status.ts'
 import type { Workflow } from '../../workflows/types.ts'
 import type { ActorConnection } from './actor-connection.ts'
 import { JoinedActor } from './actor-connection.ts'
@@ -178,6 +180,19 @@ export class ActorClient {
     return total
   }
 
+  /** Like `count`, for each part that follows `equals` in those entries, such as each status of a workflow's runs. */
+  async countBy<A extends DurableActor>(
+    of: A | string,
+    index: IndexOf<A>,
+    options: SearchOptions = {},
+  ): Promise<Map<string | number, number>> {
+    const totals = new Map<string | number, number>()
+    const grouped = { ...options, isGrouped: true }
+    for await (const { groups } of this.#pages(kindOf(of), index, grouped, true))
+      for (const { value, count } of groups) totals.set(value, (totals.get(value) ?? 0) + count)
+    return totals
+  }
+
   /** Yields what is kept of an actor's history, oldest first. */
   history(of: DurableActor | string, key: string): AsyncGenerator<DescribedEntry, void, void> {
     return this.#rows(kindOf(of), key, HISTORY)
@@ -276,14 +291,26 @@ export class ActorClient {
     return (await this.call(kindOf(of), key, DELETE)) === true
   }
 
+  /**
+   * Makes a run that is parked or has ended go on from a step, and returns what it will do again. It rejects with `threw`,
+   * and a `thrown.code` such as `running`, `no-step`, `unclear` or `invalid-result`.
+   */
+  async retry(
+    of: Workflow | string,
+    key: string,
+    options: RunRetryOptions = {},
+  ): Promise<RetryPlan> {
+    return (await this.call(kindOf(of), key, RETRY, options)) as RetryPlan
+  }
+
   async *#pages(kind: string, index: string, selection: SearchOptions, countOnly: boolean) {
     for (let { after } = selection, more = true; more; ) {
       const options = encodeValue({ ...selection, after }, 'options')
       const request = { kind, index: checkName(index), options, limit: 0, countOnly }
       const page = await this.#read('search', request)
       const entries = parseJson(page.entries) as IndexEntry[]
-      yield { entries, count: page.count }
-      after = entries.at(-1)
+      yield { entries, count: page.count, groups: parseJson(page.groups ?? '[]') as EntryGroup[] }
+      after = page.next ? (parseJson(page.next) as IndexEntry) : entries.at(-1)
       more = page.more
     }
   }

@@ -9,6 +9,7 @@ import type {
   Requests,
   ServiceProblem,
 } from '../../core/durable/operations.ts'
+import type { Pause, PauseReply } from '../../core/durable/pauses.ts'
 import { answerOf, callMessageOf, snapshotOf, threwOf } from '../../formats/actors.ts'
 import {
   ActorsDefinition,
@@ -70,17 +71,22 @@ export class GrpcTransport implements ActorTransport {
     poll: async (request, ms) => ok((await this.#unary(methods.poll, request, ms)).attempts),
     report: async (request, ms) => ok(await this.#unary(methods.report, request, ms)),
     listQueues: async (_, ms) => ok((await this.#unary(methods.listQueues, {}, ms)).queues),
+    count: async (_, ms) => {
+      const { kinds, isExact } = await this.#unary(methods.count, {}, ms)
+      return ok({ kinds: JSON.parse(kinds), isExact })
+    },
+    pause: async (request, ms) => ok((await this.#unary(methods.pause, request, ms)) as PauseReply),
+    listPauses: async (_, ms) =>
+      ok((await this.#unary(methods.listPauses, {}, ms)).pauses as Pause[]),
     listKinds: async (_, ms) => {
       const { kinds } = await this.#unary(methods.listKinds, {}, ms)
       // A node of version 0.2 also lists its node-local kinds.
       return ok(
         kinds
           .filter(({ durable }) => durable)
-          .map(({ kind, handlers, indexes, role }) => ({
-            kind,
-            handlers,
-            indexes,
-            role: role ?? inferListedRole(handlers),
+          .map(({ durable: _, ...each }) => ({
+            ...each,
+            role: each.role ?? inferListedRole(each.handlers),
           })),
       )
     },

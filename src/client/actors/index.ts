@@ -5,7 +5,12 @@ export type {
   HistoryAction,
   HistoryEntry,
 } from '../../core/durable/history-entry.ts'
-export type { IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
+export type {
+  Condition,
+  Conditions,
+  IndexEntry,
+  SearchOptions,
+} from '../../core/durable/indexes.ts'
 export type { LoadedKind } from '../../core/durable/operations.ts'
 export type { ListOptions } from '../../core/durable/types.ts'
 export type { ActorConnection } from './actor-connection.ts'

@@ -136,17 +136,21 @@ async function pollOutcome(actor: RunActor, signal: AbortSignal | undefined): Pr
 }
 
 export async function journalOf(actor: Pick<RunActor, 'call'>) {
-  const steps = new Map<string, StepStatus>()
+  const steps: StepStatus[] = []
+  const latest = new Map<string, StepStatus>()
   const notes: RunNote[] = []
   let page: StepPage | undefined
   do {
     page = (await actor.call('steps', page?.next, QUERY)) as StepPage
-    for (const step of page.steps) steps.set(step.id, step)
-    notes.push(...page.notes)
     for (const end of page.ends) {
-      const step = steps.get(end.id)
+      const step = latest.get(end.id)
       if (step?.status === 'running') Object.assign(step, end)
     }
+    for (const step of page.steps) latest.set(step.id, step)
+    steps.push(...page.steps)
+    notes.push(...page.notes)
   } while (page.next !== undefined)
-  return { steps: [...steps.values()], notes }
+  for (const step of steps)
+    if (step.isReplaced && step.status === 'running') Object.assign(step, { status: 'cancelled' })
+  return { steps, notes }
 }

@@ -114,7 +114,20 @@ function invocationOf(call: RoutedCall, environment: CallEnvironment): Invocatio
   const { kind, key } = actor
   const caller = durableCallerOf(call)
   const waiterOf = () => ({ owner: ownerOf(call, environment), user: user?.id, hasKey: !!once })
-  return { kind, key, handler, input, source: 'call', id, caller, access, trace, waiterOf }
+  const digestOf = once && (() => once.hash + environment.checksumOf(call))
+  return {
+    kind,
+    key,
+    handler,
+    input,
+    source: 'call',
+    id,
+    caller,
+    access,
+    trace,
+    waiterOf,
+    digestOf,
+  }
 }
 
 function applyQuery(record: ActorRecord, call: RoutedCall, environment: CallEnvironment): Applied {

@@ -6,6 +6,7 @@
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import type { Broadcast } from './attachments.ts'
+import { addCounts, type Counts, countsOf } from './counts.ts'
 import type { Floors } from './floors.ts'
 import { isEmpty } from './floors.ts'
 import { hasDroppedEntries } from './history.ts'
@@ -46,6 +47,10 @@ export class Batch {
   readonly changed = new Map<LoadedActor, number>()
   /** The entries of the backlog that it has changed, with their numbers of effects. */
   readonly backlog = new Map<KeyText, number>()
+  /** What it adds to the region's counts. `finish` adds the changes of the records, if there are floors. */
+  readonly counts: Counts = new Map()
+  /** The epoch version in which the region's records have all been counted, once it is committed. */
+  countedVersion: number | undefined
   /** The lowest key that `finish` has added to the index. */
   firstWakeRow: KeyText | undefined
   /**
@@ -148,6 +153,7 @@ export class Batch {
     for (const actor of this.changed.keys()) {
       const state = actor.state?.takeText()
       if (state !== undefined) actor.record = { ...actor.record, state }
+      if (this.floors !== undefined) this.#count(actor)
       const dueMs = nextWakeMs(actor.record, nowMs, retryMs, this.#woken.get(actor) === true)
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
@@ -157,6 +163,16 @@ export class Batch {
       else this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes
+  }
+
+  #count(actor: LoadedActor): void {
+    const { row, record } = actor
+    const before = this.before.get(actor)
+    const counts = countsOf(row, record)
+    if (before?.isCounted) addCounts(this.counts, countsOf(row, before), -1)
+    addCounts(this.counts, counts)
+    const isCounted = counts.length > 0 || undefined
+    if (isCounted !== record.isCounted) actor.record = { ...record, isCounted }
   }
 
   #remove(actor: LoadedActor, floors: Floors): void {

@@ -8,6 +8,7 @@ import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_INDEXES, MAX_NAME_LENGTH } from './limits.ts'
 import { checkQueue } from './queues.ts'
+import { RETRY } from './reserved-names.ts'
 
 /** The part of a zod schema that is used here. */
 interface StateSchema {
@@ -30,7 +31,7 @@ export const ADDED_OPTIONS = [
   'indexes',
 ]
 /** Since 0.4. */
-export const LATEST_OPTIONS = ['role', 'onWithdraw']
+export const LATEST_OPTIONS = ['role', 'onWithdraw', 'timeIndexes']
 const OPTIONS = [
   'kind',
   'state',
@@ -88,6 +89,7 @@ export function checkDefinition(options: Options): string | undefined {
     (options.iam && takesConnections(options) ? IAM_CONNECTIONS : undefined) ??
     checkHistory(options.history) ??
     checkIndexes(options.indexes ?? {}) ??
+    checkTimeIndexes(options.timeIndexes ?? [], (options.indexes ?? {}) as object) ??
     checkKind(options.kind) ??
     checkRole(options.role) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
@@ -97,7 +99,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkSchemas('events', options.events) ??
     checkRetry(options.retry as object) ??
     checkFunctions('timers', options.timers) ??
-    checkFunctions('handlers', options.handlers) ??
+    checkFunctions('handlers', options.handlers, options.role === 'workflow' ? RETRY : undefined) ??
     checkResults(options.results, options.handlers as object) ??
     checkIam(options.iam, options.kind, options.handlers as KindAccess['handlers'])
   )
@@ -122,9 +124,9 @@ function checkHooks(options: Options): string | undefined {
 }
 
 const checkRole = (role: unknown): string | undefined =>
-  role === undefined || role === 'workflow' || role === 'limiter'
+  role === undefined || role === 'workflow' || role === 'limiter' || role === 'schedule'
     ? undefined
-    : "role must be 'workflow' or 'limiter'"
+    : "role must be 'workflow', 'limiter' or 'schedule'"
 
 function checkHistory(history: unknown): string | undefined {
   if (history === undefined || typeof history === 'boolean') return undefined
@@ -151,6 +153,11 @@ function checkIndexes(indexes: unknown): string | undefined {
     if (index.constructor.name === 'AsyncFunction') return `indexes.${name} must be synchronous`
   }
   return undefined
+}
+
+function checkTimeIndexes(names: unknown, indexes: object): string | undefined {
+  if (Array.isArray(names) && names.every((name) => Object.hasOwn(indexes, name))) return undefined
+  return `timeIndexes must list names from "indexes": ${Object.keys(indexes).join(', ') || 'it has none'}`
 }
 
 function checkClientBroadcasts(names: unknown, broadcasts: object): string | undefined {
@@ -299,10 +306,15 @@ function checkCollections(collections: unknown, version: number): string | undef
   return undefined
 }
 
-function checkFunctions(option: 'timers' | 'handlers', functions: unknown): string | undefined {
+/** `reserved` is a name that the kind may use all the same. */
+function checkFunctions(
+  option: 'timers' | 'handlers',
+  functions: unknown,
+  reserved?: string,
+): string | undefined {
   if (!isObject(functions)) return `${option} must be an object of functions`
   for (const [name, run] of Object.entries(functions)) {
-    const error = checkName(option, name)
+    const error = name === reserved ? undefined : checkName(option, name)
     if (error !== undefined) return error
     if (option === 'handlers' && !(typeof run === 'function' && 'input' in run)) {
       return `handlers.${name} has no input schema; wrap it in handler(schema, …)`

@@ -1,9 +1,10 @@
 /** The record of the code that was deployed to a cluster, and the rules for changing it. */
 
-import { count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
+import { added, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { failure, type Outcome, success } from '../iam/outcome.ts'
 import type { KindAccess } from './iam.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
+import { pausesSchema } from './pauses.ts'
 import type { QueuedEffect } from './queues.ts'
 
 /** A bundle is one ES module. Its size and hash are those of its compressed form. */
@@ -27,12 +28,21 @@ export interface KindManifest extends KindAccess {
   readonly indexIds?: Readonly<Record<string, string>> | undefined
   /** Its effects that run in workers. */
   readonly queuedEffects?: readonly QueuedEffect[] | undefined
+  /** What was deployed before the upgrade to 0.4 was finalized lacks it. */
+  readonly details?: KindDetails | undefined
   /** Of a deployed kind: why Plasma 0.2.0 cannot load its bundle. */
   readonly addition?: string | undefined
   /** Likewise for 0.3.0. */
   readonly latestAddition?: string | undefined
   /** Its part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }
+}
+
+export interface KindDetails {
+  /** The names of its effects, by their result handlers. */
+  readonly effects: Readonly<Record<string, string>>
+  readonly timeIndexes: readonly string[]
+  readonly omit: readonly string[]
 }
 
 export const hashSchema = text(64)
@@ -67,10 +77,17 @@ export const deploymentsSchema = struct({
   highest: list(highestSchema, MAX_KINDS),
   /** Every bundle that has stored chunks, oldest first. */
   bundles: list(struct({ hash: hashSchema, bytes: count }), MAX_HISTORY + MAX_KINDS + MAX_UPLOADS),
+  /** They are here because every node follows this record. */
+  pauses: added(pausesSchema),
 })
 export type Deployments = Infer<typeof deploymentsSchema>
 
-export const NO_DEPLOYMENTS: Deployments = { history: [], highest: [], bundles: [] }
+export const NO_DEPLOYMENTS: Deployments = {
+  history: [],
+  highest: [],
+  bundles: [],
+  pauses: undefined,
+}
 
 /** 0 before the first deployment. */
 export const currentNumber = ({ history }: Deployments): number => history.at(-1)?.number ?? 0
@@ -127,8 +144,8 @@ export function addDeployment(record: Deployments, next: NewDeployment): Outcome
     return failure('invalid', `at most ${MAX_KINDS} different kinds can be deployed to a cluster`)
   }
   const versions = kinds.map(({ kind, version }) => ({ kind, version }))
-  const added = { ...fields, number: after + 1, bytes: bundle.bytes, kinds: versions }
-  const history = [...record.history, added].slice(-MAX_HISTORY)
+  const deployment = { ...fields, number: after + 1, bytes: bundle.bytes, kinds: versions }
+  const history = [...record.history, deployment].slice(-MAX_HISTORY)
   while (history.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_HISTORY_BYTES) history.shift()
   return success({ ...record, history, highest: [...highest.values()] })
 }

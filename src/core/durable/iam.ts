@@ -2,7 +2,7 @@
 
 import type { CallPlace } from './order.ts'
 import type { ActorRecord } from './record.ts'
-import { DELETE, DISCARD, REPLAY } from './reserved-names.ts'
+import { DELETE, DISCARD, REPLAY, RETRY } from './reserved-names.ts'
 import type {
   ActorCall,
   ActorIam,
@@ -108,11 +108,15 @@ export const handlerOf = (definition: KindAccess | undefined, name: string): str
 export function isCallable(definition: KindAccess, handler: string): boolean {
   const role = roleOf(definition, handler)
   if (role !== 'call' && role !== 'query') return false
-  return definition.iam === undefined || actionOf(definition.iam, handler) !== undefined
+  return (
+    definition.iam === undefined ||
+    handler === RETRY ||
+    actionOf(definition.iam, handler) !== undefined
+  )
 }
 
 export const callableHandlers = (definition: KindAccess): string[] =>
-  Object.keys(definition.handlers).filter((name) => isCallable(definition, name))
+  Object.keys(definition.handlers).filter((name) => name !== RETRY && isCallable(definition, name))
 
 /** Returns why no client can make this call. */
 export function checkCallable(

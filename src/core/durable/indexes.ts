@@ -21,19 +21,37 @@ export interface IndexEntry {
   /** The actor's key. */
   readonly key: string
   readonly value: IndexValue
+  /** With `withValues`: those of the actor in all indexes, by name. */
+  readonly values?: Readonly<Record<string, readonly IndexValue[]>>
 }
 
 /** Selects entries. `equals` names the leading parts of their values, and the others apply to the parts after those. */
-export interface SearchOptions {
+export interface Condition {
   readonly equals?: IndexValue | undefined
   /** Of a string. */
   readonly prefix?: string | undefined
   readonly from?: IndexValue | undefined
   /** Exclusive. */
   readonly to?: IndexValue | undefined
+}
+
+/** By the names of indexes. An actor must have an entry that fits each. */
+export type Conditions = Readonly<Record<string, Condition>>
+
+export interface SearchOptions extends Condition {
+  /** For other indexes. They cost a read of each actor, so search by the index that leaves the fewest. */
+  readonly where?: Conditions | undefined
+  /** The entries get `values`, at the same cost. */
+  readonly withValues?: boolean | undefined
   readonly reverse?: boolean | undefined
   /** Only entries that follow this one. */
   readonly after?: IndexEntry | undefined
+}
+
+/** The entries whose next part after `equals` is `value`. */
+export interface EntryGroup {
+  readonly value: Part
+  readonly count: number
 }
 
 export interface SearchRequest {
@@ -52,6 +70,10 @@ export interface SearchPage {
   readonly entries: string
   readonly count: number
   readonly more: boolean
+  /** As JSON: the entry to go on after, which need not be among them. A node before 0.4 leaves it to the last. */
+  readonly next?: string | undefined
+  /** Of a count: a list of `EntryGroup` as JSON, if the options have `isGrouped`. */
+  readonly groups?: string | undefined
 }
 
 /** The IDs of a kind's indexes, by name. */
@@ -111,18 +133,22 @@ export const actorOfEntry = (entry: KeyText): KeyText =>
 /** A *position* is what follows the index's ID in the row of an entry. */
 export function entryAt(position: KeyText): IndexEntry {
   const end = position.lastIndexOf('\0')
-  const parts = decodeRowKey(position.slice(0, end)) as Part[]
-  const value = parts.length === 1 ? (parts[0] as Part) : parts
-  return { key: fromUtf8(position.slice(end + 1)), value }
+  return { key: fromUtf8(position.slice(end + 1)), value: decodeValue(position.slice(0, end)) }
 }
 
-const OPTIONS = ['equals', 'prefix', 'from', 'to', 'reverse', 'after']
+export function decodeValue(text: KeyText): IndexValue {
+  const parts = decodeRowKey(text) as Part[]
+  return parts.length === 1 ? (parts[0] as Part) : parts
+}
+
+export const CONDITION_OPTIONS = ['equals', 'prefix', 'from', 'to']
+const OPTIONS = [...CONDITION_OPTIONS, 'reverse', 'after', 'where', 'withValues', 'isGrouped']
 
 /** The positions that a search selects. Throws if an option is invalid. */
-export function positionsOf(options: SearchOptions): RowRange {
+export function positionsOf(options: SearchOptions, known = OPTIONS): RowRange {
   const { equals, prefix, from, to, reverse, after } = options
-  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
-  if (unknown) throw new TypeError(`there is no option ${unknown}; use ${OPTIONS.join(', ')}`)
+  const unknown = Object.keys(options).find((name) => !known.includes(name))
+  if (unknown) throw new TypeError(`there is no option ${unknown}; use ${known.join(', ')}`)
   if (prefix !== undefined && typeof prefix !== 'string')
     throw new TypeError('prefix must be a string')
   if (reverse !== undefined && typeof reverse !== 'boolean')

@@ -20,6 +20,7 @@
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 i                     the kinds' indexes that are complete in that region
  *     start \0 j                     those that it shares with the other part of a recent split
+ *     start \0 n                     what its commits have added to the counts
  *     start \0 p kind/key            an entry of that region's presence index: an actor with connections or waits
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *     start \0 x generation/id value \0 key   an entry of one of the kinds' indexes
@@ -54,7 +55,14 @@ const TYPES = {
   s: 'session',
   t: 'task',
 } as const
-const REGION_TYPES = { f: 'floor', h: 'header', i: 'built', j: 'split', x: 'entry' } as const
+const REGION_TYPES = {
+  f: 'floor',
+  h: 'header',
+  i: 'built',
+  j: 'split',
+  n: 'counts',
+  x: 'entry',
+} as const
 const KIND = /^[a-z][a-z0-9-]*$/
 
 /** Returns an error message if `kind` is not a valid kind. */
@@ -160,6 +168,8 @@ export const floorRow = (start: KeyText): KeyText => `${start}\0f`
 export const builtRow = (start: KeyText): KeyText => `${start}\0i`
 
 export const splitRow = (start: KeyText): KeyText => `${start}\0j`
+
+export const countsRow = (start: KeyText): KeyText => `${start}\0n`
 
 export const entriesRange = (start: KeyText) => ({ from: `${start}\0x`, to: `${start}\0y` })
 

@@ -24,6 +24,8 @@ export const MAX_DATA_BYTES = 16 * KIB
 export const RESULT_EXTRA_BYTES = 32 * KIB
 export const MAX_EVENT_BYTES = 64 * KIB
 export const MAX_IDEMPOTENCY_KEY_BYTES = 256
+/** What a handler calls the work of an effect. */
+export const MAX_EFFECT_KEY_BYTES = 2 * KIB
 export const MAX_PRINCIPAL_BYTES = 2048
 /** An end user's claims as JSON text. */
 export const MAX_CLAIMS_BYTES = 12 * KIB

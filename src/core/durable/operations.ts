@@ -2,7 +2,9 @@
 
 import type { Result } from '../../base/result.ts'
 import type { AttachmentRequest } from './attachments.ts'
+import type { ClusterCounts } from './counts.ts'
 import type { SearchPage, SearchRequest } from './indexes.ts'
+import type { Pause, PauseReply, PauseRequest } from './pauses.ts'
 import type { PollRequest, QueueStatus, ReportReply, WorkerReport } from './queues.ts'
 import type {
   ActorErrorCode,
@@ -43,8 +45,12 @@ export interface LoadedKind {
   readonly kind: string
   readonly handlers: readonly string[]
   readonly indexes: readonly string[]
-  /** `workflow`, `limiter`, or empty for any other kind. */
+  /** `workflow`, `limiter`, `schedule`, or empty for any other kind. */
   readonly role: string
+  /** The indexes whose values end with a time, the names in its `history.omit`, and the names of its effects. */
+  readonly timeIndexes: readonly string[]
+  readonly omit: readonly string[]
+  readonly effects: readonly string[]
 }
 
 export interface Requests {
@@ -57,6 +63,9 @@ export interface Requests {
   poll: PollRequest
   report: WorkerReport
   listQueues: object
+  count: object
+  pause: PauseRequest
+  listPauses: object
 }
 
 export interface Replies {
@@ -73,6 +82,9 @@ export interface Replies {
   /** The problem `withdrawn` means that the attempt is over. */
   report: ReportReply
   listQueues: readonly QueueStatus[]
+  count: ClusterCounts
+  pause: PauseReply
+  listPauses: readonly Pause[]
 }
 
 export type RequestName = keyof Requests

@@ -90,7 +90,9 @@ export interface QueueStatus {
   /** The effects of the actors that wait for it. */
   readonly backlog: number
   readonly oldestWaitMs: number
-  /** The effects that are declared for it or wait in it, and that none of its workers runs. */
+  /** The effects that are declared for it or wait in it. */
+  readonly effects: readonly string[]
+  /** Those that none of its workers runs. */
   readonly unserved: readonly string[]
 }
 

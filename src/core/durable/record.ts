@@ -22,6 +22,7 @@ import {
   MAX_ACTOR_KEY_BYTES,
   MAX_COLLECTIONS,
   MAX_DATA_BYTES,
+  MAX_EFFECT_KEY_BYTES,
   MAX_ERROR_LENGTH,
   MAX_EVENT_BYTES,
   MAX_FAILURES,
@@ -179,6 +180,8 @@ const task = traced(
         renewedMs: count,
       }),
     ),
+    /** What its idempotency key follows from, instead of its ID. */
+    key: added(text(MAX_EFFECT_KEY_BYTES)),
   },
 )
 export const taskRecord = recordCodec(task)
@@ -269,6 +272,8 @@ export const actorRecord = recordCodec(
     eventFloor: added(count),
     /** A small effect that is alone in its queue. It has no row, and no entry there. */
     inlineTask: added(task),
+    /** It has a part in the counts. See `counts.ts`. */
+    isCounted: added(bool),
   }),
 )
 
@@ -303,6 +308,7 @@ export const NEW_RECORD: ActorRecord = {
   indexed: undefined,
   eventFloor: undefined,
   inlineTask: undefined,
+  isCounted: undefined,
 }
 
 /** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endLife`. */
@@ -311,7 +317,7 @@ type NotReset =
   | ('outbox' | 'lastSequence' | 'overflowFrom' | 'overflowTo' | 'overflowBytes')
   | ('collections' | 'lastCollectionId' | 'sweepFrom' | 'history')
   | ('queues' | 'tasks' | 'inlineTask' | 'deadLetters' | 'taskBytes')
-  | ('lastEvent' | 'eventFloor' | 'formerLife')
+  | ('lastEvent' | 'eventFloor' | 'formerLife' | 'isCounted')
 
 /** What a deletion resets. Each field of the record is either here or in `NotReset`. */
 export const DELETED: Omit<ActorRecord, NotReset> = {
@@ -373,7 +379,9 @@ export const textLengthOf = ({
   trace = '',
   queue = '',
   worker,
+  key = '',
 }: Task): number =>
+  key.length +
   input.length +
   data.length +
   error.length +

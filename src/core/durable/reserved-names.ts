@@ -4,6 +4,11 @@
 export const REPLAY = '$replay'
 export const DISCARD = '$discard'
 export const DELETE = '$delete'
+/** Likewise every workflow. */
+export const RETRY = '$retry'
+
+/** The kind of the jobs that act on many actors. The nodes have it built in, and the names of its effects begin with this. */
+export const BULK = 'plasma-bulk'
 
 /** What `inspect` takes in place of the name of a collection. */
 export const TASKS = '$tasks'

@@ -53,6 +53,8 @@ export interface Invocation extends UserCodeLabel {
   readonly id?: ActorCall['id'] | undefined
   /** Of a call that may be deferred. */
   readonly waiterOf?: (() => Waiter & { readonly hasKey: boolean }) | undefined
+  /** Of a call with an idempotency key. */
+  readonly digestOf?: (() => string) | undefined
   /** Of a timer. */
   readonly dueMs?: number | undefined
   /** Since when a message, a request or a task has been waiting. */

@@ -60,8 +60,8 @@ export function parseQueueName(name: string): Pick<Task, 'handler' | 'queue'> {
   return { handler, queue }
 }
 
-const bytesOf = ({ input, data, trace = '' }: Task): number =>
-  TASK_BYTES + input.length + data.length + trace.length
+const bytesOf = ({ input, data, trace = '', key = '' }: Task): number =>
+  TASK_BYTES + input.length + data.length + trace.length + key.length
 
 export function readTask(record: ActorRecord, rows: TaskRows, id: number): Task | undefined {
   if (record.inlineTask?.id === id) return record.inlineTask
@@ -189,8 +189,10 @@ export const awaitsOutcome = (task: Task | undefined): task is Task =>
 /** An *outcome* is the JSON text of `{ ok, value }` or `{ ok, error }`. */
 export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok: false, error })
 
+const hasSucceeded = (outcome: string): boolean => outcome.startsWith('{"ok":true')
+
 export const errorOf = (outcome: string): ResultError | undefined =>
-  outcome.startsWith('{"ok":true') ? undefined : JSON.parse(outcome).error
+  hasSucceeded(outcome) ? undefined : JSON.parse(outcome).error
 
 /** After an unexpected exception, an effect may have done part of its work, and so has a handler that deferred. Any other has done none. */
 export function outcomeOf(result: AttemptResult, of: 'effect' | 'request' | 'deferred'): string {
@@ -209,7 +211,8 @@ export const member = (name: string, json: string): string => json && `,"${name}
 /** The task that runs the result handler of an effect or a request. */
 export function resultOf(task: Task, outcome: string, nowMs: number): Task {
   const retries = member('retries', task.attempts > 1 ? `${task.attempts - 1}` : '')
-  const input = `{"id":${task.id}${member('data', task.data)}${retries},${outcome.slice(1)}`
+  const key = task.key && !hasSucceeded(outcome) ? member('key', JSON.stringify(task.key)) : ''
+  const input = `{"id":${task.id}${member('data', task.data)}${retries}${key},${outcome.slice(1)}`
   const { id, handler, peer, trace } = task
   const times = { createdMs: nowMs, dueMs: nowMs }
   return { ...NEW_TASK, type: 'result', id, handler, input, peer, ...times, trace }

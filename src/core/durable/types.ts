@@ -258,7 +258,7 @@ export interface ActorIam<HandlerName extends string = string> {
 export type HandlerRole = 'call' | 'query' | 'internal' | 'result'
 
 /** The library whose handlers a kind has. */
-export type KindRole = 'workflow' | 'limiter'
+export type KindRole = 'workflow' | 'limiter' | 'schedule'
 
 export interface ActorPage {
   readonly keys: readonly string[]

@@ -87,7 +87,7 @@ async function perform(
   const { effect, actor, task, saved = NOTHING_SAVED } = claim
   const input = parseInput(effect.name, effect.input, task.input)
   if ('error' in input) throw new TypeError(input.error)
-  const idempotencyKey = claim.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task.id)
+  const idempotencyKey = claim.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task)
   const progress = new Progress(saved, idempotencyKey, link.save, secrets)
   const context = {
     idempotencyKey,

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { withReverseMigrations } from '../../actors/durable/code/state.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
+import { BULK } from '../../core/durable/reserved-names.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
 import {
@@ -98,6 +99,8 @@ async function importActors(
     const exported = await runAs({ file }, () => import(pathToFileURL(file).href))
     const actors = durableActorsOf(Object.values(exported))
     if (actors.length === 0) throw NO_ACTOR
+    if (actors.some(({ kind }) => kind === BULK))
+      throw new TypeError(`the kind ${BULK} is built in; rename yours`)
     durableActorsOf([...earlier, ...actors])
     return actors
   } catch (error) {

@@ -22,10 +22,24 @@ export function manifestOf(actor: DurableActor): KindManifest {
     ),
     collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
     indexIds: actor.indexes && indexesOf(actor).ids,
-    // The nodes compare their manifests, and those of an older release have no such field.
-    queuedEffects: queuedEffects.length > 0 ? queuedEffects : undefined,
+    queuedEffects,
+    details: {
+      effects: Object.fromEntries(
+        Object.entries(handlers).flatMap(([name, { effect }]) =>
+          effect ? [[name, effect.name]] : [],
+        ),
+      ),
+      timeIndexes: actor.timeIndexes ?? [],
+      omit: (typeof actor.history === 'object' && actor.history.omit) || [],
+    },
     get openApi() {
       return describeKind(actor)
     },
   }
+}
+
+/** The nodes compare their manifests, and those of an older release lack these fields. Both are JSON text. */
+export function asBefore0_4(manifests: string): string {
+  const kinds: KindManifest[] = JSON.parse(manifests)
+  return JSON.stringify(kinds.map(({ queuedEffects: _, details: __, ...older }) => older))
 }

@@ -1,6 +1,7 @@
 /** What the main thread tells the other threads about users' code. */
 
 import type { CodeStatus, NodeActorOptions } from '../../actors/options.ts'
+import type { PauseTarget } from '../../core/durable/pauses.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { Verdicts } from './guard.ts'
 import type { Code } from './load.ts'
@@ -16,6 +17,7 @@ export interface News {
   readonly roster: NodeSpec['roster']
   readonly status: CodeStatus
   readonly verdicts: Verdicts
+  readonly pauses: readonly PauseTarget[]
 }
 
 export interface UserThreadConfig {

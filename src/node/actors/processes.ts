@@ -6,6 +6,7 @@ import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
+import { NO_PAUSES, type Pauses, UNKNOWN_PAUSES } from '../../core/durable/pauses.ts'
 import { userShards } from '../../runtime/index.ts'
 import { ActorProcess, type Death } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
@@ -41,6 +42,9 @@ export class ActorProcesses implements UserShardDeps {
   /** What the next process runs besides the config's files. */
   #deployed: DeployedCode | undefined
   #switchedMs = performance.now()
+  /** Undefined until they have been read. */
+  #pauses: Pauses | undefined
+  #informing: Promise<unknown> = Promise.resolve()
   readonly #deps: ActorProcessesDeps
   readonly #incidents: IncidentLog
   /** It has loaded the config's files. */
@@ -146,11 +150,24 @@ export class ActorProcesses implements UserShardDeps {
     await this.#node.shards.requestServers(DEPLOYED, status)
   }
 
+  /** Ignores older ones. Resolves once the user threads have the latest. */
+  async followPauses(pauses = NO_PAUSES): Promise<void> {
+    if (pauses.number > (this.#pauses?.number ?? -1)) {
+      const { log, meter } = this.#deps
+      this.#pauses = pauses
+      meter.gauge('plasma_effect_pauses', pauses.all.length)
+      if (pauses.number > 0) log.warn({ pauses: pauses.all }, 'pauses of effects have changed')
+      this.inform()
+    }
+    await this.#informing
+  }
+
   /** Call it when the roster has changed. */
   inform(): void {
     if (this.#node === undefined) return
     const { spec, shards } = this.#node
-    for (const shard of userShards(spec.tree)) void shards.request(shard, NEWS, this.#news(spec))
+    const tell = (shard: number) => shards.request(shard, NEWS, this.#news(spec))
+    this.#informing = Promise.all(userShards(spec.tree).map(tell))
   }
 
   confirmSave(confirmation: SaveConfirmation): void {
@@ -198,6 +215,7 @@ export class ActorProcesses implements UserShardDeps {
   }
 
   #news({ roster, deployed }: NodeSpec): News {
-    return { roster, status: deployed.status, verdicts: this.#incidents.verdicts }
+    const pauses = this.#pauses?.all ?? UNKNOWN_PAUSES
+    return { roster, status: deployed.status, verdicts: this.#incidents.verdicts, pauses }
   }
 }

@@ -23,6 +23,7 @@ import { openTracer } from '../telemetry/tracing.ts'
 import { runAttempt } from './effects.ts'
 import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
 import { linkToHost } from './host-link.ts'
+import { jobKind } from './jobs.ts'
 import { type Code, describeCode, loadCode } from './load.ts'
 import { NEWS, type News, SAVE_CONFIRMED, type UserThreadConfig } from './messages.ts'
 import { NodeUserLog } from './user-log.ts'
@@ -63,15 +64,18 @@ async function createDeps(
   const meter = new MetricsRegistry()
   let { news } = config
   let external: ReadyShard['external'] | undefined
+  let host: ReturnType<typeof hostOf> | undefined
   const guard = new UserCodeGuard(() => news.verdicts, file)
   guard.followCallbacks()
   logStrayErrors(log, meter)
   const effectThread = { runUserCode: guard.run, environment: process.env, userLog, stackOf }
+  const actors = [...configured, ...deployed]
   const deps: NodeActorDeps = {
     roster: () => news.roster.current,
     confirmedRoster: () => news.roster.confirmed,
     codeStatus: () => news.status,
-    durableActors: [...configured, ...deployed],
+    pauses: () => news.pauses,
+    durableActors: [...actors, jobKind(config.tree.node, actors, () => external)],
     runUserCode: guard.run,
     codeAgeMs: config.codeAgeMs,
     suspensionOf: guard.suspensionOf,
@@ -100,10 +104,12 @@ async function createDeps(
     controlHandlers: {
       [NEWS](data) {
         news = data as News
+        if (host !== undefined) external?.send(host, { kind: 'pauses-changed' })
       },
     },
     async onReady(ready) {
       external = ready.external
+      host = hostOf(ready)
       ready.serve(SAVE_CONFIRMED, (data) =>
         ready.external.send(hostOf(ready), {
           ...(data as SaveConfirmation),

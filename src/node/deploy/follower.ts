@@ -13,6 +13,7 @@ import {
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
 import {
   currentNumber,
   type Deployments,
@@ -25,6 +26,7 @@ import type { Outcome } from '../../core/iam/outcome.ts'
 import { userShards } from '../../runtime/index.ts'
 import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
+import { asBefore0_4 } from '../actors/manifest.ts'
 import type { ActorProcesses } from '../actors/processes.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { Bundle, DeployedCode } from './bundles.ts'
@@ -86,9 +88,10 @@ export class DeploymentFollower {
   /** See `NodeActorDeps.deploy`. */
   async step(step: DeployStep, token: number): Promise<void> {
     const { spec, shards } = this.#deps
-    const outcome = await this.#enqueue(() => this.#run(step)).catch((error) => ({
-      error: messageOf(error),
-    }))
+    // A pause must not wait for a deployment.
+    const running =
+      step.kind === 'read-pauses' ? this.#readPauses() : this.#enqueue(() => this.#run(step))
+    const outcome = await running.catch((error) => ({ error: messageOf(error) }))
     const report = { manifest: undefined, error: undefined, ...outcome }
     shards.external.send(deployerActor.ref(spec.tree.node, ''), { kind: 'done', token, report })
     if (step.kind === 'follow') this.#warmUp()
@@ -104,6 +107,10 @@ export class DeploymentFollower {
     if (step.kind === 'load') return { manifest: await this.#stage(step.hash) }
     if (step.kind === 'check') return { checked: await this.#check(step.hash, step.input) }
     return this.#follow()
+  }
+
+  async #readPauses(): Promise<undefined> {
+    await this.#deps.processes.followPauses(unwrap(await this.#deps.store.read()).pauses)
   }
 
   #enqueue<T>(step: () => Promise<T>): Promise<T> {
@@ -137,6 +144,7 @@ export class DeploymentFollower {
       // The node's own replica may be far behind at the start. Later reads leave an idle group asleep.
       const record = await store.read(seen !== undefined)
       if (!record.ok) continue
+      void this.#deps.processes.followPauses(record.value.pauses)
       const number = currentNumber(record.value)
       const isHopeless = number === this.#failed.number && performance.now() < this.#failed.untilMs
       if (number > this.#running && !isHopeless)
@@ -160,7 +168,8 @@ export class DeploymentFollower {
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
     this.#staged = { ...loaded, number, untilMs: performance.now() + STAGED_MS }
-    return loaded.manifest
+    const version = this.#deps.spec.roster.confirmed?.clusterVersion ?? 0
+    return version < VERSION_0_4 ? asBefore0_4(loaded.manifest) : loaded.manifest
   }
 
   /** The result is undefined if another deployment has replaced the staged one. */

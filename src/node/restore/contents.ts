@@ -4,11 +4,14 @@ import { SYSTEM } from '../../actors/chainfire/system/group.ts'
 import { WINDOW_KEY, windowRecord } from '../../actors/flaredb/system-records.ts'
 import { decodeHead, HEAD_KEY, type RowWrite } from '../../actors/iam/rows.ts'
 import type { NodeActorOptions } from '../../actors/options.ts'
+import { deploymentsRecord, RECORD_KEY } from '../../api/deploy/store.ts'
 import { must } from '../../base/assert.ts'
 import { type Bytes, keyBytes, keyText, ownBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId } from '../../base/ids.ts'
 import type { KeyValue } from '../../core/chainfire/kv/types.ts'
 import { FIRST_REVISION } from '../../core/chainfire/mvcc/key-index.ts'
+import { NO_DEPLOYMENTS } from '../../core/durable/deployments.ts'
+import { changePauses, NO_PAUSES, type Pause } from '../../core/durable/pauses.ts'
 import type { BackupSummary } from '../../formats/backup/reader.ts'
 import type { BackupRecord } from '../../formats/backup/records.ts'
 import type { StoreOp } from '../../storage/store.ts'
@@ -16,10 +19,11 @@ import { NodeError } from '../error.ts'
 import type { NewCluster } from '../new-cluster/plan.ts'
 import { FlareRestore } from './flare.ts'
 import { RestoredGroup } from './group.ts'
-import { auditRows, isDropped, type RestoreAudit } from './system-records.ts'
+import { auditRows, isDropped, RESTORER, type RestoreAudit } from './system-records.ts'
 
 type RestoredNode = Pick<NodeActorOptions, 'node' | 'incarnation' | 'groups' | 'flare'>
-type Completion = RestoreAudit & Pick<NewCluster, 'bumpRevision' | 'bumpMs'>
+type Completion = RestoreAudit &
+  Pick<NewCluster, 'bumpRevision' | 'bumpMs'> & { readonly pauseEffects?: boolean }
 
 /**
  * Revisions also rise with the age of the backup, faster than a cluster can write. A second restore
@@ -29,14 +33,19 @@ const REVISIONS_PER_MS = 100
 /** 100 years. A wrong clock must not use up the safe integers. */
 const MAX_AGE_MS = 100 * 365 * 86_400_000
 
+const PAUSE_ALL = { scope: 'all', name: '', isPaused: true } as const
+
 /** The dropped records that their replacements are derived from, with their decoders. */
 const REPLACED_RECORDS = new Map<string, (value: Bytes) => unknown>([
   [HEAD_KEY, decodeHead],
   [WINDOW_KEY, windowRecord.decode],
+  [RECORD_KEY, deploymentsRecord.decode],
 ])
 
 /** The operations may be committed in any batches. The store is usable once all are. */
 export class RestoredContents {
+  /** Those with which the cluster starts, after `finish`. */
+  pauses: readonly Pause[] = []
   readonly #node: RestoredNode
   readonly #groups: ReadonlyMap<GroupId, RestoredGroup>
   readonly #flare: FlareRestore
@@ -78,13 +87,33 @@ export class RestoredContents {
     const revisionOf = (group: GroupId): number =>
       backup.manifest.groups.find(({ name }) => name === group)?.revision ?? FIRST_REVISION
     const flare = this.#flare.finish({ nowMs, bumpMs, window: this.#previous.get(WINDOW_KEY) })
-    const rows = [...flare.rows, ...auditRows(this.#previous.get(HEAD_KEY), backup, completion)]
+    const rows = [
+      ...flare.rows,
+      ...this.#deploymentRows(completion),
+      ...auditRows(this.#previous.get(HEAD_KEY), backup, completion),
+    ]
     return [
       ...flare.ops,
       ...this.#group(SYSTEM).addPairs(pairsOf(rows, revisionOf(SYSTEM) + 1)),
       ...[...this.#groups].flatMap(([id, group]) =>
         group.finish(this.#node.node, revisionOf(id) + bump),
       ),
+    ]
+  }
+
+  #deploymentRows({ pauseEffects, nowMs }: Completion): RowWrite[] {
+    const stored = this.#previous.get(RECORD_KEY)
+    const record = stored ? deploymentsRecord.decode(stored) : NO_DEPLOYMENTS
+    const origin = { author: RESTORER, atMs: nowMs }
+    const changed = pauseEffects && changePauses(record.pauses ?? NO_PAUSES, PAUSE_ALL, origin)
+    if (changed && !changed.ok) throw new NodeError(changed.problem.text)
+    const pauses = changed ? changed.value : record.pauses
+    this.pauses = pauses?.all ?? []
+    return [
+      {
+        key: RECORD_KEY,
+        value: changed ? deploymentsRecord.encode({ ...record, pauses }) : stored,
+      },
     ]
   }
 
@@ -96,7 +125,7 @@ export class RestoredContents {
     return pairs.filter((pair) => {
       const key = keyText(pair.key)
       if (REPLACED_RECORDS.has(key)) this.#remember(key, pair.value)
-      return !isDropped(key)
+      return !isDropped(key) && key !== RECORD_KEY
     })
   }
 

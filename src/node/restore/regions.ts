@@ -59,7 +59,7 @@ export class NamespaceRegions {
       const own = isActors ? parseRow(row.key) : undefined
       if (own?.type === 'floor')
         this.messagesMs = Math.max(this.messagesMs, numberRecord.decode(row.value))
-      if (own !== undefined && 'start' in own) continue
+      if (own !== undefined && 'start' in own && own.type !== 'counts') continue
       const { rows, bytes } = this.#region
       if (rows >= this.#target.rows || bytes >= this.#target.bytes) {
         const from = isActors ? splitKeyOf(row.key) : row.key

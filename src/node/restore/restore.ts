@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { nodeName } from '../../base/ids.ts'
+import type { Pause } from '../../core/durable/pauses.ts'
 import { differingSettings, sortedMembers } from '../../core/membership/identity.ts'
 import { describeDefects } from '../../formats/backup/defects.ts'
 import type { BackupSummary } from '../../formats/backup/reader.ts'
@@ -24,6 +25,7 @@ import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
 import { withStore } from '../offline/stopped-node.ts'
 import { flareOptions, replicatedGroups } from '../spec.ts'
 import { RestoredContents } from './contents.ts'
+import { type KindWork, UnfinishedWork } from './unfinished-work.ts'
 
 /** Reads and verifies the entire backup. Throws `NodeError`, and passes on the errors of `onRecord`. */
 export type BackupPass = (
@@ -35,6 +37,8 @@ export interface Restored {
   readonly config: NodeConfig
   readonly clusterId: string
   readonly backup: BackupSummary
+  readonly work: readonly KindWork[]
+  readonly pauses: readonly Pause[]
 }
 
 /**
@@ -44,13 +48,14 @@ export interface Restored {
 export async function restoreBackup(
   configs: readonly [NodeConfig, ...NodeConfig[]],
   read: BackupPass,
-  options: ForceOptions & { readonly allowIncomplete?: boolean },
+  options: ForceOptions & { readonly allowIncomplete?: boolean; readonly pauseEffects?: boolean },
 ): Promise<Restored> {
   checkReason(options.reason)
   const config = firstNodeOf(configs)
   const { data: path, cluster } = config
   checkRestorable(path)
   for (const other of configs) if (other !== config) checkJoinable(other.data)
+  const work = new UnfinishedWork(Date.now())
   const verified = await read('verify', (record) => {
     if (record.type === 'header') checkSettings(config, record)
   })
@@ -74,7 +79,10 @@ export async function restoreBackup(
     })
     await withStore(config, async (store) => {
       const commit = (ops: readonly StoreOp[]) => promisify(store.commit.bind(store))(ops)
-      const backup = await read('write', (record) => commit(contents.add(record)))
+      const backup = await read('write', (record) => {
+        work.add(record)
+        return commit(contents.add(record))
+      })
       if (backup.sha256 !== verified.sha256) {
         throw new NodeError('the backup changed during the restore; run plasma restore again')
       }
@@ -84,10 +92,10 @@ export async function restoreBackup(
       throw new NodeError(`${path} cannot be written (${error.message}); fix that, and try again`)
     })
     writeFormat(path, { ...identity, restore: { clusterId, isFinished: true } })
+    return { config, clusterId, backup: verified, work: work.all, pauses: contents.pauses }
   } finally {
     releaseDataDirectory(path)
   }
-  return { config, clusterId, backup: verified }
 }
 
 const isStoreError = (error: Error): boolean => error instanceof StoreOpenError || 'code' in error

@@ -39,6 +39,8 @@ const DROPPED_RANGES = [DRIVER_KEYS, CHANGE_LOG, SESSIONS]
 export const isDropped = (key: string): boolean =>
   DROPPED_KEYS.has(key) || DROPPED_RANGES.some(({ from }) => key.startsWith(from))
 
+export const RESTORER = 'system/recovery'
+
 export interface RestoreAudit {
   readonly clusterId: string
   /** Unix time. */
@@ -61,7 +63,7 @@ export function auditRows(
   ]
   const audit = {
     atMs: nowMs,
-    actor: 'system/recovery',
+    actor: RESTORER,
     action: 'chainfire:cluster:restore',
     target: `cluster/${clusterId}`,
     source: '',

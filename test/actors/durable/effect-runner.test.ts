@@ -88,7 +88,7 @@ function setUp(canStart = true) {
         }
       },
     }),
-    tracer,
+    { tracer },
   )
   /** Returns the attempt's token. */
   const start = (claim: Claim): number => {

@@ -42,7 +42,9 @@ async function open(
     return { kind, key, isPrefix: star !== undefined }
   })
   const pages = unwrap<ExportReader>(
-    await world.request((router, done) => router.export({ selections, mayRead }, done)),
+    await world.request((router, done) =>
+      router.export({ selections, mayRead, withOmitted: false }, done),
+    ),
   ).pages()
   await world.cluster.resolve(pages.next(), 60_000)
   return async () => {

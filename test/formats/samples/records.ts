@@ -188,8 +188,11 @@ records.output('durable actor: idempotency', () => ({
     'user/ada',
     true,
   ),
-  effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, 12),
+  effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, { id: 12 }),
 }))
+records.output('durable actor: the key of named work', () =>
+  idempotencyKeyOf({ kind: 'kind', key: 'ké' }, { id: 12, key: 'r./charge' }),
+)
 records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)
 records.output('durable actor: other keys', () => ({
   namespace: [ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID],

@@ -31,6 +31,7 @@ import {
   isLarge,
   MAX_BROADCAST_BYTES,
   MAX_DATA_BYTES,
+  MAX_EFFECT_KEY_BYTES,
   MAX_EVENT_BYTES,
   MAX_HANDLER_BROADCAST_BYTES,
   MAX_INPUT_BYTES,
@@ -45,6 +46,7 @@ import {
 } from '../../../core/durable/limits.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
+import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
 import { checkQueue } from '../../../core/durable/queues.ts'
 import {
   type ActorRecord,
@@ -91,6 +93,7 @@ import type {
   Connections,
   DurableContext,
   HandlerBudget,
+  KeyOption,
   QueueOption,
   Receiver,
   Repeat,
@@ -126,6 +129,7 @@ export interface HandlerServices {
   readonly deployment?: number | undefined
   /** Gets the name of a line of the backlog. */
   lacksWorker?(line: string): boolean
+  readonly pauses?: readonly PauseTarget[] | undefined
   /** Without it, the handler's log is discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
@@ -147,7 +151,7 @@ export class HandlerContext
   readonly #waiterOf: Invocation['waiterOf']
   readonly #rows: RowAccess
   readonly #isQuery: boolean
-  readonly #input: Pick<Invocation, 'source' | 'input'>
+  readonly #input: Pick<Invocation, 'source' | 'input' | 'digestOf'>
   readonly #actor: DurableActor
   readonly #kinds: ReadonlyMap<string, DurableActor>
   readonly #services: HandlerServices
@@ -170,7 +174,7 @@ export class HandlerContext
 
   constructor(
     actor: DurableActor,
-    { kind, key, caller, source, input, task = 0, onCallerRead, waiterOf }: Invocation,
+    { kind, key, caller, source, input, task = 0, onCallerRead, waiterOf, digestOf }: Invocation,
     { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
@@ -185,7 +189,7 @@ export class HandlerContext
     })
     this.collections = this.#rows.collections
     this.#isQuery = isQuery
-    this.#input = { source, input }
+    this.#input = { source, input, digestOf }
     this.self = { kind, key }
     this.sender = caller.actor && { ...caller.actor }
     const copy = { principal: caller.principal, user: caller.user, actor: this.sender }
@@ -226,6 +230,10 @@ export class HandlerContext
   get rawInput(): unknown {
     const { source, input } = this.#input
     return source === 'timer' ? input : parseJson(input)
+  }
+
+  get callDigest(): string | undefined {
+    return this.#input.digestOf?.()
   }
 
   get deployment(): number {
@@ -326,19 +334,27 @@ export class HandlerContext
     })
   }
 
+  readonly isPaused = ({ name, queue }: Effect, options?: QueueOption): boolean =>
+    isPaused(this.#services.pauses, name, options?.queue ?? queue)
+
   readonly keepSaved = (): void => {
     this.#checkWritable()
     this.#keepsSaved = true
   }
 
-  readonly run = (effect: Effect, input: unknown, options: ResultOptions & QueueOption): number => {
+  readonly run = (
+    effect: Effect,
+    input: unknown,
+    options: ResultOptions & QueueOption & KeyOption,
+  ): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
     this.#rows.checkUpgraded('the input', text)
     if (effect.queue !== undefined && this.#services.isBefore0_4)
       throw new TypeError(`${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}`)
     const queue = this.#chosenQueue(effect, options?.queue)
-    const task = { ...this.#newTask(options, effect), ...(queue && { queue }) }
+    const key = this.#keyOf(options?.repeats ?? options)
+    const task = { ...this.#newTask(options, effect), ...(queue && { queue }), ...(key && { key }) }
     const name = queueOf({ ...task, type: 'effect' })
     const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
     if (queues.size >= MAX_QUEUES - 1 && !queues.has(name)) {
@@ -441,6 +457,16 @@ export class HandlerContext
   ): void => {
     this.#checkWritable()
     this.#services.notes?.addStep(name, this.nowMs - step.startMs, step.error)
+  }
+
+  /** A node of Plasma 0.3.0 could not read it. */
+  #keyOf({ key }: KeyOption = {}): string | undefined {
+    if (key === undefined) return undefined
+    if (typeof key !== 'string' || key === '' || !key.isWellFormed())
+      throw new TypeError("an effect's key must be a non-empty string of valid Unicode")
+    const error = checkSize("an effect's key", key, MAX_EFFECT_KEY_BYTES)
+    if (error !== undefined) throw new RangeError(error)
+    return this.#services.isBefore0_4 ? undefined : key
   }
 
   /** Undefined for the effect's own. */

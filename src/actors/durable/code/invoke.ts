@@ -12,6 +12,7 @@ import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import type { Rejected } from '../../../core/durable/outcomes.ts'
+import type { PauseTarget } from '../../../core/durable/pauses.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
@@ -34,6 +35,7 @@ export interface UserCode extends Telemetry {
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
   deployment?(): number
+  pauses?: (() => readonly PauseTarget[]) | undefined
   /** The effects that have a queue run on this thread too, as their fakes do in a user's simulation. */
   readonly fakesWorkers?: boolean | undefined
   suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined

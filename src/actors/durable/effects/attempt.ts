@@ -46,8 +46,8 @@ export type StartAttempt = (
   token: number,
 ) => (reason: 'timeout' | 'cancelled') => void
 
-export const idempotencyKeyOf = ({ kind, key }: ActorId, task: number): string =>
-  uuidOf(`${kind}/${key}/${task}`)
+export const idempotencyKeyOf = ({ kind, key }: ActorId, task: Pick<Task, 'id' | 'key'>): string =>
+  uuidOf(task.key === undefined ? `${kind}/${key}/${task.id}` : `${kind}/${key}\0${task.key}`)
 
 /** Returns the JSON text of what the effect's schema makes of it. Throws if that cannot be stored. */
 export function encodeOutput(effect: Effect, output: unknown): string {

@@ -8,6 +8,7 @@ import { LogLimit } from '../../../base/log-limit.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
+import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
 import { RENEWALS_PER_LEASE } from '../../../core/durable/queues.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
 import type { SavedValue } from '../../../core/durable/saved.ts'
@@ -32,10 +33,16 @@ export interface WaitingLine {
   resume(done: () => void): boolean
 }
 
-type Pooled = Pick<Effect, 'name' | 'concurrency'>
+type Pooled = Pick<Effect, 'name' | 'concurrency' | 'queue'>
+
+interface Extras {
+  readonly tracer?: Tracer | undefined
+  readonly pauses?: (() => readonly PauseTarget[]) | undefined
+}
 
 /** The places of one effect. */
 interface Pool {
+  readonly effect: Pooled
   used: number
   /** They take turns. */
   readonly waiting: Set<WaitingLine>
@@ -79,6 +86,7 @@ export class EffectRunner {
   readonly #start: StartAttempt | undefined
   readonly #sender: ReportSender
   readonly #tracer: Tracer | undefined
+  readonly #pauses: Extras['pauses']
   /** By name, because a workflow has its own copies of its effects. */
   readonly #pools = new Map<string, Pool>()
   readonly #attempts = new Map<number, Attempt>()
@@ -93,8 +101,9 @@ export class EffectRunner {
     limits: DurableLimits,
     start: StartAttempt | undefined,
     createSender: (options: BatchSenderOptions<Report, 'report-attempts'>) => ReportSender,
-    tracer?: Tracer,
+    { tracer, pauses }: Extras = {},
   ) {
+    this.#pauses = pauses
     this.#context = context
     this.#limits = limits
     this.#start = start
@@ -123,7 +132,7 @@ export class EffectRunner {
   /** Takes a place, which `start` or `release` must follow. Only a resumed actor may pass those that wait. */
   acquire(effect: Effect, isResumed: boolean): boolean {
     const pool = this.#pool(effect)
-    if (this.#isRetired) return false
+    if (!this.#mayStart(effect)) return false
     if (this.#start === undefined || (!isResumed && pool.waiting.size > 0)) return false
     if (pool.used + (isResumed ? 0 : pool.resumed) >= effect.concurrency) return false
     pool.used++
@@ -141,6 +150,10 @@ export class EffectRunner {
 
   stopWaiting(effect: Pooled, waiter: WaitingLine): void {
     this.#pool(effect).waiting.delete(waiter)
+  }
+
+  onPausesChanged(): void {
+    for (const pool of this.#pools.values()) this.#resume(pool.effect, pool)
   }
 
   /** Gives no more places. Returns the number of claims and attempts that are left. */
@@ -262,11 +275,15 @@ export class EffectRunner {
     this.#observe({ ...claim, span }, end, durationMs)
   }
 
+  #mayStart({ name, queue }: Pooled): boolean {
+    return !this.#isRetired && !isPaused(this.#pauses?.(), name, queue)
+  }
+
   #pool(effect: Pooled): Pool {
     const known = this.#pools.get(effect.name)
     if (known !== undefined) return known
     const warnings = new LogLimit(LOG_INTERVAL_MS)
-    const pool = { used: 0, waiting: new Set<WaitingLine>(), resumed: 0, warnings }
+    const pool = { effect, used: 0, waiting: new Set<WaitingLine>(), resumed: 0, warnings }
     this.#pools.set(effect.name, pool)
     return pool
   }
@@ -277,7 +294,7 @@ export class EffectRunner {
       this.#resume(effect, pool)
     }
     for (const waiter of pool.waiting) {
-      if (this.#isRetired || pool.used + pool.resumed >= effect.concurrency) return
+      if (!this.#mayStart(effect) || pool.used + pool.resumed >= effect.concurrency) return
       pool.waiting.delete(waiter)
       pool.resumed++
       if (waiter.resume(done)) pool.waiting.add(waiter)

@@ -3,6 +3,7 @@
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { actorOfRow, lineRange, parseBacklogRow } from '../../../core/durable/keys.ts'
+import { isPaused } from '../../../core/durable/pauses.ts'
 import { applyQueue } from '../../../core/durable/run-tasks.ts'
 import { backlogEntries, decodeBacklog, parseQueueName } from '../../../core/durable/tasks.ts'
 import type { Timer } from '../../../runtime/index.ts'
@@ -50,7 +51,7 @@ export class Line implements WaitingLine, OfferedLine {
   readonly #options: LineOptions
   readonly #name: string
   readonly #queue: string
-  readonly #pause: Timer
+  readonly #backoff: Timer
   /** The number of effects by entry. */
   readonly #head = new Map<KeyText, number>()
   /** The entries that are not in memory are all from here on. Undefined if there are none. */
@@ -62,7 +63,7 @@ export class Line implements WaitingLine, OfferedLine {
   constructor(name: string, options: LineOptions) {
     this.#options = options
     this.#name = name
-    this.#pause = options.context.createTimer(() => this.#advance())
+    this.#backoff = options.context.createTimer(() => this.#advance())
     this.#queue = name.slice(name.indexOf('/') + 1)
   }
 
@@ -100,7 +101,7 @@ export class Line implements WaitingLine, OfferedLine {
       queue: this.workerQueue ?? '',
       effect: this.effect.name,
       line: this.#name,
-      available: this.#pause.pending ? 0 : inHead,
+      available: this.#isHeld ? 0 : inHead,
       backlog: this.#isWhole ? inHead : Math.max(inHead, this.counted, 1),
       oldestWaitMs: first === undefined ? 0 : Math.max(0, nowMs - parseBacklogRow(first).sinceMs),
     }
@@ -152,7 +153,7 @@ export class Line implements WaitingLine, OfferedLine {
   /** Gives a worker up to `max` attempts. Calls back with their JSON text once they are committed. */
   give(worker: string, max: number, done: (assignments: string) => void): void {
     const taker = { name: worker, queue: this.workerQueue ?? '', timeoutMs: this.effect.timeoutMs }
-    const turns = this.#pause.pending ? 0 : Math.min(max, this.#head.size)
+    const turns = this.#isHeld ? 0 : Math.min(max, this.#head.size)
     const take = new Take(taker, max - turns, this.#options.environment().limits)
     let left = turns + 1
     const end = (): void => {
@@ -168,6 +169,12 @@ export class Line implements WaitingLine, OfferedLine {
     this.#isClosed = true
     this.#options.effects.stopWaiting(this.effect, this)
     this.#options.offers?.remove(this)
+  }
+
+  /** Its next offer, within a second, tells when that is over. */
+  get #isHeld(): boolean {
+    const { pauses } = this.#options.code
+    return this.#backoff.pending || isPaused(pauses?.(), this.effect.name, this.workerQueue)
   }
 
   get #isWhole(): boolean {
@@ -189,11 +196,11 @@ export class Line implements WaitingLine, OfferedLine {
     onTurn(undefined)
   }
 
-  /** The whole line pauses, so that a full disk does not cause a commit for each entry. */
+  /** The whole line waits, so that a full disk does not cause a commit for each entry. */
   #retry(entry: KeyText, count: number): void {
     this.#head.set(entry, count)
     this.#options.effects.stopWaiting(this.effect, this)
-    this.#pause.start(RETRY_MS)
+    this.#backoff.start(RETRY_MS)
   }
 
   #advance(): void {

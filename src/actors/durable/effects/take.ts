@@ -68,7 +68,7 @@ function assignmentOf({ effect, actor, task, saved }: Claim, limits: DurableLimi
     effect: effect.name,
     actor,
     attempt,
-    idempotencyKey: idempotencyKeyOf(actor, id),
+    idempotencyKey: idempotencyKeyOf(actor, task),
     timeoutMs: effect.timeoutMs,
     renewMs: renewMsOf(task as LeasedTask, worker.startedMs, limits),
     traceparent: traceparentOf(trace),

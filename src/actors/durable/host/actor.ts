@@ -6,7 +6,7 @@
 import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
-import { headerRow } from '../../../core/durable/keys.ts'
+import { countsRow, headerRow } from '../../../core/durable/keys.ts'
 import { checkOldSize, DURABLE_LIMITS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
 import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
@@ -115,6 +115,7 @@ class HostActor implements Actor<HostProtocol> {
     'attempt-published': ({ token }) => this.#services.effects.onPublished(token),
     'attempt-ended': ({ token, result }) =>
       this.#services.effects.onEnded(token, this.#storable(result)),
+    'pauses-changed': () => this.#services.effects.onPausesChanged(),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
@@ -136,6 +137,7 @@ class HostActor implements Actor<HostProtocol> {
         run: runUserCode,
         stackOf,
         deployment: () => deps.codeStatus?.().running ?? 0,
+        pauses: deps.pauses,
         fakesWorkers: deps.fakesWorkers,
         intercept,
         onAuthorizeThrew,
@@ -158,7 +160,7 @@ class HostActor implements Actor<HostProtocol> {
                   }
                 : undefined,
           }),
-        telemetry?.tracer,
+        { tracer: telemetry?.tracer, pauses: deps.pauses },
       ),
       limits,
       isHere: ({ id, epoch }) => {
@@ -230,6 +232,7 @@ class HostActor implements Actor<HostProtocol> {
         context,
         region,
         header: rows.get(row),
+        storedCounts: rows.get(countsRow(region.from))?.value,
         indexState: decodeIndexState(region.from, (each) => rows.get(each)?.value),
         floors,
         onWork: (actor, us) => this.#meter.add(id, actor, us),
@@ -237,7 +240,7 @@ class HostActor implements Actor<HostProtocol> {
       })
     }
     const readHeader = (): void =>
-      region.get([row, ...indexStateRows(region.from)], (rows) => {
+      region.get([row, countsRow(region.from), ...indexStateRows(region.from)], (rows) => {
         if (!rows.ok && GONE.includes(rows.problem.reason)) this.#close(id)
         else if (!rows.ok || this.#date.isPending(context)) reopen()
         else region.loadFloors((floors) => (floors ? start(rows.value, floors) : reopen()))

@@ -204,7 +204,8 @@ export class HostEnvironment implements Environment, Authorizer {
     const { recoveredMs, limits } = this
     const versions = { isUpgrading, isBefore0_4, deployment: this.#code.deployment?.() }
     const { lacksWorker } = this.#claims
-    const services = { nowMs, random, recoveredMs, limits, notes, lacksWorker, ...versions }
+    const pauses = this.#code.pauses?.()
+    const services = { nowMs, random, recoveredMs, limits, notes, lacksWorker, pauses, ...versions }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs

@@ -14,8 +14,9 @@ import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { Heap } from '../../../base/heap.ts'
 import { VERSION_0_4 } from '../../../base/versions.ts'
 import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
+import { countsAfter } from '../../../core/durable/counts.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
-import { floorRow, headerRow } from '../../../core/durable/keys.ts'
+import { countsRow, floorRow, headerRow } from '../../../core/durable/keys.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -57,6 +58,8 @@ export interface ExecutorOptions {
   readonly headerVersion: Timestamp
   /** The header's value, unless a job writes another. */
   headerValue(): number
+  /** The row of the region's counts, as it was read with the header. */
+  readonly storedCounts?: Bytes | undefined
   /** No commit may precede these. The executor removes them once they are stored. */
   readonly firstWrites: RowWrites
   entryRows(): EntryRows
@@ -88,6 +91,8 @@ export class Executor implements Runnable {
   /** All jobs that are not done. */
   readonly #jobs = new Set<QueuedJob>()
   #headerVersion: Timestamp
+  /** As committed. */
+  #counts: Bytes | undefined
   /** What this host has written to the row of the floor. */
   #copiedFloorMs = 0
   /** `loaded`: the jobs get a turn before the next load. */
@@ -96,6 +101,7 @@ export class Executor implements Runnable {
   constructor(options: ExecutorOptions) {
     this.#options = options
     this.#headerVersion = options.headerVersion
+    this.#counts = options.storedCounts
   }
 
   get queuedJobs(): number {
@@ -297,6 +303,8 @@ export class Executor implements Runnable {
     const { messagesMs } = floors.counters
     if (messagesMs > this.#copiedFloorMs)
       writes.set(floorRow(region.from), numberRecord.encode(messagesMs))
+    const counts = countsAfter(this.#counts, batch)
+    if (counts !== this.#counts) writes.set(countsRow(region.from), counts)
     const { firstWrites } = this.#options
     for (const [row, value] of firstWrites) if (!writes.has(row)) writes.set(row, value)
     const fence = { row, version: this.#headerVersion }
@@ -314,6 +322,7 @@ export class Executor implements Runnable {
         onStale()
       } else {
         this.#headerVersion = result.value
+        this.#counts = counts
         environment.floors = floors
         this.#copiedFloorMs = messagesMs
         firstWrites.clear()

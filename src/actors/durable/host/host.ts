@@ -1,7 +1,9 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
+import { decodeCounts } from '../../../core/durable/counts.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import type { IndexState } from '../../../core/durable/index-state.ts'
@@ -84,6 +86,7 @@ export interface HostOptions extends HostServices {
   readonly context: Context
   readonly region: RegionClient
   readonly header: ResultRow | undefined
+  readonly storedCounts: Bytes | undefined
   readonly indexState: IndexState
   readonly floors: Floors
   onWork(actor: KeyText, us: number): void
@@ -130,9 +133,12 @@ export class Host {
       ...parts,
       hasAudience: (row) => this.#audiences.attends(row),
     })
+    // After an upgrade, the rebuild counts the records that were stored before.
+    const isCounted =
+      decodeCounts(options.storedCounts).version > 0 || !environment.hasClusterVersion(VERSION_0_4)
     this.#index = new WakeIndex({
       ...parts,
-      indexedVersion: header === undefined ? 0 : numberRecord.decode(header.value),
+      indexedVersion: header && isCounted ? numberRecord.decode(header.value) : 0,
       onIndexed: () => this.#onIndexed(),
     })
     this.#census = new Census({

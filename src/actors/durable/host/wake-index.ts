@@ -3,12 +3,14 @@
  * wake-up index, which is sorted by time, and keeps only its position in memory.
  *
  * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
- * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index and the backlog.
+ * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index and the backlog, and completes the counts.
  * That takes seconds in a large region, so the entries that are there already are used meanwhile.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
+import { addCounts, countsOf, decodeCounts } from '../../../core/durable/counts.ts'
 import {
   afterType,
   dueOf,
@@ -57,10 +59,12 @@ export class WakeIndex {
   /** Where the page that is being handled begins. */
   #polled: KeyText | undefined
   #pageRows = MIN_PAGE_ROWS
+  readonly #isCounting: boolean
 
   constructor(options: WakeIndexOptions) {
     this.#options = options
     this.indexedVersion = options.indexedVersion
+    this.#isCounting = options.environment.hasClusterVersion(VERSION_0_4)
     this.#position = wakeRange(options.region.from).from
     this.#timer = options.context.createTimer(() => this.#sleep())
   }
@@ -186,18 +190,22 @@ export class WakeIndex {
         next = keyText(row.key)
         break
       }
-      bytes += this.#repair(row, writes)
+      bytes += this.#repair(row, writes, addWork)
     }
     this.#write(writes, addWork())
     return next && skipRows(next, this.#options.region.from)
   }
 
   /** Adds the entries for a record, or deletes what belongs to another range. Returns the keys' size. */
-  #repair({ key, value }: ResultRow, writes: RowWrites): number {
-    const { region } = this.#options
+  #repair({ key, value }: ResultRow, writes: RowWrites, addWork: AddWork): number {
+    const { region, submit } = this.#options
     const row = parseRow(key)
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
+      if (this.#isCounting && !record.isCounted && countsOf(row.actor, record).length > 0) {
+        const run: Job['run'] = (batch, actor) => batch.setRecord(actor, { ...actor.record })
+        submit({ actor: row.actor, bytes: 0, isBackground: true, run, done: addWork() })
+      }
       const backlog = backlogEntries(region.from, row.actor, record)
       const entries = [...backlog.keys()]
       if (isAttended(record)) entries.push(presenceRow(region.from, row.actor))
@@ -208,18 +216,25 @@ export class WakeIndex {
     }
     if (!('start' in row)) return 0
     if (row.start === region.from && (!('actor' in row) || region.contains(row.actor))) return 0
-    writes.set(keyText(key), undefined)
+    if (row.type === 'counts') {
+      const run: Job['run'] = (batch) => {
+        addCounts(batch.counts, decodeCounts(value).counts)
+        batch.write(keyText(key), undefined)
+      }
+      submit({ bytes: 0, run, done: addWork() })
+    } else writes.set(keyText(key), undefined)
     return key.length
   }
 
   #endRebuild(): void {
     const { region, onIndexed } = this.#options
     const { version } = region.descriptor.epoch
-    this.#write(this.#header(version), () => {
+    const onWritten = (): void => {
       this.indexedVersion = version
       onIndexed()
       this.onAdded(wakeRange(region.from).from)
-    })
+    }
+    this.#write(this.#header(version), onWritten, this.#isCounting ? version : undefined)
   }
 
   #header(version: number): RowWrites {
@@ -227,7 +242,7 @@ export class WakeIndex {
   }
 
   /** Retries until the rows are committed. */
-  #write(writes: RowWrites, next: () => void): void {
+  #write(writes: RowWrites, next: () => void, countedVersion?: number): void {
     if (writes.size === 0) {
       next()
       return
@@ -236,10 +251,14 @@ export class WakeIndex {
       bytes: 0,
       run(batch) {
         for (const [row, value] of writes) batch.write(row, value)
+        batch.countedVersion ??= countedVersion
       },
       done: (error) => {
         if (error === undefined) next()
-        else this.#options.context.createTimer(() => this.#write(writes, next)).start(RETRY_MS)
+        else
+          this.#options.context
+            .createTimer(() => this.#write(writes, next, countedVersion))
+            .start(RETRY_MS)
       },
     })
   }

@@ -24,7 +24,7 @@ import { declareActor, type MessageOf, request } from '../../../runtime/index.ts
 /** Of one request. */
 export const MAX_OFFERS = 256
 export const MAX_LISTED_QUEUES = 2048
-export const MAX_UNSERVED = 16
+export const MAX_LISTED_EFFECTS = 16
 /** A host repeats its offers at this interval, so a new matcher soon has them all. */
 export const OFFER_MS = 1000
 
@@ -53,7 +53,8 @@ const status = struct<QueueStatus>({
   workers: count,
   backlog: count,
   oldestWaitMs: count,
-  unserved: list(nameSchema, MAX_UNSERVED),
+  unserved: list(nameSchema, MAX_LISTED_EFFECTS),
+  effects: list(nameSchema, MAX_LISTED_EFFECTS),
 })
 
 const error = oneOf('no-leader', 'overloaded')

@@ -1,7 +1,7 @@
 /** What the matcher knows of one queue: its workers, their polls, and the offers of hosts. All of it expires. */
 
 import type { QueueStatus } from '../../../core/durable/queues.ts'
-import { MAX_UNSERVED, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
+import { MAX_LISTED_EFFECTS, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
 
 const OFFER_TTL_MS = 3.5 * OFFER_MS
 /** The memory of a worker or a poll, and of each effect that it names. */
@@ -118,7 +118,8 @@ export class Queue {
       workers: this.#workers.size,
       backlog: offers.reduce((sum, { backlog }) => sum + backlog, 0),
       oldestWaitMs: offers.reduce((most, { sinceMs }) => Math.max(most, nowMs - sinceMs), 0),
-      unserved: unserved.sort().slice(0, MAX_UNSERVED),
+      effects: [...effects].sort().slice(0, MAX_LISTED_EFFECTS),
+      unserved: unserved.sort().slice(0, MAX_LISTED_EFFECTS),
     }
   }
 

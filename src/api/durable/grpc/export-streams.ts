@@ -19,10 +19,10 @@ export function exportStreams(
 ): StreamingHandler<ExportActorsRequest, ExportActorsResponse> {
   return (call) => {
     let resume = (): void => {}
-    const send = async ({ selections }: ExportActorsRequest): Promise<void> => {
+    const send = async ({ selections, withOmitted }: ExportActorsRequest): Promise<void> => {
       if (router instanceof Status) throw router
       const opened = await new Promise<ActorOutcome<ExportReader>>((done) =>
-        router.export({ selections, mayRead: accessOf(call) }, done),
+        router.export({ selections, withOmitted, mayRead: accessOf(call) }, done),
       )
       if (!opened.ok) throw statusOf(opened.problem.code, opened.problem.text)
       for await (const page of opened.value.pages()) {

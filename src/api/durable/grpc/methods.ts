@@ -7,6 +7,7 @@ import type {
   RequestName,
   Requests,
 } from '../../../core/durable/operations.ts'
+import type { PauseRequest } from '../../../core/durable/pauses.ts'
 import type { WorkerReport } from '../../../core/durable/queues.ts'
 import type { CallAnswer } from '../../../core/durable/types.ts'
 import { callRequestOf, responseOf, storedActorOf } from '../../../formats/actors.ts'
@@ -78,6 +79,9 @@ export function actorMethods(deps: ActorMethodDeps): readonly Method[] {
     poll: unary('poll', (attempts) => ({ attempts })),
     report: (request, call) => unary('report', (reply) => reply)(request as WorkerReport, call),
     listQueues: unary('listQueues', (queues) => ({ queues })),
+    count: unary('count', ({ kinds, isExact }) => ({ kinds: JSON.stringify(kinds), isExact })),
+    pause: (request, call) => unary('pause', (reply) => reply)(request as PauseRequest, call),
+    listPauses: unary('listPauses', (pauses) => ({ pauses, unconfirmed: [] })),
     subscribe: subscribeStreams((request, stream, sink) =>
       deps.service.attach(request, port.originOf(stream), sink),
     ),

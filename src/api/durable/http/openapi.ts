@@ -3,9 +3,22 @@
 import type { KindManifest } from '../../../core/durable/deployments.ts'
 import { callableHandlers, type KindAccess } from '../../../core/durable/iam.ts'
 import { MAX_IDEMPOTENCY_KEY_BYTES } from '../../../core/durable/limits.ts'
+import { PAUSE_SCOPES } from '../../../core/durable/pauses.ts'
 import { HTTP_STATUSES } from './problems.ts'
 import { QUEUE_PATHS } from './queue-routes.ts'
-import { BOOLEAN, content, FAILED, inPath, inQuery, NUMBER, refTo, STRING } from './schemas.ts'
+import {
+  ANY,
+  BOOLEAN,
+  content,
+  FAILED,
+  inPath,
+  inQuery,
+  listOf,
+  NUMBER,
+  objectOf,
+  refTo,
+  STRING,
+} from './schemas.ts'
 
 /** Whether a value is described as the schema takes it, or as it returns it. */
 type Io = 'input' | 'output'
@@ -61,6 +74,7 @@ const INDEX = inPath('index')
 const ENTRIES = [
   ...inQuery({ equals: STRING, prefix: STRING, from: STRING, to: STRING, reverse: BOOLEAN }),
   ...inQuery({ after: STRING, limit: NUMBER, count: BOOLEAN }),
+  ...inQuery({ where: STRING, withValues: BOOLEAN, isGrouped: BOOLEAN }),
 ]
 
 /** The paths that all kinds have. */
@@ -88,6 +102,32 @@ const COMMON_PATHS = {
   },
   '/v1/actors/{kind}/{key}/$replay': { post: repair('replay') },
   '/v1/actors/{kind}/{key}/$discard': { post: repair('discard') },
+  '/v1/actors/{kind}/{key}/$retry': {
+    post: {
+      ...operation(
+        'retry',
+        'The `steps` of the run that are done again',
+        KIND,
+        KEY,
+        IDEMPOTENCY_KEY,
+      ),
+      requestBody: content(
+        'application/json',
+        objectOf({}, { from: STRING, undone: listOf(STRING), result: ANY, preview: BOOLEAN }),
+      ),
+    },
+  },
+  '/v1/counts': { get: operation('count', 'The runs, dead letters and backlogs of the `kinds`') },
+  '/v1/pauses': {
+    get: operation('listPauses', 'The `pauses` of effects'),
+    post: {
+      ...operation('pause', 'The `pauses`, and the nodes that are `unconfirmed`'),
+      requestBody: content(
+        'application/json',
+        objectOf({ scope: { enum: PAUSE_SCOPES }, isPaused: BOOLEAN }, { name: STRING }),
+      ),
+    },
+  },
 }
 
 export function describeKind(definition: DescribedKind): KindManifest['openApi'] {

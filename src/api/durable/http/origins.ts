@@ -39,7 +39,7 @@ const isEmbedded = (headers: HeaderFields): boolean =>
   /^(cross|same)-site$/.test(headers['sec-fetch-site'] ?? '') &&
   headers['sec-fetch-dest'] !== 'document'
 
-/** The origin of the inspector. A browser that sends Sec-Fetch-Site has compared the schemes too. */
+/** The origin of the console. A browser that sends Sec-Fetch-Site has compared the schemes too. */
 const isOwnOrigin = (headers: HeaderFields): boolean =>
   headers.origin?.replace(/^https?:\/\//, '') === hostOf(headers) &&
   (headers['sec-fetch-site'] ?? 'same-origin') === 'same-origin'

@@ -132,6 +132,7 @@ const STATUS = objectOf({
   workers: NUMBER,
   backlog: NUMBER,
   oldestWaitMs: NUMBER,
+  effects: listOf(STRING),
   unserved: listOf(STRING),
 })
 

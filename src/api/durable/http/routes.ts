@@ -17,6 +17,8 @@ import { type HttpRequest, queryOf, type Route, route } from './route.ts'
 
 export const EVENTS_PATH = /^actors\/([^/]+)\/(.+)\/events$/
 
+const MAX_PAUSE_BYTES = 1024
+
 const invalid = (text: string): Problem => problem('invalid', text)
 
 /** `openApi` returns the OpenAPI document. */
@@ -56,10 +58,12 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     path: /^kinds\/([^/]+)\/indexes\/([^/]+)$/,
     name: 'search',
     parse: searchRequest,
-    render({ entries, count, more }, { headers }) {
-      const next = more ? JSON.stringify(JSON.parse(entries).at(-1)) : undefined
+    render({ entries, count, next, groups }, { headers }) {
       const isCount = queryOf(headers).get('count') === 'true'
-      return JSON.stringify({ ...(isCount ? { count } : { entries: JSON.parse(entries) }), next })
+      const found = isCount
+        ? { count, groups: groups && JSON.parse(groups) }
+        : { entries: JSON.parse(entries) }
+      return JSON.stringify({ ...found, next })
     },
   }),
   route({
@@ -68,6 +72,27 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     name: 'list',
     parse: listRequest,
     render: (page) => JSON.stringify(page),
+  }),
+  route({
+    verb: 'GET',
+    path: /^counts$/,
+    name: 'count',
+    parse: () => ({}),
+    render: (counts) => JSON.stringify(counts),
+  }),
+  route({
+    verb: 'GET',
+    path: /^pauses$/,
+    name: 'listPauses',
+    parse: () => ({}),
+    render: (pauses) => JSON.stringify({ pauses }),
+  }),
+  route({
+    verb: 'POST',
+    path: /^pauses$/,
+    name: 'pause',
+    parse: pauseRequest,
+    render: (reply) => JSON.stringify(reply),
   }),
   ...QUEUE_ROUTES,
   // The request is only for its admission.
@@ -100,6 +125,16 @@ export function subscribeRequest({ parts, headers }: HttpRequest): AttachRequest
     return invalid('Last-Event-ID and "after" must be the number of an event, or 0')
   const after = given ? Number(given) : undefined
   return attachRequestOf({ kind, key, type: 'subscribe', after, isResumed: !!resumed })
+}
+
+/** The service checks the members. */
+function pauseRequest({ body }: HttpRequest): Requests['pause'] | Problem {
+  const {
+    scope,
+    name = '',
+    isPaused,
+  } = Object(body.length <= MAX_PAUSE_BYTES && jsonOrText(body.toString()))
+  return { scope, name, isPaused }
 }
 
 function inspectRequest({ parts, headers }: HttpRequest): InspectRequest | Problem {

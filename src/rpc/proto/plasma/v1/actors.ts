@@ -248,7 +248,7 @@ export interface ListActorsResponse {
 export interface SearchActorsRequest {
   readonly kind: string;
   readonly index: string;
-  /** A JSON object with any of `equals`, `prefix`, `from`, `to`, `reverse`, and `after`, which is an entry. */
+  /** A JSON object with any of `equals`, `prefix`, `from`, `to`, `reverse`, `where`, `withValues`, `isGrouped`, and `after`, which is an entry. */
   readonly options: string;
   /** At most 1000, and 100 if 0. */
   readonly limit: number;
@@ -261,11 +261,19 @@ export interface SearchActorsResponse {
   readonly entries: string;
   readonly count: number;
   readonly more: boolean;
+  /** Since 0.4. The `after` of the next page. */
+  readonly next?:
+    | string
+    | undefined;
+  /** With `isGrouped`, as JSON: [{"value": PART, "count": N}]. */
+  readonly groups?: string | undefined;
 }
 
 export interface ExportActorsRequest {
   /** From 1 to 1000. They may overlap. */
   readonly selections: readonly ActorSelection[];
+  /** Since 0.4. Without it, a kind with `history.omit` is refused. */
+  readonly withOmitted: boolean;
 }
 
 export interface ActorSelection {
@@ -303,8 +311,11 @@ export interface ActorKind {
   readonly durable: boolean;
   readonly handlers: readonly string[];
   readonly indexes: readonly string[];
-  /** "workflow", "limiter", or empty for any other kind. A node before 0.4 does not set it. */
+  /** "workflow", "limiter", "schedule", or empty for any other kind. A node before 0.4 sets none of these. */
   readonly role?: string | undefined;
+  readonly timeIndexes: readonly string[];
+  readonly omit: readonly string[];
+  readonly effects: readonly string[];
 }
 
 /** These messages are those of the HTTP routes, which /v1/openapi.json describes. */
@@ -349,6 +360,39 @@ export interface QueueStatus {
   readonly backlog: number;
   readonly oldestWaitMs: number;
   readonly unserved: readonly string[];
+  readonly effects: readonly string[];
+}
+
+export interface CountActorsRequest {
+}
+
+export interface CountActorsResponse {
+  /** As JSON: [{"kind": KIND, "statuses": {STATUS: N}, "deadLetters": N, "backlog": {EFFECT: N}}]. */
+  readonly kinds: string;
+  readonly isExact: boolean;
+}
+
+export interface PauseEffectsRequest {
+  /** "all", "effect" or "queue". */
+  readonly scope: string;
+  readonly name: string;
+  readonly isPaused: boolean;
+}
+
+export interface ListPausesRequest {
+}
+
+export interface PauseEffectsResponse {
+  readonly pauses: readonly EffectPause[];
+  /** The nodes that have not confirmed the change. */
+  readonly unconfirmed: readonly string[];
+}
+
+export interface EffectPause {
+  readonly scope: string;
+  readonly name: string;
+  readonly author: string;
+  readonly atMs: number;
 }
 
 function createBaseCallBatchRequest(): CallBatchRequest {
@@ -2421,7 +2465,7 @@ export const SearchActorsRequest: MessageFns<SearchActorsRequest> = {
 };
 
 function createBaseSearchActorsResponse(): SearchActorsResponse {
-  return { entries: "", count: 0, more: false };
+  return { entries: "", count: 0, more: false, next: undefined, groups: undefined };
 }
 
 export const SearchActorsResponse: MessageFns<SearchActorsResponse> = {
@@ -2434,6 +2478,12 @@ export const SearchActorsResponse: MessageFns<SearchActorsResponse> = {
     }
     if (message.more !== false) {
       writer.uint32(24).bool(message.more);
+    }
+    if (message.next !== undefined) {
+      writer.uint32(34).string(message.next);
+    }
+    if (message.groups !== undefined) {
+      writer.uint32(42).string(message.groups);
     }
     return writer;
   },
@@ -2475,6 +2525,22 @@ export const SearchActorsResponse: MessageFns<SearchActorsResponse> = {
             message.more = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.next = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.groups = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2489,13 +2555,16 @@ export const SearchActorsResponse: MessageFns<SearchActorsResponse> = {
 };
 
 function createBaseExportActorsRequest(): ExportActorsRequest {
-  return { selections: [] };
+  return { selections: [], withOmitted: false };
 }
 
 export const ExportActorsRequest: MessageFns<ExportActorsRequest> = {
   encode(message: ExportActorsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.selections) {
       ActorSelection.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.withOmitted !== false) {
+      writer.uint32(16).bool(message.withOmitted);
     }
     return writer;
   },
@@ -2519,6 +2588,14 @@ export const ExportActorsRequest: MessageFns<ExportActorsRequest> = {
             }
 
             message.selections.push(ActorSelection.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.withOmitted = reader.bool();
             continue;
           }
         }
@@ -2820,7 +2897,16 @@ export const ListActorKindsResponse: MessageFns<ListActorKindsResponse> = {
 };
 
 function createBaseActorKind(): ActorKind {
-  return { kind: "", durable: false, handlers: [], indexes: [], role: undefined };
+  return {
+    kind: "",
+    durable: false,
+    handlers: [],
+    indexes: [],
+    role: undefined,
+    timeIndexes: [],
+    omit: [],
+    effects: [],
+  };
 }
 
 export const ActorKind: MessageFns<ActorKind> = {
@@ -2839,6 +2925,15 @@ export const ActorKind: MessageFns<ActorKind> = {
     }
     if (message.role !== undefined) {
       writer.uint32(42).string(message.role);
+    }
+    for (const v of message.timeIndexes) {
+      writer.uint32(50).string(v!);
+    }
+    for (const v of message.omit) {
+      writer.uint32(58).string(v!);
+    }
+    for (const v of message.effects) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -2894,6 +2989,30 @@ export const ActorKind: MessageFns<ActorKind> = {
             }
 
             message.role = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.timeIndexes.push(reader.string());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.omit.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.effects.push(reader.string());
             continue;
           }
         }
@@ -3285,7 +3404,7 @@ export const ListQueuesResponse: MessageFns<ListQueuesResponse> = {
 };
 
 function createBaseQueueStatus(): QueueStatus {
-  return { queue: "", workers: 0, backlog: 0, oldestWaitMs: 0, unserved: [] };
+  return { queue: "", workers: 0, backlog: 0, oldestWaitMs: 0, unserved: [], effects: [] };
 }
 
 export const QueueStatus: MessageFns<QueueStatus> = {
@@ -3304,6 +3423,9 @@ export const QueueStatus: MessageFns<QueueStatus> = {
     }
     for (const v of message.unserved) {
       writer.uint32(42).string(v!);
+    }
+    for (const v of message.effects) {
+      writer.uint32(50).string(v!);
     }
     return writer;
   },
@@ -3359,6 +3481,345 @@ export const QueueStatus: MessageFns<QueueStatus> = {
             }
 
             message.unserved.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.effects.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCountActorsRequest(): CountActorsRequest {
+  return {};
+}
+
+export const CountActorsRequest: MessageFns<CountActorsRequest> = {
+  encode(_: CountActorsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CountActorsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCountActorsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCountActorsResponse(): CountActorsResponse {
+  return { kinds: "", isExact: false };
+}
+
+export const CountActorsResponse: MessageFns<CountActorsResponse> = {
+  encode(message: CountActorsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kinds !== "") {
+      writer.uint32(10).string(message.kinds);
+    }
+    if (message.isExact !== false) {
+      writer.uint32(16).bool(message.isExact);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CountActorsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCountActorsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kinds = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isExact = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePauseEffectsRequest(): PauseEffectsRequest {
+  return { scope: "", name: "", isPaused: false };
+}
+
+export const PauseEffectsRequest: MessageFns<PauseEffectsRequest> = {
+  encode(message: PauseEffectsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.scope !== "") {
+      writer.uint32(10).string(message.scope);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.isPaused !== false) {
+      writer.uint32(24).bool(message.isPaused);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseEffectsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseEffectsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.scope = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isPaused = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListPausesRequest(): ListPausesRequest {
+  return {};
+}
+
+export const ListPausesRequest: MessageFns<ListPausesRequest> = {
+  encode(_: ListPausesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListPausesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListPausesRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePauseEffectsResponse(): PauseEffectsResponse {
+  return { pauses: [], unconfirmed: [] };
+}
+
+export const PauseEffectsResponse: MessageFns<PauseEffectsResponse> = {
+  encode(message: PauseEffectsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.pauses) {
+      EffectPause.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.unconfirmed) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseEffectsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseEffectsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.pauses.push(EffectPause.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.unconfirmed.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEffectPause(): EffectPause {
+  return { scope: "", name: "", author: "", atMs: 0 };
+}
+
+export const EffectPause: MessageFns<EffectPause> = {
+  encode(message: EffectPause, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.scope !== "") {
+      writer.uint32(10).string(message.scope);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.author !== "") {
+      writer.uint32(26).string(message.author);
+    }
+    if (message.atMs !== 0) {
+      writer.uint32(33).double(message.atMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EffectPause {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEffectPause() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.scope = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.author = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.atMs = reader.double();
             continue;
           }
         }
@@ -3505,6 +3966,32 @@ export const ActorsDefinition = {
       requestType: ListQueuesRequest as typeof ListQueuesRequest,
       requestStream: false,
       responseType: ListQueuesResponse as typeof ListQueuesResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Since 0.4. Reads the counts of the kinds of which the caller may inspect every actor. */
+    count: {
+      name: "Count",
+      requestType: CountActorsRequest as typeof CountActorsRequest,
+      requestStream: false,
+      responseType: CountActorsResponse as typeof CountActorsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Since 0.4. Begins or ends a pause of effects, and responds once the reachable nodes obey it. */
+    pause: {
+      name: "Pause",
+      requestType: PauseEffectsRequest as typeof PauseEffectsRequest,
+      requestStream: false,
+      responseType: PauseEffectsResponse as typeof PauseEffectsResponse,
+      responseStream: false,
+      options: {},
+    },
+    listPauses: {
+      name: "ListPauses",
+      requestType: ListPausesRequest as typeof ListPausesRequest,
+      requestStream: false,
+      responseType: PauseEffectsResponse as typeof PauseEffectsResponse,
       responseStream: false,
       options: {},
     },

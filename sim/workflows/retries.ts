@@ -1,0 +1,97 @@
+/** A naive statement of what a retry does again, and under which key. It goes by the program's tree, and not by the steps' IDs. */
+
+import type { End } from '../../src/workflows/journal.ts'
+import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
+import type { Begun, Outcome, Pending } from './model.ts'
+
+/** A step that has begun. It stays the same object in later tries, unless it is replaced. */
+export interface Past extends Begun {
+  readonly step: Pending
+  /** When the program first came to it, in any try. */
+  readonly order: number
+  end?: End
+  stopOrder?: number
+}
+
+const WORK = ['run', 'request', 'send', 'child']
+
+const isWork = ({ step }: Past): boolean => WORK.includes(step.type)
+const isCompensation = ({ step }: Past): boolean => step.isCompensation
+
+export function statusOf({ end, stopOrder }: Past) {
+  if (end === undefined) return stopOrder === undefined ? 'running' : 'cancelled'
+  if (end.error === undefined) return 'completed'
+  return end.error.reason === 'withdrawn' || end.error.code === 'cancelled' ? 'cancelled' : 'failed'
+}
+
+export const outcomeOf = ({ error, given, value = given ?? null }: End): Outcome =>
+  error ? { code: error.code ?? error.reason } : { value }
+
+/** Whether it has begun later, and not in another branch of the same group. */
+function follows(later: Past, earlier: Past): boolean {
+  const [a, b] = [later.step.branch.path, earlier.step.branch.path]
+  const at = a.findIndex((each, i) => each.group !== b[i]?.group || each.index !== b[i]?.index)
+  const isParallel = at >= 0 && a[at]?.group === b[at]?.group
+  const isItsRace = b.some(({ group }) => group === later.step.node)
+  return later.order > earlier.order && !isParallel && !isItsRace
+}
+
+function rootsOf(all: readonly Past[], run: RunStatus, from: string | undefined): Past[] {
+  if (from !== undefined) return all.filter(({ id }) => id === from)
+  const failed = all.filter((each) => statusOf(each) === 'failed')
+  if (run.status === 'parked') return run.error?.step ? [] : failed.filter(isCompensation)
+  const work = all.filter((each) => isWork(each) && !isCompensation(each))
+  return failed
+    .filter((each) => !isCompensation(each))
+    .filter((each) => each.id === run.error?.step || !work.some((other) => follows(other, each)))
+}
+
+/** Returns whether each replaced step gets a new key, and whether the run's cancellation stays in force. */
+export function replacedSteps(
+  all: readonly Past[],
+  run: RunStatus & { readonly isForced: boolean },
+  { from, undone = [] }: RunRetryOptions,
+) {
+  const roots = rootsOf(all, run, from)
+  const staysFailed = roots[0] !== undefined && isCompensation(roots[0])
+  const isTrusted = (each: Past) =>
+    statusOf(each) === 'completed' && run.status !== 'parked' && !run.isForced
+  const names = [
+    ...undone,
+    ...all.filter((each) => isWork(each) && isTrusted(each)).flatMap(({ step }) => step.undoes),
+  ]
+  const isUndone = ({ step }: Past) =>
+    !staysFailed &&
+    WORK.includes(step.type) &&
+    [step.node, ...step.branch.path.map(({ group }) => group)].some(({ name }) =>
+      names.includes(name),
+    )
+
+  function isReplaced(each: Past): boolean {
+    const status = statusOf(each)
+    if (staysFailed) return roots.includes(each) || (isCompensation(each) && status === 'cancelled')
+    if (isCompensation(each) || status === 'cancelled' || roots.includes(each)) return true
+    if (status === 'completed' && ['signal', 'unread'].includes(each.step.type)) return false
+    const isOfRace = (root: Past) =>
+      each.step.branch.path.some(({ group }) => group === root.step.node)
+    if (from !== undefined && roots.some(isOfRace)) return true
+    return (status === 'completed' && isUndone(each)) || roots.some((root) => follows(each, root))
+  }
+
+  function hasNewKey(each: Past): boolean {
+    const status = statusOf(each)
+    if (status === 'failed') return each.step.type !== 'child' && !each.end?.error?.isUndetermined
+    return status === 'completed' && (isUndone(each) || isCompensation(each))
+  }
+
+  const steps = all.filter(isReplaced)
+  const last = all.findLast((each) => !isCompensation(each))
+  // A place is needed again if it was held while one of those began, or to the end.
+  for (const each of staysFailed ? [] : all.toReversed()) {
+    const { order, stopOrder = 0 } = each
+    const isHeld = (other: Past | undefined) =>
+      other && order <= other.order && other.order < stopOrder
+    if (!steps.includes(each) && [...steps, last].some(isHeld)) steps.push(each)
+  }
+  return { replaced: new Map(steps.map((each) => [each, hasNewKey(each)])), staysFailed }
+}

@@ -1,0 +1,211 @@
+/**
+ * The built-in kind of jobs. A job first stores the keys that match, so that it acts on no actor that comes later, and on
+ * none twice. It then works through them in batches, and keeps each failure.
+ *
+ * It is an actor and not a workflow, because those keys and failures need collections.
+ */
+
+import { z } from 'zod'
+import { ApplicationError } from '../../../core/durable/application-error.ts'
+import {
+  type Job,
+  type JobOptions,
+  type JobStatus,
+  parseJobKey,
+  type Repairs,
+  type Verdicts,
+} from '../../../core/durable/bulk.ts'
+import { checkActorKey } from '../../../core/durable/keys.ts'
+import { BULK } from '../../../core/durable/reserved-names.ts'
+import { collection } from '../collection.ts'
+import { defineDurableActor } from '../definition.ts'
+import { defineEffect } from '../effect.ts'
+import { type DurableContext, handler, query, type Result } from '../handler.ts'
+
+const DEFAULT_RATE = 100
+const BATCHES_PER_SECOND = 4
+const MAX_BATCH = 100
+const MAX_INPUT_LENGTH = 65_536
+const KEEP_MS = 7 * 24 * 60 * 60 * 1000
+const RETRY_MS = 5000
+/** After so many, an actor that stays unavailable counts as a failure. */
+const ACT_ATTEMPTS = 20
+
+const keySchema = z.string().refine((key) => !checkActorKey(key), 'it is not the key of an actor')
+
+const jobOptions = z
+  .strictObject({
+    where: z.record(z.string(), z.custom<object>()).optional(),
+    keys: z.array(keySchema).max(1000).optional(),
+    signal: z.string().optional(),
+    input: z.unknown().optional(),
+    rate: z.number().min(0.1).max(1000).optional(),
+  })
+  .refine(
+    ({ keys: _, ...rest }) => JSON.stringify(rest).length <= MAX_INPUT_LENGTH,
+    'it exceeds 64 KiB',
+  )
+
+const counter = z.int().default(0)
+const jobState = z.object({
+  phase: z.custom<JobStatus['phase']>().default('none'),
+  options: z.custom<JobOptions>().optional(),
+  author: z.string().optional(),
+  startedMs: z.number().optional(),
+  endedMs: z.number().optional(),
+  ...{ found: counter, applied: counter, skipped: counter, failed: counter },
+  error: z.string().optional(),
+  /** Where the search goes on. */
+  after: z.string().optional(),
+})
+type State = z.output<typeof jobState>
+
+/** By the keys of the actors. */
+const collections = { pending: collection(z.literal(0)), failures: collection(z.string()) }
+type Context = DurableContext<'proceed' | 'expire', typeof collections>
+type Found = Awaited<ReturnType<Repairs['find']>>
+
+const isLive = ({ phase }: State): boolean => phase === 'finding' || phase === 'acting'
+
+export function defineJob(repairs: Repairs) {
+  // The concurrency bounds the load of all jobs on a thread.
+  const common = { timeoutMs: 120_000, concurrency: 2, retry: { attempts: 1 } }
+  const find = defineEffect({
+    ...common,
+    name: `${BULK}-find`,
+    input: z.object({ job: z.custom<Job>(), after: z.string() }),
+    output: z.custom<Found>(),
+    run: ({ job, after }) => repairs.find(job, after),
+  })
+  const act = defineEffect({
+    ...common,
+    name: `${BULK}-act`,
+    retry: { attempts: ACT_ATTEMPTS, maxBackoffMs: RETRY_MS },
+    input: z.object({ job: z.custom<Job>(), keys: z.array(z.string()) }),
+    output: z.custom<Verdicts>(),
+    run: ({ job, keys }, { once, attempt }) =>
+      repairs.act(job, keys, { once, isLastAttempt: attempt >= ACT_ATTEMPTS }),
+  })
+
+  function proceed(state: State, context: Context): void {
+    const job = jobOf(state, context)
+    const { rate = DEFAULT_RATE } = job
+    if (state.phase === 'finding')
+      context.run(find, { job, after: state.after ?? '' }, { onResult: 'found' })
+    if (state.phase !== 'acting') return
+    const limit = Math.min(MAX_BATCH, Math.ceil(rate / BATCHES_PER_SECOND))
+    const keys = context.collections.pending.range({ limit }).map(({ key }) => key)
+    const dueMs = context.nowMs + (1000 * keys.length) / rate
+    if (keys.length > 0) context.run(act, { job, keys }, { onResult: 'acted', data: dueMs })
+    else end(state, context, 'done')
+  }
+
+  function start(state: State, { keys, ...options }: JobOptions, context: Context): boolean {
+    if (state.phase !== 'none') return false
+    Object.assign(state, { options, author: context.caller.principal, startedMs: context.nowMs })
+    const error = repairs.check({ ...jobOf(state, context), keys })
+    if (error !== undefined) throw new ApplicationError('invalid', error)
+    addKeys(state, context, keys ?? [])
+    state.phase = keys ? 'acting' : 'finding'
+    proceed(state, context)
+    return true
+  }
+
+  return defineDurableActor({
+    kind: BULK,
+    state: jobState,
+    collections,
+    history: false,
+    timers: {
+      proceed: (state, _, context) => proceed(state, context),
+      expire: (_state, _, context) => context.deleteSelf(),
+    },
+    handlers: {
+      start: handler(jobOptions, (state, options, context) => start(state, options, context)),
+      stop: handler(z.void(), (state, _, context) => stop(state, context)),
+      status: query(
+        z.void(),
+        ({ after: _, options, ...status }): JobStatus => ({
+          ...status,
+          // It may have members that its kind omits.
+          options: { ...options, input: undefined },
+        }),
+      ),
+      failures: query(z.string().optional(), (_, after, { collections }) =>
+        collections.failures.range({ ...(after && { after }), limit: MAX_BATCH }),
+      ),
+    },
+    results: {
+      found: { of: find, run: (state, result, context) => onFound(state, result, context) },
+      acted: {
+        of: act,
+        data: z.number(),
+        run: (state, result, context) => onActed(state, result, context),
+      },
+    },
+  })
+}
+
+function jobOf({ options, author }: State, { self }: Context): Job {
+  const named = parseJobKey(self.key)
+  if (named !== undefined) return { ...options, ...named, id: self.key, author }
+  throw new ApplicationError(
+    'invalid',
+    "a job's key is a word, its action and a kind, as in 1/cancel/order",
+  )
+}
+
+function addKeys(
+  state: State,
+  { collections: { pending } }: Context,
+  keys: readonly string[],
+): void {
+  for (const key of keys) pending.put(key, 0)
+  state.found = pending.count()
+}
+
+function onFound(state: State, result: Result<Found>, context: Context): void {
+  if (!isLive(state) || !goesOn(state, result, context)) return
+  addKeys(state, context, result.value.keys)
+  state.after = result.value.next
+  if (state.after === undefined) state.phase = 'acting'
+  context.setTimer('proceed', 0)
+}
+
+/** The batch that was in progress counts, even if the job has been stopped. */
+function onActed(state: State, result: Result<Verdicts, number>, context: Context): void {
+  const { pending, failures } = context.collections
+  for (const [key, verdict] of result.ok ? result.value : []) {
+    pending.delete(key)
+    if (typeof verdict === 'string') failures.put(key, verdict)
+    state[typeof verdict === 'string' ? 'failed' : verdict ? 'applied' : 'skipped']++
+  }
+  if (isLive(state) && goesOn(state, result, context))
+    context.setTimer('proceed', result.data - context.nowMs)
+}
+
+function goesOn<R extends Result<unknown, unknown>>(
+  state: State,
+  result: R,
+  context: Context,
+): result is R & { ok: true } {
+  state.error = result.ok ? undefined : result.error.message
+  if (result.ok) return true
+  if (result.error.code === undefined) context.setTimer('proceed', RETRY_MS)
+  else end(state, context, 'failed')
+  return false
+}
+
+function stop(state: State, context: Context): boolean {
+  if (state.phase === 'none') throw new ApplicationError('not-started', 'there is no such job')
+  if (!isLive(state)) return false
+  end(state, context, 'stopped')
+  return true
+}
+
+function end(state: State, context: Context, phase: JobStatus['phase']): void {
+  Object.assign(state, { phase, endedMs: context.nowMs })
+  context.collections.pending.clear()
+  context.cancelTimer('proceed')
+  context.setTimer('expire', KEEP_MS)
+}

@@ -1,0 +1,89 @@
+/** Effects and queues: their backlogs, their workers, and their pauses. */
+
+import { html } from 'htm/preact'
+import { get, post } from './actor-api.js'
+import { formatDate, formatNumber, formatSpan } from './display.js'
+import { badge, problem, Section, table } from './parts.js'
+import { useAction, useRead } from './read.js'
+import { linkTo } from './view.js'
+
+/** @typedef {import('../../../core/durable/pauses.ts').Pause} Pause */
+
+const NONE = html`<p class="muted">None.</p>`
+
+/** None if the viewer may not know. @returns {readonly Pause[]} */
+export const usePauses = () => useRead(() => get(['pauses']), []).value?.pauses ?? []
+
+/** @returns {readonly import('../../../core/durable/queues.ts').QueueStatus[]} */
+export const useQueues = () => useRead(() => get(['queues']), []).value?.queues ?? []
+
+/** @param {readonly Pause[]} pauses @param {string} effect @param {string | undefined} queue */
+export const isPaused = (pauses, effect, queue) =>
+  pauses.some(
+    ({ scope, name }) => scope === 'all' || name === (scope === 'effect' ? effect : queue),
+  )
+
+export function PauseBanner() {
+  const describe = (/** @type {Pause} */ { scope, name, author, atMs }) =>
+    `${name ? `the ${scope} ${name}` : 'all effects'} (${author}, ${formatDate(atMs)})`
+  const text = usePauses().map(describe).join(', ')
+  return (
+    text &&
+    html`<p id="paused" class="warning" role="status">Paused: ${linkTo(text, { view: 'effects' })}</p>`
+  )
+}
+
+/** @param {{ kinds: import('./actor-api.js').Kind[] }} props */
+export function EffectsView({ kinds }) {
+  const [pauses, queues] = [usePauses(), useQueues()]
+  /** @type {{ value?: import('../../../core/durable/counts.ts').ClusterCounts }} */
+  const { value: counts } = useRead(() => get(['counts']), [])
+  const [act, error] = useAction()
+  /** @param {string} scope @param {string} name */
+  function toggle(scope, name) {
+    const isOn = pauses.some((each) => each.scope === scope && each.name === name)
+    const label = `${isOn ? 'Resume' : 'Pause'} ${name || 'all effects'}`
+    const change = () => act(post(['pauses'], JSON.stringify({ scope, name, isPaused: !isOn })))
+    return html`<button aria-label=${label} onClick=${change}>${name ? label.split(' ')[0] : label}</button>`
+  }
+  /** @param {string} scope @param {readonly string[]} known */
+  const namesOf = (scope, known) =>
+    [
+      ...new Set([...known, ...pauses.flatMap((each) => (each.scope === scope ? each.name : []))]),
+    ].sort()
+  const effects = namesOf(
+    'effect',
+    kinds.flatMap((each) => each.effects),
+  ).map((name) => [
+    [name, ' ', isPaused(pauses, name, undefined) && badge('paused')],
+    kinds.flatMap(({ kind, effects }) => (effects.includes(name) ? kind : [])).join(', '),
+    formatNumber(counts?.kinds.reduce((sum, { backlog }) => sum + (backlog[name] ?? 0), 0) ?? 0),
+    toggle('effect', name),
+  ])
+  const rows = namesOf(
+    'queue',
+    queues.map(({ queue }) => queue),
+  ).map((name) => {
+    const {
+      workers = 0,
+      backlog = 0,
+      oldestWaitMs = 0,
+      unserved = [],
+    } = queues.find(({ queue }) => queue === name) ?? {}
+    return [
+      [name, ' ', isPaused(pauses, '', name) && badge('paused')],
+      html`<span class="error">${unserved.join(', ')}</span>`,
+      ...[workers, backlog].map(formatNumber),
+      backlog > 0 ? formatSpan(oldestWaitMs) : '',
+      toggle('queue', name),
+    ]
+  })
+  return html`<main>
+    <h1 id="title">Effects and queues</h1>
+    <p class="muted">While an effect is paused, its work waits, and uses up no attempts. Attempts in progress finish.</p>
+    <p class="actions">${toggle('all', '')}</p>
+    ${problem(error)}
+    <${Section} id="effects" title="Effects">${table(['Effect', 'Used by', 'Backlog', ''], effects, { textColumns: 2 }) ?? NONE}<//>
+    <${Section} id="queues" title="Queues of workers">${table(['Queue', 'No worker for', 'Workers', 'Backlog', 'Oldest wait', ''], rows, { textColumns: 2 }) ?? NONE}<//>
+  </main>`
+}

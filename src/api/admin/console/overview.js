@@ -1,0 +1,116 @@
+/** What needs attention. */
+
+import { html } from 'htm/preact'
+import { get, getPage } from './actor-api.js'
+import { healthNotices } from './cluster.js'
+import { formatNumber, formatSpan } from './display.js'
+import { problem, Section, table } from './parts.js'
+import { useRead } from './read.js'
+import { errorTable, readErrors } from './run-errors.js'
+import { FILTER, STATUSES } from './selection.js'
+import { linkTo } from './view.js'
+
+/** @typedef {import('../../../core/durable/counts.ts').KindCounts} KindCounts */
+
+/** A shorter wait is not a backlog. */
+const LONG_WAIT_MS = 5000
+
+/** @param {{ kinds: import('./actor-api.js').Kind[] }} props */
+export function Overview({ kinds }) {
+  /** @type {{ value?: import('../../../core/durable/counts.ts').ClusterCounts, error?: unknown }} */
+  const counts = useRead(() => get(['counts']), [])
+  /** @type {{ value?: { queues: import('../../../core/durable/queues.ts').QueueStatus[] }, error?: unknown }} */
+  const queues = useRead(() => get(['queues']), [])
+  const health = useRead(async () => healthNotices(await (await getPage('cluster')).json()), [])
+  const all = counts.value?.kinds ?? []
+  const total = (/** @type {string} */ status) =>
+    all.reduce((sum, { statuses }) => sum + (statuses[status] ?? 0), 0)
+  const troubled = kinds.filter(({ kind }) =>
+    all.some((each) => each.kind === kind && (each.statuses.parked || each.statuses.failed)),
+  )
+  const errors = useRead(
+    (signal) =>
+      readErrors(
+        troubled.map((kind) => ({ kind, where: {} })),
+        signal,
+      ),
+    [total('parked'), total('failed')],
+    false,
+  )
+  const items = [
+    ...(health.value ?? []).flatMap(({ severity, text }) =>
+      severity === 'ok' ? [] : item(severity, text, { view: 'cluster' }),
+    ),
+    ...['parked', 'failed'].flatMap((status) =>
+      total(status) > 0
+        ? item(
+            status === 'failed' ? 'error' : 'warning',
+            `${plural(total(status), `${status} run`)}`,
+            { view: 'runs', [`${FILTER}status`]: status },
+          )
+        : [],
+    ),
+    ...all.flatMap(itemsOfKind),
+    ...(queues.value?.queues ?? []).flatMap(itemsOfQueue),
+  ]
+  const rows = all.flatMap(({ kind, statuses }) =>
+    Object.keys(statuses).length > 0
+      ? [
+          [
+            linkTo(kind, { view: 'runs', kind }),
+            ...STATUSES.map((each) => countLink(kind, each, statuses[each])),
+          ],
+        ]
+      : [],
+  )
+  const title = counts.value
+    ? items.length > 0
+      ? 'Needs attention'
+      : 'Nothing needs attention'
+    : 'Loading…'
+  return html`<main>
+    <h1 id="title">${counts.error ? 'Overview' : title}</h1>
+    <p class="muted">${health.value?.[0]?.severity === 'ok' && health.value[0].text}</p>
+    ${[counts.error, queues.error, health.error, errors.error].map(problem)}
+    <ul id="attention">${items}</ul>
+    ${errors.value?.length ? html`<${Section} id="errors" title="Parked and failed runs, by error">${errorTable(errors.value, {})}<//>` : undefined}
+    ${rows.length > 0 && html`<${Section} id="workflows" title="Runs" note=${counts.value?.isExact ? '' : 'still being counted'}>${table(['Workflow', ...STATUSES], rows, { textColumns: 1, hasRowHeadings: true })}<//>`}
+  </main>`
+}
+
+/** @param {string} severity @param {string} text @param {import('./view.js').View} view */
+const item = (severity, text, view) => html`<li class=${severity}>${linkTo(text, view)}</li>`
+
+/** @param {number} count @param {string} noun */
+const plural = (count, noun) => `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`
+
+/** @param {string} kind @param {string} status @param {number | undefined} count */
+const countLink = (kind, status, count) =>
+  count
+    ? linkTo(formatNumber(count), { view: 'runs', kind, [`${FILTER}status`]: status })
+    : html`<span class="muted">0</span>`
+
+/** @param {KindCounts} counts */
+const itemsOfKind = ({ kind, deadLetters, backlog }) => [
+  ...(deadLetters > 0
+    ? [item('error', `${plural(deadLetters, 'dead letter')} in ${kind}`, { kind, dead: '1' })]
+    : []),
+  ...Object.entries(backlog).map(([effect, count]) =>
+    item('warning', `${plural(count, 'attempt')} of ${effect} waiting in ${kind}`, {
+      view: 'effects',
+    }),
+  ),
+]
+
+/** @param {import('../../../core/durable/queues.ts').QueueStatus} status */
+function itemsOfQueue({ queue, unserved, oldestWaitMs }) {
+  if (unserved.length > 0)
+    return item('error', `No worker of the queue ${queue} runs ${unserved.join(', ')}`, {
+      view: 'effects',
+    })
+  return oldestWaitMs < LONG_WAIT_MS
+    ? []
+    : item('warning', `Work has waited for ${formatSpan(oldestWaitMs)} in the queue ${queue}`, {
+        view: 'effects',
+      })
+}

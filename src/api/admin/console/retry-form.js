@@ -1,0 +1,71 @@
+/** Retries a run, after a preview. */
+
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { post } from './actor-api.js'
+import { field, problem, submitting, table } from './parts.js'
+import { refresh } from './read.js'
+
+/**
+ * @typedef {import('../../../workflows/status.ts').RetryPlan} Plan
+ * @typedef {import('./view.js').ActorId} ActorId
+ */
+
+export const retryFields = () => html`
+  ${field('from', 'From the step', { placeholder: 'the one that failed' })}
+  ${field('undone', 'Steps that were undone', { placeholder: 'names with commas, or none' })}`
+
+/** Throws if the result is not JSON. @param {Record<string, string>} fields */
+export const retryOptionsOf = ({ from, undone, result }) => ({
+  from: from || undefined,
+  undone: undone
+    ? undone
+        .split(',')
+        .map((name) => name.trim())
+        .filter((name) => name && name !== 'none')
+    : undefined,
+  result: result ? JSON.parse(result) : undefined,
+})
+
+/** @param {ActorId} run @param {object} options @returns {Promise<Plan>} */
+export const retry = ({ kind, key }, options) =>
+  post(['actors', kind, key, '$retry'], JSON.stringify(options))
+
+/** @param {Plan} plan */
+export function planTable({ steps, count }) {
+  const rows = steps.map(({ id, type, target, reason, key, isUndetermined }) => [
+    id,
+    `${type} ${target}`,
+    isUndetermined ? `${reason}, and may have been done` : reason,
+    key ??
+      (reason === 'later' || isUndetermined
+        ? html`<span class="warning">none, so it may count twice</span>`
+        : 'none'),
+  ])
+  return html`${table(['Runs again', 'Type', 'Why', 'Idempotency key'], rows) ?? html`<p class="muted">No step runs again.</p>`}
+    ${count > steps.length && html`<p class="muted">And ${count - steps.length} more.</p>`}`
+}
+
+/** @param {{ id: ActorId, takesResult: boolean }} props */
+export function RetryForm({ id, takesResult }) {
+  const [{ options, plan, error }, setPreview] = useState(
+    /** @type {{ options?: object, plan?: Plan, error?: unknown }} */ ({}),
+  )
+  const onError = (/** @type {unknown} */ error) => setPreview({ error })
+  /** @param {Record<string, string>} fields */
+  async function preview(fields) {
+    const options = retryOptionsOf(fields)
+    setPreview({ options, plan: await retry(id, { ...options, preview: true }) })
+  }
+  const confirm = () =>
+    retry(id, options ?? {})
+      .then(() => setPreview({}), onError)
+      .then(refresh)
+  return html`
+    <form class="fields" onSubmit=${submitting((fields) => preview(fields).catch(onError))} onInput=${() => setPreview({})}>
+      ${retryFields()}${takesResult && field('result', 'Or its result, as JSON')}
+      <button>Preview</button>
+    </form>
+    ${problem(error)}
+    ${plan && html`${planTable(plan)}<p class="actions"><button class="primary" onClick=${confirm}>Retry</button></p>`}`
+}

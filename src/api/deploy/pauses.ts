@@ -1,0 +1,46 @@
+/** Stores a pause, and has the nodes read it. */
+
+import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
+import { nodeName } from '../../base/ids.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
+import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
+import type { ServiceOutcome } from '../../core/durable/operations.ts'
+import type { Pause, PauseReply, PauseRequest } from '../../core/durable/pauses.ts'
+import type { Problem } from '../../core/iam/outcome.ts'
+import { readRoster } from '../membership/roster-client.ts'
+import { askAll, type DeployDeps } from './service.ts'
+
+const CONFIRM_MS = 3000
+
+const failed = (code: 'invalid' | 'unavailable', text: string) =>
+  ({ ok: false, problem: { code, text } }) as const
+
+/** Both requests can be repeated. */
+const failedWith = ({ reason, text }: Problem) =>
+  failed(reason === 'invalid' ? reason : 'unavailable', text)
+
+export const pauseService = (deps: Pick<DeployDeps, 'store' | 'membership'>) => ({
+  async list(): Promise<ServiceOutcome<readonly Pause[]>> {
+    const record = await deps.store.read()
+    return record.ok
+      ? { ok: true, value: record.value.pauses?.all ?? [] }
+      : failedWith(record.problem)
+  },
+
+  async change(
+    request: PauseRequest,
+    auditInfo: AdminAuditInfo,
+  ): Promise<ServiceOutcome<PauseReply>> {
+    const roster = await readRoster(deps.membership)
+    if (!roster.ok) return failed('unavailable', roster.problem.message)
+    const { members, clusterVersion } = roster.value
+    if (clusterVersion < VERSION_0_4)
+      return failed('invalid', `nothing can be paused ${UNTIL_FINALIZED}`)
+    const pauses = await deps.store.pause(request, auditInfo)
+    if (!pauses.ok) return failedWith(pauses.problem)
+    const nodes = members.filter(({ state }) => state !== 'added').map(({ name }) => nodeName(name))
+    const reports = await askAll(deps, nodes, { kind: 'read-pauses' }, undefined, CONFIRM_MS)
+    const unconfirmed = nodes.filter((node) => !reports.has(node) || reports.get(node)?.error)
+    return { ok: true, value: { pauses: pauses.value.all, unconfirmed } }
+  },
+})

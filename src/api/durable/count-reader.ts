@@ -1,0 +1,58 @@
+/** Adds up the counts of all regions. See `core/durable/counts.ts`. */
+
+import { keyText } from '../../base/bytes.ts'
+import { addCounts, type Counts, decodeCounts, RUN_STATUSES } from '../../core/durable/counts.ts'
+import { partsOf, type SearchPage } from '../../core/durable/indexes.ts'
+import { countsRow } from '../../core/durable/keys.ts'
+import type { Search } from '../../core/durable/search.ts'
+import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
+import { andThen, type Done, success } from '../flaredb/router/outcome.ts'
+import { type RegionReader, readEach } from './region-reader.ts'
+
+export interface Sum {
+  readonly counts: Counts
+  readonly isExact: boolean
+}
+
+export function readCounts(reader: RegionReader, done: Done<Sum>): void {
+  const counts: Counts = new Map()
+  const readOne = (region: RoutedRegion, next: Done<boolean>): void => {
+    const { from, epoch } = region.descriptor
+    const row = countsRow(keyText(from))
+    reader.get(
+      region,
+      [row],
+      andThen(next, (rows) => {
+        const stored = decodeCounts(rows.get(row))
+        addCounts(counts, stored.counts)
+        next(success(stored.version === epoch.version))
+      }),
+    )
+  }
+  const end = (areExact: boolean[]) => done(success({ counts, isExact: areExact.every(Boolean) }))
+  // No kind begins with that byte.
+  reader.locate(
+    { from: '', to: '\xff' },
+    andThen(done, (regions) => readEach(regions, readOne, andThen(done, end))),
+  )
+}
+
+/** The statuses that a count of a workflow's index `status` selects. Undefined if it has further conditions. */
+export function statusesOf({ options }: Search): readonly string[] | undefined {
+  const { equals, isGrouped, reverse: _, ...others } = options
+  const [status, time] = partsOf(equals)
+  if (Object.keys(others).length > 0 || time !== undefined) return undefined
+  if (status === undefined) return RUN_STATUSES
+  return !isGrouped && RUN_STATUSES.some((each) => each === status) ? [`${status}`] : undefined
+}
+
+export function pageOfCounts(
+  byStatus: Readonly<Record<string, number>>,
+  statuses: readonly string[],
+): SearchPage {
+  const groups = statuses
+    .toSorted()
+    .flatMap((value) => (byStatus[value] ? { value, count: byStatus[value] } : []))
+  const count = groups.reduce((sum, each) => sum + each.count, 0)
+  return { entries: '[]', count, more: false, groups: JSON.stringify(groups) }
+}

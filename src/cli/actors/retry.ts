@@ -1,0 +1,36 @@
+/** What the commands that retry one run or many share. */
+
+import type { Command } from 'commander'
+import type { RetriedStep, RetryPlan, RunRetryOptions } from '../../workflows/status.ts'
+import { type Output, printNotice } from '../output.ts'
+import { printTable, type Session } from './session.ts'
+
+export const withRetryFlags = (command: Command): Command =>
+  command
+    .option('--from <step>', 'the ID of the step to go on from (default: the one that has failed)')
+    .option(
+      '--undone <names>',
+      'the steps whose work no longer stands, with commas, or "" for none',
+    )
+
+export const retryOptionsOf = ({ options: { from, undone } }: Session): RunRetryOptions => ({
+  from,
+  undone: undone?.split(',').filter(Boolean),
+})
+
+function describeKey({ key, reason, isUndetermined }: RetriedStep): string {
+  if (key !== undefined) return `${key}${isUndetermined ? '; the work may have been done' : ''}`
+  if (isUndetermined) return 'none; it may be applied a second time'
+  return reason === 'later' ? 'none; it is applied a second time' : 'none'
+}
+
+export function printPlan(out: Output, { steps, count }: RetryPlan): void {
+  const rows = steps.map((step) => [
+    step.id,
+    `${step.type} ${step.target}`,
+    step.reason,
+    describeKey(step),
+  ])
+  printTable(out, ['step', 'type', 'why', 'idempotency key'], rows)
+  if (count > steps.length) printNotice(`and ${count - steps.length} more`)
+}

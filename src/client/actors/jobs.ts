@@ -1,0 +1,51 @@
+/** The client of jobs, which act on all actors of a kind that match a search. They run in the cluster, and are kept for a week. */
+
+import type { BulkAction, JobOptions, JobStatus } from '../../core/durable/bulk.ts'
+import { BULK } from '../../core/durable/reserved-names.ts'
+import type { ActorClient } from './client.ts'
+
+/** The time in a job's ID counts down from here. */
+const LAST_MS = 9e12
+const QUERY = { isQuery: true }
+
+export class Jobs {
+  readonly #client: ActorClient
+
+  constructor(client: ActorClient) {
+    this.#client = client
+  }
+
+  /** Returns the job's ID. It needs the permission `actor:bulk:ACTION` on all actors of the kind. */
+  async start(action: BulkAction, kind: string, options: JobOptions): Promise<string> {
+    const id = `${(LAST_MS - Date.now()).toString(36)}${crypto.randomUUID().slice(0, 4)}/${action}/${kind}`
+    await this.#client.call(BULK, id, 'start', options)
+    return id
+  }
+
+  /** Yields the IDs, newest first. */
+  list(): AsyncGenerator<string, void, void> {
+    return this.#client.list(BULK)
+  }
+
+  async status(id: string): Promise<JobStatus> {
+    return (await this.#client.call(BULK, id, 'status', undefined, QUERY)) as JobStatus
+  }
+
+  /** Yields each actor for which the action has failed, in the order of their keys. */
+  async *failures(id: string): AsyncGenerator<{ key: string; error: string }, void, void> {
+    for (let after: string | undefined; ; ) {
+      const page = (await this.#client.call(BULK, id, 'failures', after, QUERY)) as {
+        key: string
+        value: string
+      }[]
+      if (page.length === 0) return
+      for (const { key, value } of page) yield { key, error: value }
+      after = page.at(-1)?.key
+    }
+  }
+
+  /** The batch in progress is finished. Returns false if the job had ended. */
+  async stop(id: string): Promise<boolean> {
+    return (await this.#client.call(BULK, id, 'stop')) === true
+  }
+}

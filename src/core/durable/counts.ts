@@ -1,0 +1,106 @@
+/**
+ * Counts each kind's runs by status, its dead letters and its backlog. Each commit adds its changes to one row of its
+ * region. Only the sum of all regions' rows means something, so a split changes nothing, and a merge adds two rows.
+ */
+
+import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { recordCodec } from '../../base/record-codec.ts'
+import { count, int, list, pair, struct, text } from '../../base/schema.ts'
+import { encodeValue } from './indexes.ts'
+import type { ActorRecord } from './record.ts'
+import { BLOCKED, parseQueueName } from './tasks.ts'
+
+export const STATUS_INDEX = 'status'
+export const RUN_STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled'] as const
+
+/** The names have the forms `KIND/status/STATUS`, `KIND/dead-letters` and `KIND/backlog/HANDLER`. None is 0. */
+export type Counts = Map<string, number>
+
+export interface KindCounts {
+  readonly kind: string
+  /** Of a workflow: its runs. */
+  readonly statuses: Readonly<Record<string, number>>
+  readonly deadLetters: number
+  /** The attempts that wait for a place, a worker or the end of a pause, by effect. */
+  readonly backlog: Readonly<Record<string, number>>
+}
+
+export interface ClusterCounts {
+  readonly kinds: readonly KindCounts[]
+  /** False while a region is read through after a split, a merge, a restore or an upgrade. */
+  readonly isExact: boolean
+}
+
+/** With `version`, every record of the region had been counted in that epoch version. */
+export const countsRecord = recordCodec(
+  struct({ version: count, counts: list(pair(text(256), int), 100_000) }),
+)
+
+export const decodeCounts = (stored: Bytes | undefined) =>
+  stored ? countsRecord.decode(stored) : { version: 0, counts: [] }
+
+/** Ends the ID of an index. */
+const DIGEST_LENGTH = 8
+const VALUES = RUN_STATUSES.map((status) => [status, encodeValue(status)] as const)
+
+/** What an actor adds, once its record `isCounted`. */
+export function countsOf(actor: KeyText, { indexed, deadLetters, queues }: ActorRecord) {
+  const kind = actor.slice(0, actor.indexOf('/') + 1)
+  const counts: [name: string, count: number][] = []
+  const index = `${kind}${STATUS_INDEX}/`
+  const entry = indexed?.entries.find((each) => each.startsWith(index))
+  const [status] =
+    VALUES.find(([, value]) => entry?.startsWith(value, index.length + DIGEST_LENGTH)) ?? []
+  if (status !== undefined) counts.push([index + status, 1])
+  if (deadLetters > 0) counts.push([`${kind}dead-letters`, deadLetters])
+  for (const { name, wakeMs, count } of queues)
+    if (wakeMs === BLOCKED) counts.push([`${kind}backlog/${parseQueueName(name).handler}`, count])
+  return counts
+}
+
+export function addCounts(
+  counts: Counts,
+  more: Iterable<readonly [string, number]>,
+  sign = 1,
+): Counts {
+  for (const [name, count] of more) {
+    const sum = (counts.get(name) ?? 0) + sign * count
+    if (sum === 0) counts.delete(name)
+    else counts.set(name, sum)
+  }
+  return counts
+}
+
+/** The region's row after a batch. It is the same object if that has changed nothing. */
+export function countsAfter(
+  stored: Bytes | undefined,
+  batch: { readonly counts: Counts; readonly countedVersion: number | undefined },
+): Bytes | undefined {
+  if (batch.counts.size === 0 && batch.countedVersion === undefined) return stored
+  const { version, counts } = decodeCounts(stored)
+  const sum = addCounts(new Map(counts), batch.counts)
+  return countsRecord.encode({ version: batch.countedVersion ?? version, counts: [...sum] })
+}
+
+/** `effects` has the names of the effects by their result handlers. */
+export function countsOfKind(
+  counts: Counts,
+  kind: string,
+  effects: Readonly<Record<string, string>> = {},
+): KindCounts {
+  const [statuses, backlog]: [Counts, Counts] = [new Map(), new Map()]
+  for (const [name, count] of counts) {
+    const [owner, type, detail = ''] = name.split('/')
+    // A forced recovery can lose a part of the sum.
+    if (owner !== kind || count < 0) continue
+    if (type === STATUS_INDEX) statuses.set(detail, count)
+    if (type === 'backlog') addCounts(backlog, [[effects[detail] ?? detail, count]])
+  }
+  const deadLetters = Math.max(0, counts.get(`${kind}/dead-letters`) ?? 0)
+  return {
+    kind,
+    statuses: Object.fromEntries(statuses),
+    deadLetters,
+    backlog: Object.fromEntries(backlog),
+  }
+}

@@ -1,0 +1,76 @@
+/** The effects that an operator has paused. No attempt of them begins, so their work waits in the backlog. */
+
+import { count, type Infer, list, oneOf, struct, text } from '../../base/schema.ts'
+import { failure, type Outcome, success } from '../iam/outcome.ts'
+import { MAX_QUEUE_LENGTH } from './limits.ts'
+import { BULK } from './reserved-names.ts'
+
+const MAX_PAUSES = 256
+
+export const PAUSE_SCOPES = ['all', 'effect', 'queue'] as const
+
+/** `name` is empty for all. */
+export interface PauseTarget {
+  readonly scope: (typeof PAUSE_SCOPES)[number]
+  readonly name: string
+}
+
+export interface Pause extends PauseTarget {
+  /** The principal that has made it, and when, in Unix milliseconds. */
+  readonly author: string
+  readonly atMs: number
+}
+
+export interface PauseRequest extends PauseTarget {
+  /** Otherwise it ends that pause. */
+  readonly isPaused: boolean
+}
+
+export interface PauseReply {
+  /** All that are now in force. */
+  readonly pauses: readonly Pause[]
+  /** The nodes that have not confirmed the change. They follow it once they reach a majority. */
+  readonly unconfirmed: readonly string[]
+}
+
+const pause = struct<Pause>({
+  scope: oneOf(...PAUSE_SCOPES),
+  name: text(MAX_QUEUE_LENGTH),
+  author: text(512),
+  atMs: count,
+})
+
+/** `number` increases with each change. */
+export const pausesSchema = struct({ number: count, all: list(pause, MAX_PAUSES) })
+export type Pauses = Infer<typeof pausesSchema>
+
+export const NO_PAUSES: Pauses = { number: 0, all: [] }
+
+/** What a node assumes until it has read them. */
+export const UNKNOWN_PAUSES: readonly PauseTarget[] = [{ scope: 'all', name: '' }]
+
+/** A pause is for repairs, so it does not stop the jobs that make them. */
+export const isPaused = (
+  pauses: readonly PauseTarget[] | undefined,
+  effect: string,
+  queue: string | undefined,
+): boolean =>
+  pauses?.some(({ scope, name }) =>
+    scope === 'all' ? !effect.startsWith(BULK) : name === (scope === 'effect' ? effect : queue),
+  ) === true
+
+export function changePauses(
+  { number, all }: Pauses,
+  { scope, name, isPaused }: PauseRequest,
+  origin: Pick<Pause, 'author' | 'atMs'>,
+): Outcome<Pauses> {
+  const known = all.find((each) => each.scope === scope && each.name === name)
+  const others = all.filter((each) => each !== known)
+  if (isPaused && scope !== 'all' && others.length >= MAX_PAUSES - 1)
+    return failure(
+      'invalid',
+      `at most ${MAX_PAUSES - 1} effects and queues can be paused; pause all`,
+    )
+  const own = isPaused ? [known ?? { scope, name, ...origin }] : []
+  return success({ number: number + 1, all: [...others, ...own] })
+}

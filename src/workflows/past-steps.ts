@@ -1,0 +1,82 @@
+/** What has become of each step of a round. It reads the journal without its values, and runs no code. */
+
+import { type End, type Entry, JournalReader, type JournalRows, type Start } from './journal.ts'
+import { isSetAside, type Replacements, TryFilter } from './tries.ts'
+
+/** The characters that one handler reads. */
+const SLICE_LENGTH = 500_000
+
+export interface PastStep
+  extends Pick<Start, 'id' | 'type' | 'target' | 'task' | 'isCompensation' | 'undoes'> {
+  /** The position of its first start, in any try. */
+  readonly order: number
+  status: 'running' | 'completed' | 'failed' | 'cancelled'
+  /** It has failed or was cancelled, and is known to have done nothing. */
+  isRefused?: boolean
+  /** The position at which it has given back its place at a limiter. */
+  stopOrder?: number
+}
+
+export class PastSteps {
+  readonly reader = new JournalReader()
+  readonly #filter: TryFilter
+  readonly #steps = new Map<string, PastStep>()
+  readonly #orders = new Map<string, number>()
+  #position = 0
+
+  constructor(replacements: Replacements) {
+    this.#filter = new TryFilter(replacements)
+  }
+
+  get replacements(): Replacements {
+    return this.#filter.replacements
+  }
+
+  /** Those that count, in order. */
+  get all(): PastStep[] {
+    return [...this.#steps.values()].sort((a, b) => a.order - b.order)
+  }
+
+  /** Reads a slice of the rows. Returns whether it has come to their end. */
+  read(journal: JournalRows): boolean {
+    const { reader } = this
+    const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
+    for (const entries of reader.read(journal)) {
+      for (const entry of entries) this.#add(entry)
+      if (reader.length >= sliceEnd) break
+    }
+    return reader.row === journal.count()
+  }
+
+  #add(recorded: Entry): void {
+    const position = this.#position++
+    if (recorded.entry === 'start' && !this.#orders.has(recorded.id))
+      this.#orders.set(recorded.id, position)
+    const entry = this.#filter.pass(recorded)
+    if (entry === undefined || !('id' in entry) || isSetAside(entry.id)) return
+    const step = this.#steps.get(entry.id)
+    if (entry.entry === 'start') {
+      const { id, type, target, task, isCompensation, undoes } = entry
+      const order = this.#orders.get(id) ?? position
+      const marks = isCompensation && { isCompensation, undoes }
+      this.#steps.set(id, {
+        id,
+        type,
+        target,
+        order,
+        status: 'running',
+        ...(task && { task }),
+        ...marks,
+      })
+    } else if (entry.entry === 'end' && step?.status === 'running')
+      Object.assign(step, outcomeOf(entry))
+    else if (entry.entry === 'stop' && step?.status === 'running') step.status = 'cancelled'
+    else if (entry.entry === 'stop' && step !== undefined) step.stopOrder = position
+  }
+}
+
+function outcomeOf({ error }: End): Pick<PastStep, 'status' | 'isRefused'> {
+  if (error === undefined) return { status: 'completed' }
+  const isCancelled = error.reason === 'withdrawn' || error.code === 'cancelled'
+  return { status: isCancelled ? 'cancelled' : 'failed', isRefused: !error.isUndetermined }
+}

@@ -1,0 +1,223 @@
+/** What an operator can do for a run that is parked or has ended: resume it, retry it, or supply the result of a step. */
+
+import { ApplicationError, z } from 'plasma-cluster/actors'
+import { advance } from './driver.ts'
+import { Execution } from './execution.ts'
+import { append, lineOf } from './journal.ts'
+import { unpark } from './parking.ts'
+import type { PastStep, PastSteps } from './past-steps.ts'
+import { isWork, type Plan, type PlannedStep, planRetry } from './retry-plan.ts'
+import type { Settings } from './settings.ts'
+import { nameOf, type RunContext, type RunState } from './state.ts'
+import type { RetriedStep, RetryPlan, RunRetryOptions } from './status.ts'
+import { CANCELLATION } from './tries.ts'
+import { accepts, describeIssue, type Stored, shorten, sizeOf, store } from './values.ts'
+
+const SHOWN_STEPS = 200
+/** Of the row that lists the replaced steps. */
+const MAX_REPLACED_BYTES = 1_000_000
+/** It may wait in the state. */
+const MAX_RESULT_BYTES = 65_536
+const NO_STEPS: RetryPlan = { steps: [], count: 0 }
+
+export const retryOptions = z
+  .strictObject({
+    from: z.string().min(1).max(500).optional(),
+    undone: z.array(z.string().min(1).max(500)).max(50).optional(),
+    result: z
+      .unknown()
+      .refine((value) => sizeOf(value) <= MAX_RESULT_BYTES, 'it exceeds 64 KiB')
+      .optional(),
+    preview: z.boolean().optional(),
+  })
+  .optional()
+
+export function resume(
+  workflow: Settings,
+  state: RunState,
+  _: unknown,
+  context: RunContext,
+): boolean {
+  if (state.status !== 'parked') return false
+  context.memory.value = undefined
+  state.retry = { from: 0, isForced: true }
+  advance(workflow, state, context)
+  return true
+}
+
+/** A long journal takes several handlers to read, and the reply then waits. */
+export function onRetry(
+  workflow: Settings,
+  state: RunState,
+  options: RunRetryOptions = {},
+  context: RunContext,
+): RetryPlan | undefined {
+  const by = context.caller.principal
+  const plan = retry(workflow, state, context, options, by)
+  if (plan !== undefined) return plan
+  if (state.planning) throw new ApplicationError('busy', 'another retry is being planned')
+  state.planning = { options, by, requester: context.defer() }
+  context.setTimer('plan', 0)
+  return undefined
+}
+
+export function continueRetry(workflow: Settings, state: RunState, context: RunContext): void {
+  if (state.planning === undefined) return
+  const { options, by, requester } = state.planning
+  let reply: RetryPlan | ApplicationError | undefined
+  try {
+    reply = retry(workflow, state, context, options, by)
+  } catch (error) {
+    if (!(error instanceof ApplicationError)) throw error
+    reply = error
+  }
+  if (reply === undefined) context.setTimer('plan', 0)
+  else {
+    context.reply(requester, reply)
+    state.planning = undefined
+  }
+}
+
+/** For a child whose parent is retried. An exception other than a refusal parks the parent. */
+export function retryChild(workflow: Settings, state: RunState, context: RunContext): void {
+  let problem = 'its journal is long'
+  try {
+    if (retry(workflow, state, context, {}, undefined) !== undefined) return
+  } catch (error) {
+    if (!(error instanceof ApplicationError)) throw error
+    problem = error.message
+  }
+  throw new Error(`retry the child ${nameOf(context.self)} first: ${problem}`)
+}
+
+/** Returns undefined until the journal is read. It throws an `ApplicationError` only before it has changed anything. */
+function retry(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  options: RunRetryOptions,
+  by: string | undefined,
+): RetryPlan | undefined {
+  checkRetryable(state, nameOf(context.self))
+  const past = Execution.recall(workflow, state, context).readPast(context)
+  if (past === undefined) return undefined
+  const { all } = past
+  if (options.result !== undefined) return supply(workflow, state, context, all, options)
+  const plan = planRetry(all, state, options)
+  if (plan === undefined) {
+    const parked = all.filter(({ id }) => id === state.error?.step)
+    // It would lose what it has read if it missed a row now.
+    if (!options.preview) resumeLater(state, context)
+    return describe(parked.map((step) => ({ ...step, reason: 'unfinished', hasNewKey: false })))
+  }
+  if (!options.preview) beginTry(state, context, past, plan, by)
+  return describe(plan.steps.filter((step) => plan.staysFailed || !step.isCompensation))
+}
+
+function checkRetryable({ status, isLegacy }: RunState, name: string): void {
+  if (status === 'none')
+    throw new ApplicationError('not-started', `${name} was not started, or has expired`)
+  if (status === 'running')
+    throw new ApplicationError(
+      'running',
+      `${name} is running; only a run that is parked or has ended can be retried`,
+    )
+  if (isLegacy)
+    throw new ApplicationError(
+      'too-old',
+      `${name} has begun with Plasma 0.3.0; resume it, or start it again`,
+    )
+}
+
+function resumeLater(state: RunState, context: RunContext): void {
+  state.retry = { from: 0, isForced: true }
+  context.setTimer('proceed', 0)
+}
+
+function beginTry(
+  state: RunState,
+  context: RunContext,
+  past: PastSteps,
+  plan: Plan,
+  by: string | undefined,
+): void {
+  const { collections, nowMs: atMs } = context
+  const { status, error, tries = 0 } = state
+  const cancellation = plan.staysFailed ? [] : [{ id: CANCELLATION, hasNewKey: false }]
+  const replaced = past.replacements.with([...plan.steps, ...cancellation], tries + 1)
+  if (sizeOf(replaced) > MAX_REPLACED_BYTES)
+    throw new ApplicationError(
+      'too-many-steps',
+      `${plan.steps.length} steps would run again; choose a later one`,
+    )
+  const message = shorten(`it was ${status}${error ? `: ${error.message}` : ''}`, 1000)
+  const notes = status === 'parked' ? [unpark(state, context)] : []
+  collections.replaced.put(0, replaced)
+  collections.result.delete(state.id)
+  append(
+    collections.journal,
+    [...notes, { entry: 'retried', atMs, message, by } as const].map(lineOf),
+  )
+  Object.assign(state, { status: 'running', tries: tries + 1 })
+  for (const name of ['error', 'value', 'isValueLarge', 'endedMs', 'forced', 'replay'] as const)
+    state[name] = undefined
+  if (!plan.staysFailed) state.isCancelled = undefined
+  context.cancelTimer('expire')
+  context.setTimer('proceed', 0)
+}
+
+function supply(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  all: readonly PastStep[],
+  { from = state.error?.step, result, preview }: RunRetryOptions,
+): RetryPlan {
+  const { journal, faults } = context.collections
+  const step = all.find(({ id, status }) => id === from && status === 'running')
+  if (step?.task === undefined || !isWork(step) || faults.get(step.task) === undefined)
+    throw new ApplicationError(
+      'no-step',
+      'only an effect, a request or a child at which the run is parked can be given a result',
+    )
+  const stored = step.type === 'run' ? storedOutput(workflow, step, result) : { value: result }
+  if (preview) return NO_STEPS
+  // An attempt may be in flight again.
+  context.cancel(step.task)
+  append(journal, [
+    lineOf({ entry: 'end', id: step.id, atMs: context.nowMs, ...stored, isSupplied: true }),
+  ])
+  context.setTimer('proceed', 0)
+  return NO_STEPS
+}
+
+function storedOutput({ effects }: Settings, { id, target }: PastStep, result: unknown): Stored {
+  const schema = effects.keys().find(({ name }) => name === target)?.output
+  if (schema === undefined)
+    throw new ApplicationError('no-step', `the workflow no longer lists the effect ${target}`)
+  const given = result === null && !accepts(schema, null) ? undefined : result
+  const { data, error } = schema.safeParse(given)
+  if (error === undefined) return store(schema, given, data)
+  throw new ApplicationError(
+    'invalid-result',
+    `step "${id}" cannot have this ${describeIssue(error)}`,
+  )
+}
+
+function describe(planned: readonly PlannedStep[]): RetryPlan {
+  const steps = planned.filter(isWork)
+  const shown = ({
+    id,
+    type,
+    target,
+    reason,
+    status,
+    isRefused,
+    hasNewKey,
+  }: PlannedStep): RetriedStep => ({
+    ...{ id, type, target, reason },
+    ...((type === 'run' || type === 'child') && { key: hasNewKey ? 'new' : 'same' }),
+    isUndetermined: status !== 'completed' && !isRefused,
+  })
+  return { steps: steps.slice(0, SHOWN_STEPS).map(shown), count: steps.length }
+}

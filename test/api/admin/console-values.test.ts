@@ -1,0 +1,38 @@
+/** How the console reads index values, and lays out a timeline. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { formatValue, parseValue } from '../../../src/api/admin/console/index-value.js'
+import { scaleOf } from '../../../src/api/admin/console/time-scale.js'
+
+it('reads words, numbers, times, tuples and JSON', () => {
+  const cases = [
+    ['ada', 'ada'],
+    ['17', 17],
+    ['"17"', '17'],
+    ['false', false],
+    ['"a, b", c', ['a, b', 'c']],
+    ['["a", 1]', ['a', 1]],
+    ['running, 5m ago', ['running', 700_000]],
+    ['2026-01-31 09:00', new Date(2026, 0, 31, 9).getTime()],
+  ] as const
+  for (const [text, value] of cases) assert.deepEqual(parseValue(text, 1_000_000), value)
+})
+
+it('shows a value as it would be typed', () => {
+  const value = ['ada', '17', 17, new Date(2020, 0, 31, 9).getTime()]
+  assert.equal(formatValue(value, true), 'ada, "17", 17, 2020-01-31 09:00:00')
+  assert.deepEqual(parseValue(formatValue(value, true), 0), value)
+  assert.deepEqual([formatValue(1.7e12), parseValue('5m ago')], ['1700000000000', '5m ago'])
+})
+
+it('shortens a long wait, and no work', () => {
+  const dayMs = 86_400_000
+  const wait = { fromMs: 0, toMs: dayMs }
+  const { at, cuts } = scaleOf([
+    { ...wait, isWork: false },
+    { fromMs: dayMs, toMs: dayMs + 3000, isWork: true },
+  ])
+  assert.deepEqual(cuts, [wait])
+  assert.deepEqual([0, dayMs, dayMs + 3000].map(at), [0, 1 / 3, 1])
+})

@@ -1,0 +1,312 @@
+/** Retries from a step, and the keys of steps. The suite `workflows` tries them on random programs. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { ApplicationError, type DurableActor, defineEffect, z } from 'plasma-cluster/actors'
+import { defineLimiter, defineWorkflow, type Flow, type RetryPlan } from 'plasma-cluster/workflows'
+import { type Code, DAY, MINUTE, note, play, threw, work } from './support.ts'
+
+const pay = defineEffect({ name: 'pay', input: z.string(), output: z.int(), run: async () => 0 })
+const gate = defineLimiter({ kind: 'gate', concurrency: 1 })
+
+type Tools = Parameters<Parameters<typeof play>[1]>[0]
+
+/** Each step `call` does what `faults` has for its name at the time. `keys` has a letter for each key that it has had. */
+function playWith(
+  code: Code,
+  faults: Record<string, string>,
+  steps: (
+    tools: Tools & { keys(): string; retry(options?: object): Promise<RetryPlan> },
+  ) => Promise<unknown>,
+  others: readonly DurableActor[] = [],
+) {
+  const calls: [name: string, key: string][] = []
+  const fake = async (name: string, { idempotencyKey }: { idempotencyKey: string }) => {
+    if (calls.at(-1)?.join() !== `${name},${idempotencyKey}` || faults[name] !== 'bug')
+      calls.push([name, idempotencyKey])
+    if (faults[name] === 'refuse') throw new ApplicationError('refused')
+    if (faults[name]) throw new Error('a bug')
+    return name.length
+  }
+  const keys = () => {
+    const keysOf = (name: string) => [
+      ...new Set(calls.flatMap(([each, key]) => (each === name ? key : []))),
+    ]
+    return calls.map(([name, key]) => `${name}:${'abc'[keysOf(name).indexOf(key)]}`).join(' ')
+  }
+  const effects = {
+    pay: fake,
+    work: ({ value }: { value: string }, context: { idempotencyKey: string }) =>
+      fake(value, context),
+  }
+  const options = {
+    mayPark: true,
+    effects,
+    workflow: { effects: [work, pay] },
+    others: [gate, ...others],
+  }
+  return play(
+    code,
+    async (tools) => {
+      calls.length = 0
+      const retry = async (given = {}) => {
+        const plan = await tools.cluster.retry(tools.job, 'a', given)
+        await tools.sleep(1000)
+        return plan
+      }
+      await tools.run.start()
+      await tools.sleep(MINUTE * 5)
+      await steps({ ...tools, keys, retry })
+    },
+    options,
+  )
+}
+
+const call = (flow: Flow, name: string) => flow.run(name, pay, name)
+const shown = ({ steps }: RetryPlan) => steps.map(({ id, reason, key }) => `${id} ${reason} ${key}`)
+
+function* order(flow: Flow, isDeclared = true) {
+  yield* call(flow, 'quote')
+  yield* note(flow, 'reserve')
+  flow.onFailure(note(flow, 'release'), isDeclared ? { undoes: 'reserve' } : {})
+  yield* call(flow, 'charge')
+  flow.onFailure(call(flow, 'refund'), isDeclared ? { undoes: ['charge'] } : {})
+  yield* call(flow, 'mail')
+  return yield* call(flow, 'ship')
+}
+
+it('does the undone steps and the refused one again with new keys, and keeps the rest and the first try', () => {
+  const faults: Record<string, string> = { ship: 'refuse' }
+  return playWith(
+    (flow) => order(flow),
+    faults,
+    async ({ run, retry, keys, notes }) => {
+      const plan = ['reserve undone undefined', 'charge undone new', 'ship failed new']
+      assert.deepEqual(shown(await retry({ preview: true })), plan)
+      assert.equal(keys(), 'quote:a charge:a mail:a ship:a refund:a')
+      assert.deepEqual(shown(await retry()), plan)
+      assert.equal((await run.status()).status, 'failed')
+      delete faults.ship
+      await retry()
+      assert.equal(await run.result(), 4)
+      assert.equal(
+        keys(),
+        'quote:a charge:a mail:a ship:a refund:a charge:b ship:b refund:b charge:c ship:c',
+      )
+      assert.equal(await notes(), 'reserve release reserve release reserve')
+      const steps = await run.steps()
+      const ofShip = steps
+        .filter(({ id }) => id === 'ship')
+        .map(({ status, isReplaced }) => [status, isReplaced])
+      assert.deepEqual(ofShip, [
+        ['failed', true],
+        ['failed', true],
+        ['completed', undefined],
+      ])
+      assert.deepEqual(steps.find(({ isCompensation }) => isCompensation)?.undoes, ['charge'])
+    },
+  )
+})
+
+it('does not guess what a compensation has undone', () =>
+  playWith(
+    (flow) => order(flow, false),
+    { ship: 'refuse' },
+    async ({ retry }) => {
+      await assert.rejects(
+        retry(),
+        /"refund", "release" may have undone earlier steps.*"quote", "reserve", "charge"/,
+      )
+      await assert.rejects(retry({ undone: ['chrage'] }), threw('no-step'))
+      assert.deepEqual(shown(await retry({ undone: [], preview: true })), ['ship failed new'])
+      assert.deepEqual(shown(await retry({ undone: ['charge'] })), [
+        'charge undone new',
+        'ship failed new',
+      ])
+    },
+  ))
+
+it('nor what a catch has', () => {
+  function* code(flow: Flow) {
+    yield* call(flow, 'charge')
+    try {
+      yield* call(flow, 'ship')
+    } catch (error) {
+      yield* call(flow, 'refund')
+      throw error
+    }
+  }
+  return playWith(code, { ship: 'refuse' }, async ({ retry }) => {
+    await assert.rejects(retry({ from: 'charge' }), threw('unclear'))
+    const plan = await retry({ undone: ['charge', 'refund'] })
+    assert.deepEqual(shown(plan), ['charge undone new', 'ship failed new', 'refund undone new'])
+  })
+})
+
+it('an undetermined step keeps its key, also after its compensation', () => {
+  const faults: Record<string, string> = { charge: 'crash' }
+  function* code(flow: Flow) {
+    flow.onFailure(call(flow, 'refund'), { undoes: 'charge' })
+    return yield* flow.run('charge', work, { value: 'charge' })
+  }
+  return playWith(code, faults, async ({ run, retry, keys }) => {
+    delete faults.charge
+    assert.equal((await retry()).steps[0]?.isUndetermined, true)
+    assert.deepEqual([await run.result(), keys()], [6, 'charge:a refund:a charge:a'])
+  })
+})
+
+it('from a chosen step, it repeats that branch with the same keys, and keeps other branches and the signals', () => {
+  const code: Code = function* (flow) {
+    yield* flow.all('both', {
+      left: function* () {
+        yield* call(flow, 'one')
+        yield* call(flow, 'two')
+      },
+      right: function* () {
+        yield* flow.sleep(10)
+        yield* call(flow, 'beside')
+      },
+    })
+    const go = yield* flow.signal('go')
+    yield* call(flow, 'last')
+    return go
+  }
+  return playWith(code, {}, async ({ run, retry, keys }) => {
+    await assert.rejects(retry(), threw('running'))
+    await run.go('approved')
+    await run.result()
+    await assert.rejects(retry(), /choose the step/)
+    await assert.rejects(retry({ from: 'two' }), /has no step "two".*"both\/left\/two"/)
+    await retry({ from: 'both/left/two' })
+    assert.deepEqual(
+      [await run.result(), keys()],
+      ['approved', 'one:a two:a beside:a last:a two:a last:a'],
+    )
+    assert.equal((await retry({ from: 'both', preview: true })).count, 4)
+  })
+})
+
+it('goes on after a cancellation, also by force, and takes its place at a limiter again', async () => {
+  for (const force of [false, true]) {
+    const code: Code = (flow) =>
+      flow.limit('turn', gate, 'main', function* () {
+        yield* call(flow, 'first')
+        return yield* flow.signal('go')
+      })
+    await playWith(code, {}, async ({ run, retry, rows, sleep, keys }) => {
+      await run.cancel({ force })
+      await sleep(1000)
+      assert.equal(rows(gate, 'main', 'tickets').length, 0)
+      await retry()
+      assert.equal(rows(gate, 'main', 'tickets').length, 1)
+      await run.go(1)
+      assert.deepEqual([await run.result(), keys()], [1, 'first:a'])
+    })
+  }
+})
+
+it('a parked step is tried again under its key', () =>
+  playWith(
+    (flow) => call(flow, 'charge'),
+    { charge: 'bug' },
+    async ({ run, retry, keys }) => {
+      assert.deepEqual(shown(await retry()), ['charge unfinished same'])
+      assert.deepEqual(shown(await retry({ from: 'charge' })), ['charge unfinished same'])
+      await assert.rejects(retry({ result: 1 }), threw('no-step'))
+      assert.equal((await run.status()).status, 'running')
+      assert.equal(keys(), 'charge:a')
+    },
+  ))
+
+it('an operator supplies the result of a parked step', () =>
+  playWith(
+    (flow) => call(flow, 'charge'),
+    { charge: 'bug' },
+    async ({ run, retry }) => {
+      await assert.rejects(retry({ result: 'seven' }), /cannot have this value: .*number/)
+      await retry({ result: 7, preview: true })
+      assert.equal((await run.status()).status, 'parked')
+      await retry({ result: 7 })
+      assert.equal(await run.result(), 7)
+      assert.equal((await run.steps())[0]?.isSupplied, true)
+    },
+  ))
+
+it('a compensation that was refused is done again alone, and the run still fails', () => {
+  const faults: Record<string, string> = { ship: 'refuse', refund: 'refuse' }
+  return playWith(
+    (flow) => order(flow),
+    faults,
+    async ({ run, retry, notes }) => {
+      assert.equal((await run.status()).status, 'parked')
+      await assert.rejects(retry({ from: 'ship' }), threw('unclear'))
+      delete faults.refund
+      assert.deepEqual(shown(await retry()), ['refund failed new'])
+      assert.deepEqual([(await run.status()).status, await notes()], ['failed', 'reserve release'])
+    },
+  )
+})
+
+it('a child that has failed is retried with its parent, so its earlier steps are not repeated', () => {
+  const faults: Record<string, string> = { ship: 'refuse' }
+  const child = defineWorkflow({
+    kind: 'child',
+    input: z.void(),
+    effects: [pay],
+    *run(_, flow) {
+      return [yield* flow.run('charge', pay, 'charge'), yield* flow.run('ship', pay, 'ship')]
+    },
+  })
+  return playWith(
+    (flow) => flow.child('parcel', child),
+    faults,
+    async ({ run, retry, keys }) => {
+      delete faults.ship
+      await retry()
+      assert.deepEqual([await run.result(), keys()], [[6, 4], 'charge:a ship:a ship:b'])
+      await retry({ undone: ['parcel'] })
+      assert.equal(keys(), 'charge:a ship:a ship:b charge:b ship:c')
+    },
+    [child],
+  )
+})
+
+it('plans the retry of a long journal in several handlers', () => {
+  const faults: Record<string, string> = { ship: 'refuse' }
+  const long: Code = function* (flow) {
+    for (let i = 0; i < 30; i++) yield* flow.signal('go')
+    return yield* call(flow, 'ship')
+  }
+  return playWith(long, faults, async ({ run, retry, sleep }) => {
+    for (let i = 0; i < 30; i++) await run.go('x'.repeat(60_000))
+    await sleep(DAY)
+    delete faults.ship
+    await assert.rejects(retry({ from: 'nothing' }), threw('no-step'))
+    assert.deepEqual(shown(await retry()), ['ship failed new'])
+    assert.equal(await run.result(), 4)
+  })
+})
+
+it('a start with the same idempotency key or ID gives the same keys, also after a checkpoint', () => {
+  const code: Code = function* (flow, input) {
+    yield* call(flow, input ? 'second' : 'first')
+    if (!input) yield* flow.checkpoint(true)
+  }
+  return playWith(code, {}, async ({ cluster, job, run, keys, sleep }) => {
+    const again = async (start: () => Promise<unknown>) => {
+      await cluster.delete(job, 'a')
+      await sleep(2 * DAY)
+      await start()
+      await run.result()
+    }
+    for (const _ of [1, 2])
+      await again(() => cluster.workflow(job, 'a', { idempotencyKey: 'k' }).start())
+    for (const _ of [1, 2]) await again(() => run.startWith({ id: 'named' }))
+    const expected = ['a', 'b', 'b', 'c', 'c'].map((key) => `first:${key} second:${key}`)
+    assert.equal(keys(), expected.join(' '))
+    const { id } = await run.status()
+    await run.startWith({ id: 'named', reuse: 'always' })
+    assert.notEqual((await run.status()).id, id)
+  })
+})
