@@ -106,6 +106,10 @@ export class RunChecker {
     return this.isForced ? [] : [...this.#round.places].map((node) => Object(node).gate)
   }
 
+  get isRetryable(): boolean {
+    return this.#state?.status !== 'running'
+  }
+
   stepOfChild(key: string): Past | undefined {
     return this.#children.get(key)
   }

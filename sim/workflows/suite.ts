@@ -103,8 +103,7 @@ const ACTIONS = [
   cancel,
   awaitResult,
   pause,
-  retry,
-  retry,
+  repair,
 ]
 
 async function workload(client: Client): Promise<void> {
@@ -159,21 +158,28 @@ function cancel(client: Client): Promise<unknown> {
   return client.random() < 0.2 ? run.resume() : run.cancel({ force: client.random() < 0.15 })
 }
 
-/** Mostly a run that has failed or is parked. */
-async function retry(client: Client): Promise<unknown> {
-  const { random, cluster, shared } = client
-  const keys = [...shared.observer.runs].flatMap(([key, { end }]) =>
-    end && end.status !== 'completed' ? key : [],
-  )
-  const key = keys.length > 0 && random() < 0.6 ? random.pick(keys) : anyKey(client)
-  const steps = (await runOf(client, key).steps()).filter(
-    ({ type, status }) => type !== 'race' && status !== 'refused',
-  )
+/** Several times, because a later retry must deal with what the earlier ones have left. */
+async function repair(client: Client): Promise<void> {
+  const { random, shared, sleep } = client
+  const { runs } = shared.observer
+  const keys = [...runs].flatMap(([key, { isRetryable }]) => (isRetryable ? key : []))
+  const key = keys.length > 0 ? random.pick(keys) : anyKey(client)
+  for (let left = random.between(1, 4); left > 0; left--) {
+    if (!runs.get(key)?.isRetryable && random() < 0.5) await runOf(client, key).cancel()
+    await unlessItFails(retry(client, key))
+    await sleep(random.pick([0, 50, 500]))
+  }
+}
+
+async function retry(client: Client, key: string): Promise<unknown> {
+  const { random, cluster } = client
+  const all = await runOf(client, key).steps()
+  const steps = all.filter(({ type, status }) => type !== 'race' && status !== 'refused')
   const anyId = () => random.pick(steps).id
-  if (steps.length === 0 || random() < 0.3) return cluster.retry(NEW.job, key)
-  if (random() < 0.15) return cluster.retry(NEW.job, key, { result: 'supplied' })
-  const undone = random() < 0.5 ? [] : (anyId().match(/s\d+/g) ?? []).slice(-1)
-  return cluster.retry(NEW.job, key, { from: random() < 0.5 ? anyId() : undefined, undone })
+  if (steps.length === 0 || random() < 0.2) return cluster.retry(NEW.job, key)
+  if (random() < 0.2) return cluster.retry(NEW.job, key, { result: 'supplied' })
+  const undone = random() < 0.4 ? [] : [random.pick(anyId().match(/s\d+/g) ?? ['none'])]
+  return cluster.retry(NEW.job, key, { from: random() < 0.6 ? anyId() : undefined, undone })
 }
 
 async function awaitResult(client: Client): Promise<void> {

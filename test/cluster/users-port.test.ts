@@ -24,7 +24,17 @@ const WHOAMI = '/v1/actors/room/ada/whoami'
 const ONLY_USERS = /this port is for end users/
 
 const OTHER_PATHS = [
-  ...['/metrics', '/version', '/health', '/status', '/cluster', '/deployments', '/console', '/v1/counts', '/v1/pauses'],
+  ...[
+    '/metrics',
+    '/version',
+    '/health',
+    '/status',
+    '/cluster',
+    '/deployments',
+    '/console',
+    '/v1/counts',
+    '/v1/pauses',
+  ],
   ...['/v1/kinds', '/v1/kinds/room/actors', '/v1/kinds/room/indexes/any', '/v1/openapi.json'],
   ...['/v1/iam/orgs', '/v3/kv/range', '/oauth/token', '/debug/faults/crash-shard'],
 ]

@@ -26,6 +26,7 @@ import {
 } from '../../core/durable/limits.ts'
 import type { AttachRequest } from '../../core/durable/operations.ts'
 import { placeOf } from '../../core/durable/order.ts'
+import { RETRY } from '../../core/durable/reserved-names.ts'
 import type {
   ActorCall,
   ActorId,
@@ -137,7 +138,7 @@ export function attachRequestOf(
 
 export function checkAttachment(request: AttachmentRequest): string | undefined {
   const { type, name, input, wait = '', principal = '' } = request
-  if (name.length > MAX_NAME_LENGTH || !/^[\w-]*$/.test(name))
+  if (name.length > MAX_NAME_LENGTH || !(/^[\w-]*$/.test(name) || name === RETRY))
     return 'the name of the query or the effect is invalid'
   if (type === 'wait' && !isWaitId(wait)) return NO_WAIT_ID
   return (

@@ -1,0 +1,248 @@
+/**
+ * An operator repairs a bad deployment with the commands of the guide, on three nodes with IAM. The tests share the cluster,
+ * and depend on their order. `PLASMA_REPAIR_ORDERS` is a multiple of 100.
+ */
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import type { TestCluster } from '../support/cluster.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { becomes, CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
+
+const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? 200)
+const HIT = ORDERS / 10
+const LATE = 20
+
+let cluster: TestCluster
+let client: PlasmaClient
+let shop: Shop
+
+const plasma = async (...args: string[]) =>
+  (await cluster.run(args))
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line))
+
+before(async () => {
+  const started = await startIamCluster({ sets: ['shards=0', 'userThreads=1'] })
+  cluster = started.cluster
+  const token = await createFirstAdministrator(started)
+  client = connect({ endpoints: cluster.endpoints, token, timeoutMs: WAIT_MS })
+  shop = new Shop(cluster, client)
+})
+
+after(async () => {
+  client?.close()
+  shop?.close()
+  await cluster?.stop()
+})
+
+test('counts and errors show the damage, and a search takes several conditions', async () => {
+  await shop.deploy('broken')
+  await shop.place('o', ORDERS)
+  await shop.settles({ completed: ORDERS - 2 * HIT, parked: HIT, failed: HIT })
+  assert.deepEqual(
+    (await plasma('workflow', 'errors')).map(({ count, error }) => [count, error]).sort(),
+    [
+      [HIT, 'failed: charge: declined: the card of o-N is declined'],
+      [HIT, 'parked: charge: TypeError: the receipt N has no total'],
+    ],
+  )
+  const [counts] = await plasma('workflow', 'list', 'order', '--count', '--where', 'customer=c0')
+  const parked = await plasma(
+    'workflow',
+    'list',
+    '--where',
+    'customer=c0',
+    '--status',
+    'parked',
+    '--step',
+    'charge',
+    '--where',
+    'started>=1h ago',
+  )
+  assert.deepEqual([counts.parked, parked.length], [Math.ceil(ORDERS / 30), Math.ceil(ORDERS / 30)])
+  await assert.rejects(plasma('workflow', 'list', '--where', 'duration<10m ago'), /is not a time/)
+  await assert.rejects(
+    plasma('workflow', 'list', '--where', 'customer=c0', '--where', 'started=x'),
+    /in started, equals applies to a part such as \d+; pass a number/,
+  )
+})
+
+test('no operator reads an omitted member', async () => {
+  await becomes(
+    'no dead letter',
+    async () => (await shop.countsOf('ledger'))?.deadLetters === ORDERS / 100,
+  )
+  const commands = [
+    ['workflow', 'status', 'order', 'o-10'],
+    ['workflow', 'list', 'order', '--status', 'failed'],
+    ['actor', 'history', 'order', 'o-5'],
+    ['actor', 'inspect', 'order', 'o-10'],
+    ['actor', 'inspect', 'order', 'o-5', '--collection', 'journal'],
+    ['actor', 'inspect', 'ledger', 'book-1'],
+    ['actor', 'dead-letters'],
+  ]
+  for (const command of commands) {
+    const output = await cluster.run(command)
+    assert.deepEqual(
+      [command, output.includes(CARD), output.includes('(omitted)')],
+      [command, false, true],
+    )
+  }
+  const exporting = ['actor', 'export', 'order/o-5', '--out', join(cluster.directory, 'export')]
+  await assert.rejects(plasma(...exporting), /--with-omitted/)
+  await plasma(...exporting, '--with-omitted')
+})
+
+test('a pause holds new work without attempts, shows in its status, and outlasts restarts', async () => {
+  await assert.rejects(
+    plasma('effect', 'pause', 'chrage'),
+    /no such effect; the code has: deposit, refund, charge/,
+  )
+  assert.deepEqual((await plasma('effect', 'pause', 'charge'))[0].unconfirmed, [])
+  await shop.place('late', LATE)
+  await becomes(
+    'they do not wait',
+    async () => (await shop.countsOf('order'))?.backlog.charge === HIT + LATE,
+  )
+  const { requests } = shop
+  await Promise.all([0, 1, 2].map((i) => cluster.kill(i)))
+  await Promise.all([0, 1, 2].map((i) => cluster.startNode(i)))
+  await shop.deploy('fixed')
+  const [{ waits }] = await plasma('workflow', 'status', 'order', 'late-5')
+  const { attempts } = (await client.actors.tasks('order', 'late-5').next()).value ?? assert.fail()
+  assert.deepEqual([waits[0].isPaused, attempts, shop.requests], [true, 0, requests])
+})
+
+test('each action needs its own permission, and is audited', async () => {
+  await cluster.run([
+    'iam',
+    'role',
+    'create',
+    'caller',
+    '--allow',
+    'actor:durable:call',
+    '--allow',
+    'actor:durable:read',
+    '--allow',
+    'actor:bulk:resume',
+    '--on',
+    'actor/order/*',
+  ])
+  await cluster.run(['iam', 'user', 'create', 'ada'])
+  await cluster.run(['iam', 'bind', 'user/ada', 'caller'])
+  const token = (await cluster.run(['iam', 'key', 'create', 'user/ada'])).trim()
+  const ada = connect({ endpoints: cluster.endpoints, token, timeoutMs: WAIT_MS })
+  try {
+    const { actors } = ada
+    await assert.rejects(actors.retry('order', 'o-5'), /actor:durable:retry/)
+    await assert.rejects(actors.resume({ scope: 'effect', name: 'charge' }), /actor:effect:pause/)
+    await assert.rejects(
+      actors.jobs.start('delete', 'order', { keys: ['o-5'] }),
+      /actor:bulk:delete/,
+    )
+    await assert.rejects(actors.jobs.start('resume', 'day', { keys: ['o-5'] }), /actor:bulk:resume/)
+    await assert.rejects(
+      actors.export([{ kind: 'order', key: 'o-5' }], { withOmitted: true }).next(),
+      /cluster:backup:create/,
+    )
+    assert.deepEqual(
+      (await actors.counts()).kinds.map(({ kind }) => kind),
+      ['order'],
+    )
+    await actors.jobs.start('resume', 'order', { keys: ['o-5'] })
+  } finally {
+    ada.close()
+  }
+  await becomes('no record', async () =>
+    /"user\/ada".*actor:bulk:resume.*"allowed"|"allowed".*"user\/ada".*actor:bulk:resume/.test(
+      await cluster.run(['iam', 'audit', 'list', '--principal', 'user/ada']),
+    ),
+  )
+})
+
+test('jobs finish every order once, and outlast their client and a node', async () => {
+  const [plan] = await plasma('workflow', 'retry', 'order', 'o-5', '--dry-run')
+  assert.deepEqual(
+    plan.steps.map(({ id, key }: Record<string, string>) => `${id} ${key}`),
+    ['deposit new', 'charge new'],
+  )
+  await assert.rejects(plasma('bulk', 'retry', '--status', 'failed'), /confirm with --yes/)
+  const [{ count }, { job }] = await plasma(
+    'bulk',
+    'retry',
+    '--error',
+    'failed: charge',
+    '--rate',
+    `${HIT / 5}`,
+    '--yes',
+    '--no-wait',
+  )
+  await sleep(1000)
+  const holder = await cluster.leader()
+  await cluster.kill(holder)
+  await cluster.startNode(holder)
+  const [status] = await plasma('bulk', 'status', job)
+  assert.deepEqual([count, status.phase, status.applied, status.failed], [HIT, 'done', HIT, 0])
+  assert.ok(status.endedMs - status.startedMs >= 4000, 'it has exceeded its rate')
+  await plasma('effect', 'resume', 'charge')
+  await plasma('bulk', 'resume', '--status', 'parked', '--yes')
+  await shop.settles({ completed: ORDERS + LATE })
+  shop.assertPaid('o', ORDERS)
+  shop.assertPaid('late', LATE)
+  await plasma('bulk', 'replay', '--all', '--yes')
+  const paid = async () => {
+    const books = await Promise.all(
+      [0, 1, 2, 3, 4, 5, 6].map((i) => client.actors.inspect('ledger', `book-${i}`)),
+    )
+    return books.reduce((sum, book) => sum + Object(book?.state).paid, 0)
+  }
+  await becomes('the ledger lacks orders', async () => (await paid()) === ORDERS + LATE)
+})
+
+test('a job signals, cancels and deletes only what still matches, and reports each failure', async () => {
+  const { jobs } = client.actors
+  await shop.place('held', 9, true)
+  await plasma(
+    'bulk',
+    'signal',
+    'order',
+    '--step',
+    'approve',
+    '--where',
+    'customer=c1',
+    '--signal',
+    'approve',
+    '--yes',
+  )
+  await shop.settles({ completed: ORDERS + LATE + 3, running: 6 })
+  const refused = await jobs.start('retry', 'order', { where: { status: { equals: 'running' } } })
+  await assert.rejects(plasma('bulk', 'status', refused))
+  const { value: failure } = await jobs.failures(refused).next()
+  assert.deepEqual([(await jobs.status(refused)).failed, failure?.key], [6, 'held-0'])
+  const keys = ['held-0', 'held-1']
+  const [cancelled] = await plasma(
+    'bulk',
+    'status',
+    await jobs.start('cancel', 'order', { keys, where: { customer: { equals: 'c0' } } }),
+  )
+  assert.deepEqual([cancelled.applied, cancelled.skipped], [1, 1])
+  await assert.rejects(
+    jobs.start('signal', 'order', { keys, signal: 'cancel' }),
+    /has no signal cancel/,
+  )
+  await assert.rejects(jobs.start('delete', 'order', {}), /needs "where" or "keys"/)
+  const slow = await jobs.start('delete', 'order', {
+    where: { status: { equals: 'running' } },
+    rate: 0.1,
+  })
+  await becomes('it has not begun', async () => (await jobs.status(slow)).applied === 1)
+  assert.equal((await plasma('bulk', 'stop', slow))[0].phase, 'stopped')
+  await plasma('bulk', 'delete', '--status', 'completed', '--rate', '1000', '--yes')
+  await shop.settles({ running: 4, cancelled: 1 })
+  assert.equal((await plasma('bulk', 'list'))[0].applied, ORDERS + LATE + 3)
+})
