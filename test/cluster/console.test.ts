@@ -1,4 +1,4 @@
-/** The inspector in Chromium, with and without IAM, and what pages of other sites can do to a node. */
+/** The console in Chromium, with and without IAM, and what pages of other sites can do to a node. */
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -11,9 +11,9 @@ import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { order, stock } from '../support/inspected-actors.ts'
 import { postJson } from '../support/json-client.ts'
+import { CHROMIUM, press, shows } from '../support/pages.ts'
 import { account, binding, role, user } from '../support/policy-requests.ts'
 
-const CHROMIUM = '/usr/bin/chromium'
 const MODULES = ['desk', 'inspected'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
@@ -21,12 +21,7 @@ const ACTORS = `actors=${JSON.stringify(MODULES)}`
 const HOSTILE = '<img src=x>&#/é'
 const WAIT_MS = 60_000
 
-const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
-  page.locator(selector, { hasText }).first().waitFor()
-const press = (page: Page, name: string, role: 'button' | 'link' = 'button'): Promise<void> =>
-  page.getByRole(role, { name, exact: true }).first().press('Enter')
-
-describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, () => {
+describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, () => {
   let browser: Browser
   let open: TestCluster
   const errors: Error[] = []
@@ -52,7 +47,8 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
 
   it('calls an actor, shows its parts as text, and repairs its dead letters', async () => {
     const page = await visit(`${open.node(0).http}/dashboard`)
-    await press(page, 'Inspect actors', 'link')
+    await press(page, 'Actors', 'link')
+    await page.locator('#kinds').getByRole('link', { name: 'desk' }).click()
     await page.fill('#prefix', HOSTILE)
     await page.keyboard.press('Enter')
     await shows(page, '#summary', 'no stored state')
@@ -112,7 +108,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     await shows(page, '#run', 'completed')
     await shows(page, '.nested .heading > span', /attempt 3 .* succeeds$/)
     await shows(page, '#history', 'started with {"failures":2,')
-    assert.equal(await page.locator('#collections table').count(), 0)
+    assert.doesNotMatch(await page.innerText('main'), /ran-work|inputHash|\$deferred/)
     assert.equal(await page.locator('.nested .bar.failed').count(), 2)
 
     await page.locator('summary', { hasText: 'reserve' }).click()
@@ -124,6 +120,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     assert.equal(await page.locator('img').count(), 1)
 
     await client.workflow(order, 'other').approve(false)
+    await press(page, 'Runs', 'link')
     await press(page, 'other', 'link')
     await shows(page, '#run', /parked.*nobody has thought of that/s)
     await shows(page, '#history summary:has(.running)', /parked.*nobody has thought of that/s)
@@ -133,7 +130,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     await press(page, 'Cancel by force')
     await shows(page, '#run .badge', 'cancelled')
     await shows(page, '#history summary:has(.failed)', 'parked')
-    await page.goto(`http://${open.node(0).endpoint}/inspector#kind=order&index=status&equals=5`)
+    await page.goto(`http://${open.node(0).endpoint}/console#kind=order&index=status&equals=5`)
     await shows(page, '#found', /^the search is invalid: equals/)
   })
 
@@ -174,7 +171,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
       publicKey: new Uint8Array(),
     })
 
-    const page = await visit(`${endpoints[0]}/inspector#kind=desk&key=a`)
+    const page = await visit(`${endpoints[0]}/console#kind=desk&key=a`)
     async function signIn(credential: string): Promise<void> {
       await page.fill('#token', credential)
       await page.keyboard.press('Enter')
@@ -193,7 +190,7 @@ describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) },
     await shows(page, '#events', 'secret')
     assert.equal(await page.evaluate('localStorage.length + document.cookie'), '0')
 
-    await page.goto(`http://${iam.cluster.node(0).http}/dashboard`)
+    await page.goto(`http://${iam.cluster.node(0).http}/console`)
     await signIn(secret)
     await shows(page, '#health', 'lacks chainfire:server:read')
     await signIn(token)

@@ -158,11 +158,17 @@ test('each action needs its own permission, and is audited', async () => {
   } finally {
     ada.close()
   }
-  await becomes('no record', async () =>
-    /"user\/ada".*actor:bulk:resume.*"allowed"|"allowed".*"user\/ada".*actor:bulk:resume/.test(
-      await cluster.run(['iam', 'audit', 'list', '--principal', 'user/ada']),
-    ),
-  )
+  await becomes('no record', async () => {
+    const logs = await Promise.all(
+      cluster.endpoints.map((endpoint) =>
+        plasma('iam', 'audit', 'export', '--principal', 'user/ada', '--endpoints', endpoint),
+      ),
+    )
+    const seen = logs.flat().map(({ action, outcome }) => `${action} ${outcome}`)
+    return ['actor:bulk:resume allowed', 'actor:bulk:delete denied'].every((each) =>
+      seen.includes(each),
+    )
+  })
 })
 
 test('jobs finish every order once, and outlast their client and a node', async () => {

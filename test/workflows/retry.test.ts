@@ -213,7 +213,7 @@ it('a parked step is tried again under its key', () =>
     async ({ run, retry, keys }) => {
       assert.deepEqual(shown(await retry()), ['charge unfinished same'])
       assert.deepEqual(shown(await retry({ from: 'charge' })), ['charge unfinished same'])
-        assert.equal((await run.status()).status, 'running')
+      assert.equal((await run.status()).status, 'running')
       assert.equal(keys(), 'charge:a')
     },
   ))
@@ -225,7 +225,7 @@ it('an operator supplies the result of a parked step', () =>
     async ({ run, retry }) => {
       await assert.rejects(retry({ result: 'seven' }), /cannot have this value: .*number/)
       await assert.rejects(retry({ result: 7, from: 'other' }), threw('no-step'))
-    await retry({ result: 7, preview: true })
+      await retry({ result: 7, preview: true })
       assert.equal((await run.status()).status, 'parked')
       await retry({ result: 7 })
       assert.equal(await run.result(), 7)

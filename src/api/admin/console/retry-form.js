@@ -13,7 +13,7 @@ import { refresh } from './read.js'
 
 export const retryFields = () => html`
   ${field('from', 'From the step', { placeholder: 'the one that failed' })}
-  ${field('undone', 'Steps that were undone', { placeholder: 'names with commas, or none' })}`
+  ${field('undone', 'Steps that were undone', { placeholder: 'a, b or none' })}`
 
 /** Throws if the result is not JSON. @param {Record<string, string>} fields */
 export const retryOptionsOf = ({ from, undone, result }) => ({

@@ -38,7 +38,7 @@ export function RunPanel({ kind, id, run, call, reply }) {
   const retry = html`<${Section} id="retry" title="Retry from a step">
     <${RetryForm} key=${id.key} id=${id} takesResult=${status === 'parked' && error?.step !== undefined} />
   <//>`
-  return html`<div class="columns">
+  return html`
     <${Section} id="run" title="Run">
       <p>${badge(status)} <span class="muted">${facts.filter(Boolean).join(' · ')}</span></p>
       ${owner && html`<p>Child of ${actorLink(owner)}</p>`}
@@ -52,9 +52,7 @@ export function RunPanel({ kind, id, run, call, reply }) {
       </p>
       ${reply}
     <//>
-    ${status !== 'running' && retry}
-    ${isLive && signals.length > 0 && signal}
-  </div>`
+    <div class="columns">${status !== 'running' && retry}${isLive && signals.length > 0 && signal}</div>`
 }
 
 /** @param {{ causes?: readonly { name: string, message: string, stack?: string | undefined }[] | undefined }} error */
