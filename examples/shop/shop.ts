@@ -34,7 +34,7 @@ export const order = defineWorkflow({
   *run({ items, cents }, flow) {
     const reservations = items.map(function* ({ sku, count }) {
       yield* flow.request('reserve', stock, sku).reserve(count)
-      flow.onFailure(flow.send('release', stock, sku).add(count))
+      flow.onFailure(flow.send('release', stock, sku).add(count), { undoes: 'reserve' })
     })
     yield* flow.all('items', reservations, { concurrency: 4 })
 
@@ -47,7 +47,7 @@ export const order = defineWorkflow({
     }
 
     // Before the charge, because one that times out or is cancelled may have taken place.
-    flow.onFailure(flow.run('refund', refund, { order: flow.key }))
+    flow.onFailure(flow.run('refund', refund, { order: flow.key }), { undoes: 'charge' })
     yield* flow.run('charge', charge, { order: flow.key, cents })
     return { items, paidMs: yield* flow.now() }
   },

@@ -19,6 +19,7 @@ export const OUTLINE = {
     'declareEffect',
     'DeclaredEffectOptions',
     'QueueOption',
+    'KeyOption',
   ],
   Results: [
     'Requester',

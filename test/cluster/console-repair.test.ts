@@ -27,7 +27,10 @@ async function look(page: Page, name: string): Promise<void> {
       await page.screenshot({ path: join(directory, `${name}-${screen}.png`), fullPage: true })
   }
   assert.ok(!(await page.content()).includes(CARD), `${name} shows the card`)
-  assert.doesNotMatch(await page.innerText('body'), /ran-work|inputHash|\$deferred|plasma-bulk/)
+  assert.doesNotMatch(
+    await page.locator('body').ariaSnapshot(),
+    /ran-work|inputHash|\$deferred|plasma-bulk/,
+  )
 }
 
 async function actOnAll(page: Page, action: string, button: string): Promise<void> {

@@ -108,7 +108,7 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     await shows(page, '#run', 'completed')
     await shows(page, '.nested .heading > span', /attempt 3 .* succeeds$/)
     await shows(page, '#history', 'started with {"failures":2,')
-    assert.doesNotMatch(await page.innerText('main'), /ran-work|inputHash|\$deferred/)
+    assert.doesNotMatch(await page.locator('main').ariaSnapshot(), /ran-work|inputHash|\$deferred/)
     assert.equal(await page.locator('.nested .bar.failed').count(), 2)
 
     await page.locator('summary', { hasText: 'reserve' }).click()

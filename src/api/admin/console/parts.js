@@ -23,7 +23,7 @@ export function table(headings, rows, { textColumns = Infinity, hasRowHeadings =
   const cell = (content, column) =>
     hasRowHeadings && column === 0
       ? html`<th scope="row">${content}</th>`
-      : html`<td class=${style(column)}>${content}</td>`
+      : html`<td class=${style(column)} data-label=${headings[column]}>${content}</td>`
   return html`<div class="scrollable"><table>
     <thead><tr>${head}</tr></thead>
     <tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody>
