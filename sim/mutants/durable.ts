@@ -164,8 +164,8 @@ export const DURABLE = [
     'all attempts of an effect have the same idempotency key',
     edit(
       'node/actors/effects.ts',
-      'idempotencyKeyOf(actor, task.id)',
-      'idempotencyKeyOf(actor, task.id + task.attempts)',
+      'idempotencyKeyOf(actor, task)',
+      'idempotencyKeyOf(actor, { id: task.id + task.attempts })',
     ),
   ),
   mutant(

@@ -23,7 +23,7 @@ export const WORKFLOWS = [
     'a step that is tried again keeps its idempotency key',
     edit(
       'workflows/commands.ts',
-      '{ onResult: onEffect(effect), data, repeats, queue }',
+      '{ onResult: onEffect(effect), data, repeats, queue, key }',
       '{ onResult: onEffect(effect), data, queue }',
     ),
   ),
@@ -138,5 +138,34 @@ export const WORKFLOWS = [
     'workflows-step-not-indexed',
     'a search finds a run in a step that has lasted',
     edit('workflows/shown-waits.ts', 'if (kept && !indexed)', 'if (false)'),
+  ),
+  mutant(
+    'workflows-retry-renews-every-key',
+    'a retried step that may have been done keeps its key',
+    edit('workflows/tries.ts', 'hasNewKey ? since : this.keyTryOf(id)', 'since'),
+  ),
+  mutant(
+    'workflows-retry-keeps-every-key',
+    'a retried step that was refused or undone gets a new key',
+    edit('workflows/tries.ts', 'hasNewKey ? since : this.keyTryOf(id)', '0'),
+  ),
+  mutant(
+    'workflows-retry-keeps-undone',
+    'a retry does again what was undone',
+    edit('workflows/retry-plan.ts', ' || isUndone(step) || isLater(step)', ' || isLater(step)'),
+  ),
+  mutant(
+    'workflows-retry-stays-cancelled',
+    'a retry ends a cancellation',
+    edit(
+      'workflows/retry.ts',
+      'plan.staysFailed ? [] : [{ id: CANCELLATION, hasNewKey: false }]',
+      '[]',
+    ),
+  ),
+  mutant(
+    'workflows-retry-skips-child',
+    'a child that has failed is retried with its parent',
+    edit('workflows/start.ts', 'owner.tries !== old?.tries &&', 'false &&'),
   ),
 ]

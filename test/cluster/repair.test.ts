@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
-import type { TestCluster } from '../support/cluster.ts'
+import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { becomes, CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
 
@@ -19,6 +19,7 @@ const LATE = 20
 let cluster: TestCluster
 let client: PlasmaClient
 let shop: Shop
+let apiKey: string
 
 const plasma = async (...args: string[]) =>
   (await cluster.run(args))
@@ -29,8 +30,8 @@ const plasma = async (...args: string[]) =>
 before(async () => {
   const started = await startIamCluster({ sets: ['shards=0', 'userThreads=1'] })
   cluster = started.cluster
-  const token = await createFirstAdministrator(started)
-  client = connect({ endpoints: cluster.endpoints, token, timeoutMs: WAIT_MS })
+  apiKey = await createFirstAdministrator(started)
+  client = connect({ endpoints: cluster.endpoints, token: apiKey, timeoutMs: WAIT_MS })
   shop = new Shop(cluster, client)
 })
 
@@ -251,4 +252,59 @@ test('a job signals, cancels and deletes only what still matches, and reports ea
   await plasma('bulk', 'delete', '--status', 'completed', '--rate', '1000', '--yes')
   await shop.settles({ running: 4, cancelled: 1 })
   assert.equal((await plasma('bulk', 'list'))[0].applied, ORDERS + LATE + 3)
+})
+
+test('a restore says what it repeats, can pause, and charges under the same keys', async (t) => {
+  const file = join(cluster.directory, 'backup')
+  const input = { number: 2, customer: 'ada', card: CARD }
+  const startLost = async (actors: PlasmaClient['actors']) => {
+    await actors.call('order', 'lost-0', 'start', input, { idempotencyKey: 'cart-1' })
+    await actors.call('order', 'lost-1', 'startWith', { input, id: 'cart-2' })
+  }
+  await plasma('effect', 'pause', 'charge')
+  await shop.place('kept', 3)
+  await becomes(
+    'they do not wait',
+    async () => (await shop.countsOf('order'))?.backlog.charge === 3,
+  )
+  await plasma('backup', file)
+  await plasma('effect', 'resume', 'charge')
+  await startLost(client.actors)
+  await shop.settles({ running: 4, cancelled: 1, completed: 5 })
+
+  const restored = await TestCluster.create({ nodes: 1, sets: ['access=iam', 'shards=0'] })
+  const { endpoints } = restored
+  const again = connect({ endpoints, token: apiKey, timeoutMs: WAIT_MS })
+  t.after(() => {
+    again.close()
+    return restored.stop()
+  })
+  const flags = [
+    '-c',
+    restored.directory,
+    '--set',
+    'access=iam',
+    '--reason',
+    'a fire',
+    '--pause-effects',
+  ]
+  const [{ lost, repeated }] = await plasma('restore', file, ...flags)
+  assert.ok(lost.toMs > lost.fromMs)
+  assert.deepEqual(
+    repeated.find(({ kind }: { kind: string }) => kind === 'order'),
+    { kind: 'order', runs: 7, effects: 3, timers: 0, messages: 0 },
+  )
+  const { requests } = shop
+  await restored.startNode(0)
+  await startLost(again.actors)
+  const orders = async () =>
+    (await again.actors.counts()).kinds.find(({ kind }) => kind === 'order')
+  await becomes('they do not wait', async () => (await orders())?.backlog.deposit === 2)
+  assert.equal(shop.requests, requests)
+  await again.actors.resume({ scope: 'all', name: '' })
+  await again.actors.resume({ scope: 'effect', name: 'charge' })
+  await becomes('they have not ended', async () => (await orders())?.statuses.completed === 5)
+  assert.equal(shop.requests, requests + 7)
+  shop.assertPaid('kept', 3)
+  shop.assertPaid('lost', 2)
 })

@@ -144,6 +144,8 @@ const ACTOR_PATHS = [
   ...['present', 'state', 'events'].map((last) => `actors/${ACTOR.kind}/${ACTOR.key}/${last}`),
   ...['actors', 'indexes/any'].map((last) => `kinds/${ACTOR.kind}/${last}`),
   'kinds',
+  'counts',
+  'pauses',
   ...['', '/any/poll', '/any/attempts/any/renew'].map((rest) => `queues${rest}`),
   'openapi.json',
 ]

@@ -337,6 +337,12 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     rejected: 'there is no such attempt',
     request: () => ({ queue: 'images', attempt: 'account.61.1.1.1', type, body: '1', name: 'n' }),
   })),
+  'plasma.v1.Actors/Pause': [
+    {
+      request: () => ({ scope: 'effect', name: 'a b', is_paused: true }),
+      rejected: 'there is no such effect',
+    },
+  ],
   'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(
     ACCOUNT,

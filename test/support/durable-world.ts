@@ -14,6 +14,7 @@ import { VERSION_0_3 } from '../../src/base/versions.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import type { DescribedEntry } from '../../src/core/durable/history-entry.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
+import type { PauseTarget } from '../../src/core/durable/pauses.ts'
 import type {
   ActorCall,
   ActorOutcome,
@@ -37,6 +38,7 @@ export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
   readonly environment?: Readonly<Record<string, string>>
   readonly telemetry?: Telemetry
   readonly code?: CodeStatus
+  readonly pauses?: () => readonly PauseTarget[]
 }
 
 export class DurableWorld extends FlareWorld {
@@ -49,6 +51,7 @@ export class DurableWorld extends FlareWorld {
     environment = {},
     telemetry,
     code,
+    pauses,
     ...options
   }: DurableWorldOptions) {
     super({
@@ -59,6 +62,7 @@ export class DurableWorld extends FlareWorld {
       userActors: (name) => ({
         durableActors: typeof actors === 'function' ? actors() : actors,
         telemetry,
+        ...(pauses && { pauses }),
         ...(code && { codeStatus: () => code }),
         startAttempt: (...args) => {
           // That of a node which has crashed meanwhile sends nothing.

@@ -6,6 +6,7 @@ import { NamespaceKeys } from '../../actors/flaredb/rows/keyspace.ts'
 import { regionOp } from '../../actors/flaredb/rows/region.ts'
 import { type Bytes, compareBytes, EMPTY, ownBytes } from '../../base/bytes.ts'
 import { parseRow } from '../../core/durable/keys.ts'
+import { countsRecord } from '../../core/durable/counts.ts'
 import { ACTORS_NAMESPACE_ID, splitKeyOf } from '../../core/durable/namespace.ts'
 import { numberRecord } from '../../core/durable/record.ts'
 import { timestampOfVersion } from '../../core/flaredb/eventual/hybrid-clock.ts'
@@ -28,6 +29,10 @@ export interface RegionContents {
   /** The earliest expiry of a row in Unix milliseconds, or 0 if none expires. */
   firstExpiryMs: number
 }
+
+/** The new regions have other versions and bounds. */
+const unconfirmed = (counts: Bytes): Bytes =>
+  countsRecord.encode({ ...countsRecord.decode(counts), version: 0 })
 
 export class NamespaceRegions {
   readonly namespace: Namespace
@@ -65,7 +70,7 @@ export class NamespaceRegions {
         const from = isActors ? splitKeyOf(row.key) : row.key
         if (compareBytes(from, this.#lastKey) > 0) this.#region = this.#begin(ownBytes(from))
       }
-      ops.push(this.#put(row))
+      ops.push(this.#put(own?.type === 'counts' ? { ...row, value: unconfirmed(row.value) } : row))
       this.#lastKey = row.key
     }
     // The key would keep its whole record in memory.

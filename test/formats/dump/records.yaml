@@ -272,6 +272,15 @@ deployments:
           hash: text 64
           iamVersion: { (optional): count }
       bundles: { (list 280): { hash: text 64, bytes: count } }
+      pauses:
+        (added):
+          number: count
+          all:
+            (list 256):
+              scope: { (one of): { all: 0, effect: 1, queue: 2 } }
+              name: text 128
+              author: text 512
+              atMs: count
 "durable actor: built indexes":
   (sample): { (key): "start\0i", (value): "0x019501a274320391a27434c2" }
   (schemas):
@@ -280,6 +289,9 @@ deployments:
       generation: count
       ids: { (list 100000): text 256 }
       isSwept: bool
+"durable actor: counts of a region":
+  (sample): { (key): "start\0n", (value): "0x0192019192a27432fd" }
+  (schemas): [ { version: count, counts: { (list 100000): { (pair): [ text 256, int ] } } } ]
 "durable actor: entry of a backlog": { (sample): "start\0bkind/name\00000000000012ckind/kÃ©" }
 "durable actor: entry of a history": { (sample): { (key): "kind/kÃ©\0l0000000000000c", (value): "0x01a27b7d" } }
 "durable actor: entry of an index":
@@ -463,6 +475,8 @@ deployments:
               startedMs: count
               deadlineMs: count
               renewedMs: count
+          key: { (added): text 2048 }
+      isCounted: { (added): bool }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
@@ -521,6 +535,8 @@ deployments:
           startedMs: count
           deadlineMs: count
           renewedMs: count
+      key: { (added): text 2048 }
+"durable actor: the key of named work": { (sample): 0718ea4a-3dd9-8efb-88cc-58d7294b2a41 }
 etcd users and roles:
   (sample):
     - (key): etcd-auth/state

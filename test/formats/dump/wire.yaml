@@ -203,6 +203,29 @@
             (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
           keepsPosition: { (added): bool }
     (error): never
+  (request read-pauses):
+    (body): {}
+    (reply):
+      error: { (optional): text 2048 }
+      manifest: { (optional): text 524288 }
+      checked:
+        (added):
+          findings:
+            (list 20):
+              kind: text 63
+              subject: text 1500
+              problem: text 1500
+              remedy: text 1500
+              count: count
+              examples: { (list 3): text 512 }
+              isOld: bool
+          actors: count
+          rows: count
+          stoppedAt: { (optional): text 8192 }
+          misses:
+            (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+          keepsPosition: { (added): bool }
+    (error): never
   (message report):
     report:
       actor: { kind: text 63, key: text 512 }
@@ -552,6 +575,7 @@
       token: count
     (reply): bool
     (error): never
+  (message pauses-changed): {}
   (request report-attempts):
     (body):
       region: count
@@ -1564,6 +1588,7 @@
         backlog: count
         oldestWaitMs: count
         unserved: { (list 16): text 63 }
+        effects: { (list 16): text 63 }
     (error): { (one of): { no-leader: 0, overloaded: 1 } }
   (request offer):
     (body):

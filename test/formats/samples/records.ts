@@ -22,6 +22,7 @@ import {
 import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { countsRecord } from '../../../src/core/durable/counts.ts'
 import { Floors } from '../../../src/core/durable/floors.ts'
 import { encodeValue, entriesPrefix, writeEntries } from '../../../src/core/durable/indexes.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
@@ -222,6 +223,7 @@ records.sample(
   (json) => ({ key: durableKeys.historyRow(actor, 12), value: historyRecord.encode(json) }),
   (stored) => historyRecord.decode(stored.value),
 )
+row('durable actor: counts of a region', durableKeys.countsRow('start'), countsRecord)
 row('durable actor: built indexes', durableKeys.builtRow('start'), builtRecord)
 row('durable actor: shared indexes', durableKeys.splitRow('start'), splitRecord)
 records.output('durable actor: entry of an index', () => {

@@ -200,10 +200,10 @@ test('restored actors keep their timers, outboxes and results, in regions of who
   const records = await backUp(old)
 
   const { world } = await restore(records, 20_000, withRows(2))
-  const regions = await world.regions(3)
+  const regions = await world.regions(4)
   assert.deepEqual(
     regions.map(({ descriptor }) => text(descriptor.from)),
-    ['', 'log/b', 'relay/r'],
+    ['', 'log/a', 'log/b', 'relay/r'],
   )
   await world.cluster.world.advance(15_000)
   assert.deepEqual(await world.state('log/b'), { items: [] })

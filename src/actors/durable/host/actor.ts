@@ -41,6 +41,7 @@ import { Scheduler } from './scheduler.ts'
 import { UserUsage } from './user-usage.ts'
 import { WorkMeter } from './work-meter.ts'
 
+const UPGRADE_POLL_MS = 2000
 const RETRY_MS = 50
 const OLD_POLL_MS = 250
 /** Between the timeouts of a region and a host, so that the more specific error arrives first. */
@@ -238,6 +239,7 @@ class HostActor implements Actor<HostProtocol> {
         onWork: (actor, us) => this.#meter.add(id, actor, us),
         onStale: reopen,
       })
+      this.#afterUpgrade(context, () => this.#open(descriptor, token, 0))
     }
     const readHeader = (): void =>
       region.get([row, countsRow(region.from), ...indexStateRows(region.from)], (rows) => {
@@ -248,6 +250,13 @@ class HostActor implements Actor<HostProtocol> {
     this.#regions.set(id, opening)
     if (afterMs === 0) readHeader()
     else context.createTimer(readHeader).start(afterMs)
+  }
+
+  /** Only a new host counts the records that were stored before. */
+  #afterUpgrade(context: Context, reopen: () => void): void {
+    const isFinalized = () => this.#services.hasClusterVersion(VERSION_0_4)
+    const timer = context.createTimer(() => (isFinalized() ? reopen() : timer.start(UPGRADE_POLL_MS)))
+    if (!isFinalized()) timer.start(UPGRADE_POLL_MS)
   }
 
   #close(region: RegionId): void {
