@@ -210,8 +210,12 @@ function page(name: PageName, exported: readonly Declaration[], homes: Homes): s
     `Generated from the type declarations by \`npm run api\`. For an explanation, see [${basename(PAGES[name])}](../${PAGES[name]}).`,
     ...(name === 'actors' ? byTopic(exported) : byAlphabet(name, exported, homes)),
   ]
-  return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
+  return `${withoutNoise(blocks.filter((block) => block !== '').join('\n\n'))}\n`
 }
+
+/** Nearly every member is `readonly`, and every optional one may be `undefined`. */
+const withoutNoise = (text: string): string =>
+  text.replace(/^( +)readonly /gm, '$1').replace(/^( +\w+\?: .*) \| undefined$/gm, '$1')
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-api-'))
 try {

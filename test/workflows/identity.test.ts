@@ -190,7 +190,7 @@ describe('a child', () => {
         begin: handler(z.void(), (_, _input, context) => {
           const receiver = declareDurableActor('child', { 'start-child': z.unknown() })
           const lineage = { ancestors: [], places: [] }
-          const input = { input: 'wait', run: 'r', journal: 'j', step: 's', lineage }
+          const input = { input: 'wait', run: 'r', journal: 'j', step: 's', id: 'k', lineage }
           context.request(receiver, 'x', { onResult: 'ended' })['start-child'](input)
         }),
       },

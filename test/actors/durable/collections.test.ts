@@ -213,7 +213,7 @@ test('a deleted actor starts with empty collections, and its rows are swept afte
   const stored = await world.cluster.keys(await regionOf(world))
   assert.deepEqual(
     stored.map((row) => row.replace(/r0+/, 'r')),
-    ['\0h', 'table/a', 'table/a\0r2sk7\0', 'table/a\0r2sk8\0'],
+    ['\0h', '\0n', 'table/a', 'table/a\0r2sk7\0', 'table/a\0r2sk8\0'],
   )
 })
 

@@ -11,10 +11,12 @@ import { defineDurableActor, defineEffect, handler, z } from '../../../src/actor
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { VERSION_0_3, VERSIONS } from '../../../src/base/versions.ts'
+import { countsRecord } from '../../../src/core/durable/counts.ts'
 import { Floors } from '../../../src/core/durable/floors.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
 import {
+  countsRow,
   headerRow,
   parseRow,
   presenceRow,
@@ -352,7 +354,10 @@ test('after a change of its range, a region has the entries of its own actors an
       200,
       () => numberRecord.decode(region.rows.get(headerRow(''))?.value ?? EMPTY) === 2,
     )
-    assert.deepEqual(region.keys(), [...kept, 'k/a', 'k/c', wakeRow('', wakeMs, 'k/a')].sort())
+    assert.deepEqual(
+      region.keys(),
+      [...kept, countsRow(''), 'k/a', 'k/c', wakeRow('', wakeMs, 'k/a')].sort(),
+    )
   }
 })
 
@@ -363,10 +368,10 @@ test('one step of a rebuild writes 128 KiB of keys, and a region whose range is 
   open()
   call('k/a')
   open(descriptorOf(), 2)
-  // Each commit also has the header.
+  // Each commit also has the header, and the last of the rebuild the counts.
   assert.deepEqual(
     region.commits.map(({ ops }) => ops.length - 1),
-    [0, 256, 44, 0, 1, 0],
+    [0, 256, 44, 1, 1, 0],
   )
 })
 
@@ -381,6 +386,7 @@ test("a scan for records skips an actor's other rows and the region's own index 
 function setUpBuild(values: readonly unknown[], options?: Options) {
   const rig = setUp({ durableActors: [INDEXED], limits: { pageRows: 2 }, ...options })
   rig.region.put(headerRow(''), numberRecord.encode(1))
+  rig.region.put(countsRow(''), countsRecord.encode({ version: 1, counts: [] }))
   for (const [n, value] of values.entries()) rig.seed(`k/${n}`, value)
   rig.region.faults = { scan: 'held' }
   rig.open()

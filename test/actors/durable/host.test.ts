@@ -173,7 +173,7 @@ test('timers fire without a call after a restart, a split and a merge', async ()
   await world.regions(1)
   await expectAfter(16_000, ['restart', 'split', 'merge'])
   const rows = await world.cluster.keys(idOf(right))
-  assert.deepEqual(rows, ['\0h', ...keys.map((each) => `log/${each}`)])
+  assert.deepEqual(rows, ['\0h', '\0n', ...keys.map((each) => `log/${each}`)])
 })
 
 test('a slow rebuild holds up only the timers that have no entry and that nobody asks for', async (t) => {

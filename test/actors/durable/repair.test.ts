@@ -79,11 +79,11 @@ function setUp(nodes = 1) {
   async function pause(...next: PauseTarget[]): Promise<void> {
     pauses = next
     for (const name of world.cluster.names)
-     for (const shard of ['1', '2'])
-      world.cluster
-        .node(name)
-        .external(1)
-        .send(hostActor.ref(name, shard), { kind: 'pauses-changed' })
+      for (const shard of ['1', '2'])
+        world.cluster
+          .node(name)
+          .external(1)
+          .send(hostActor.ref(name, shard), { kind: 'pauses-changed' })
     await advance(3000)
   }
   async function counts(): Promise<Record<string, number>> {
@@ -185,7 +185,13 @@ test('a search checks further conditions in every region, on every page', async 
     assert.equal(
       await keys(
         'customer',
-        { where: { step: { equals: 'decide' }, status: { equals: 'running' }, customer: { prefix: 'c2' } } },
+        {
+          where: {
+            step: { equals: 'decide' },
+            status: { equals: 'running' },
+            customer: { prefix: 'c2' },
+          },
+        },
         limit,
       ),
       'lx',

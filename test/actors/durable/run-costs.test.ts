@@ -68,12 +68,12 @@ function assertWithin(what: string, costs: readonly number[], budget: readonly n
   assert.ok(isWithin, `${what} costs ${costs}; the budget is ${budget}`)
 }
 
-/** Of one more step. The rows include the region's header, and a signal includes its call. */
+/** Of one more step. The rows include the region's header and its counts, and a signal includes its call. */
 const STEP_BUDGETS = {
   effect: [1, 3, 2],
   request: [2, 9, 4],
   limited: [3, 17, 6],
-  child: [2, 16, 10],
+  child: [2, 17, 10],
   signal: [1, 3, 4],
 } as const
 
@@ -111,7 +111,7 @@ test('a run of ten effects is within its budget, from its start to its result an
   const requests = t.mock.method(DurableRouter.prototype, 'call')
   const run = client.workflow(flow, 'a')
   await world.cluster.resolve(run.start(['effect', STEPS]).then(() => run.result()))
-  assertWithin('its result', take(), [12, 50, 42])
+  assertWithin('its result', take(), [12, 52, 42])
   assert.equal(requests.mock.callCount(), 2)
   await world.cluster.world.advance(120_000)
   assertWithin('its expiry', take().slice(0, 2), [5, 31])

@@ -346,7 +346,13 @@ test('the list counts workers and effects, and forgets both', async () => {
   const [only] = await start('b', 'four')
   await advance(2000)
   const [{ oldestWaitMs, ...status } = assert.fail()] = await queues()
-  assert.deepEqual(status, { queue: 'images', workers: 0, backlog: 4, unserved: ['resize'] })
+  assert.deepEqual(status, {
+    queue: 'images',
+    workers: 0,
+    backlog: 4,
+    effects: ['resize'],
+    unserved: ['resize'],
+  })
   assert.ok(oldestWaitMs > 2000 && oldestWaitMs < 4000)
   await world.call('album/a', 'cancel', second)
   await world.call('album/b', 'cancel', only)

@@ -255,7 +255,9 @@ class HostActor implements Actor<HostProtocol> {
   /** Only a new host counts the records that were stored before. */
   #afterUpgrade(context: Context, reopen: () => void): void {
     const isFinalized = () => this.#services.hasClusterVersion(VERSION_0_4)
-    const timer = context.createTimer(() => (isFinalized() ? reopen() : timer.start(UPGRADE_POLL_MS)))
+    const timer = context.createTimer(() =>
+      isFinalized() ? reopen() : timer.start(UPGRADE_POLL_MS),
+    )
     if (!isFinalized()) timer.start(UPGRADE_POLL_MS)
   }
 
