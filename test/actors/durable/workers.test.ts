@@ -499,3 +499,14 @@ test('a run says that its queue has no worker, and keeps its saved values while 
   await world.call('flow/a', 'cancel')
   assert.equal(await savedCount('flow/a'), 0)
 })
+
+test('when the quota is full, a worker can renew its lease, and cannot save', async () => {
+  const { world, take, report, start, savedCount } = setUp()
+  await start('a', 'photo')
+  const attempt = await take()
+  await world.setQuota(1)
+  assert.equal(await report(attempt, 'renew'), 'ok')
+  assert.match(await report(attempt, 'save', '1', { name: 'page' }), /quota/)
+  await world.setQuota(0)
+  assert.equal(await savedCount(), 0)
+})
