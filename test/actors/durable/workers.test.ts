@@ -506,7 +506,7 @@ test('when the quota is full, a worker can renew its lease, and cannot save', as
   const attempt = await take()
   await world.setQuota(1)
   assert.equal(await report(attempt, 'renew'), 'ok')
-  assert.match(await report(attempt, 'save', '1', { name: 'page' }), /quota/)
+  assert.match(await report(attempt, 'save', '1', { name: 'page' }), /^no-space/)
   await world.setQuota(0)
   assert.equal(await savedCount(), 0)
 })
