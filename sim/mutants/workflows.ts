@@ -146,13 +146,13 @@ export const WORKFLOWS = [
   ),
   mutant(
     'workflows-retry-keeps-every-key',
-    'a retried step that was refused or undone gets a new key',
+    'a retried step that was undone gets a new key',
     edit('workflows/tries.ts', 'hasNewKey ? since : this.keyTryOf(id)', '0'),
   ),
   mutant(
     'workflows-retry-keeps-undone',
     'a retry does again what was undone',
-    edit('workflows/retry-plan.ts', ' || isUndone(step) || isLater(step)', ' || isLater(step)'),
+    edit('workflows/retry-plan.ts', "(isUndone(step) && step.status !== 'failed') ||", ''),
   ),
   mutant(
     'workflows-retry-stays-cancelled',

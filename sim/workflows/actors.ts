@@ -100,6 +100,9 @@ export function actorsOf(isFixed: boolean) {
   return { job, ledger, gates, all: [job, ledger, ...gates] }
 }
 
+/** The runs that clients retry. The key of a child begins with that of its parent. */
+export const isRepaired = (key: string): boolean => key >= 'd'
+
 interface Code {
   readonly ledger: ReturnType<typeof ledgerOf>
   readonly gates: readonly ReturnType<typeof defineLimiter>[]
@@ -128,7 +131,8 @@ class Interpreter {
     const input = {
       label: `${flow.id}/${name}`,
       plan: 'plan' in node ? node.plan : 'ok',
-      seen: this.#seen,
+      // A retry changes the order, and would park a run whose kept step has another input.
+      seen: isRepaired(flow.key) ? -1 : this.#seen,
     }
     if (node.type === 'run') return flow.run(name, node.isLimited ? limited : patient, input)
     if (node.type === 'request') return flow.request(name, ledger, 'main', node).apply(input)

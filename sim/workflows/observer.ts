@@ -82,7 +82,9 @@ export class Observer implements Surroundings {
     // The parent is then parked, and tries again.
     if (
       result.type === 'threw' &&
-      /^Error: (retry the child|.* has yet to end)/.test(`${result.name}: ${result.message}`)
+      /^Error: (retry the child|.* has yet to end|the child .* no longer exists)/.test(
+        `${result.name}: ${result.message}`,
+      )
     )
       return
     assert.ok(

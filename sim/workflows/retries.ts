@@ -56,34 +56,38 @@ export function replacedSteps(
   const staysFailed = roots[0] !== undefined && isCompensation(roots[0])
   const isTrusted = (each: Past) =>
     statusOf(each) === 'completed' && run.status !== 'parked' && !run.isForced
-  const names = [
-    ...undone,
-    ...all.filter((each) => isWork(each) && isTrusted(each)).flatMap(({ step }) => step.undoes),
-  ]
-  const isUndone = ({ step }: Past) =>
-    !staysFailed &&
-    WORK.includes(step.type) &&
+  const declared = all
+    .filter((each) => isWork(each) && isTrusted(each))
+    .flatMap(({ step }) => step.undoes)
+  const has = ({ step }: Past, names: readonly string[]) =>
     [step.node, ...step.branch.path.map(({ group }) => group)].some(({ name }) =>
       names.includes(name),
     )
+
+  function isUndone(each: Past): boolean {
+    const status = statusOf(each)
+    const isChild = each.step.type === 'child'
+    const isRefused = status === 'failed' && !each.end?.error?.isUndetermined
+    if (!isWork(each)) return false
+    if (has(each, undone) && (isChild || isRefused || status === 'completed')) return true
+    if (staysFailed || isCompensation(each) || !has(each, declared)) return false
+    return status === 'completed' || (isRefused && !isChild)
+  }
 
   function isReplaced(each: Past): boolean {
     const status = statusOf(each)
     if (staysFailed) return roots.includes(each) || (isCompensation(each) && status === 'cancelled')
     if (isCompensation(each) || status === 'cancelled' || roots.includes(each)) return true
-    if (status === 'completed' && ['signal', 'unread'].includes(each.step.type)) return false
+    if (status !== 'failed' && isUndone(each)) return true
+    const isGiven = ['signal', 'unread'].includes(each.step.type) || each.end?.isSupplied
+    if (status === 'completed' && isGiven) return false
     const isOfRace = (root: Past) =>
       each.step.branch.path.some(({ group }) => group === root.step.node)
     if (from !== undefined && roots.some(isOfRace)) return true
-    return (status === 'completed' && isUndone(each)) || roots.some((root) => follows(each, root))
+    return roots.some((root) => follows(each, root))
   }
 
-  function hasNewKey(each: Past): boolean {
-    const status = statusOf(each)
-    if (status === 'failed') return each.step.type !== 'child' && !each.end?.error?.isUndetermined
-    return status === 'completed' && (isUndone(each) || isCompensation(each))
-  }
-
+  const hasNewKey = (each: Past) => isUndone(each) || (isCompensation(each) && !staysFailed)
   const steps = all.filter(isReplaced)
   const last = all.findLast((each) => !isCompensation(each))
   // A place is needed again if it was held while one of those began, or to the end.

@@ -52,7 +52,7 @@ export interface Surroundings {
 
 /** Why a run may be parked: a bug of the program, or a fault of the simulator. */
 const CAUSES = new RegExp(
-  `${PLANTED}|connection was reset|no response within|every attempt ended|retry the child|has yet to end`,
+  `${PLANTED}|connection was reset|no response within|every attempt ended|retry the child|has yet to end|no longer exists`,
 )
 
 const nameOf = (id: string): string => id.replace(/^.*\/|#\d+$/g, '')
@@ -220,7 +220,10 @@ export class RunChecker {
     if (step.isCompensation) this.#world.mark('compensated')
     if (type === 'child') this.#children.set(target.replace('job/', ''), past)
     if (type !== 'run' && type !== 'request' && type !== 'send') return
-    assert.equal(Object(given).seen, step.seen, `the branches came to ${id} in another order`)
+    assert.ok(
+      [step.seen, -1].includes(Object(given).seen),
+      `the branches came to ${id} in another order`,
+    )
     this.#beginWork(`${this.id}/${name}`, id, type)
   }
 

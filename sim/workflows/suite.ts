@@ -18,7 +18,7 @@ import type {
   SimulationOptions,
   WorkloadContext,
 } from '../user/types.ts'
-import { actorsOf, PLANTED, type Work } from './actors.ts'
+import { actorsOf, isRepaired, PLANTED, type Work } from './actors.ts'
 import { Observer } from './observer.ts'
 import { generateProgram, SIGNALS } from './program.ts'
 
@@ -162,8 +162,10 @@ function cancel(client: Client): Promise<unknown> {
 async function repair(client: Client): Promise<void> {
   const { random, shared, sleep } = client
   const { runs } = shared.observer
-  const keys = [...runs].flatMap(([key, { isRetryable }]) => (isRetryable ? key : []))
-  const key = keys.length > 0 ? random.pick(keys) : anyKey(client)
+  const keys = [...runs].flatMap(([key, { isRetryable }]) =>
+    isRetryable && isRepaired(key) ? key : [],
+  )
+  const key = random.pick(keys.length > 0 ? keys : KEYS.filter(isRepaired))
   for (let left = random.between(1, 4); left > 0; left--) {
     if (!runs.get(key)?.isRetryable && random() < 0.5) await runOf(client, key).cancel()
     await unlessItFails(retry(client, key))

@@ -36,6 +36,8 @@ export interface Origin {
   readonly data: Ticket
   /** It is the same after a restore, and for each attempt. */
   readonly key: string
+  /** An earlier try has begun the step with it. */
+  readonly hasOldKey: boolean
   /** The run's ID, and its unread signals by name. */
   readonly run: string
   readonly unread: Readonly<Record<string, number>> | undefined
@@ -193,10 +195,19 @@ export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy:
   return {
     ...common,
     begin(context, origin) {
-      const { lineage, run, key: id } = origin
+      const { lineage, run, key: id, hasOldKey } = origin
       const [journal, step, , , tries] = origin.data
       refuseCycle(lineage, child)
-      const start = { input, id, run, journal, step, tries, lineage }
+      const start = {
+        input,
+        id,
+        run,
+        journal,
+        step,
+        tries,
+        lineage,
+        ...(hasOldKey && { hasOldKey }),
+      }
       return { task: request(context, origin, START_CHILD, start) }
     },
     withdraw: (context, task) =>

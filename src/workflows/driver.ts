@@ -248,6 +248,7 @@ class Driver {
     const { id, command } = step as Required<OpenStep>
     const { type, target, input } = command
     const atMs = this.#context.nowMs
+    this.#execution.verifyNew(step)
     const begun = this.#beginWork(step)
     const { isCompensating, undoes } = this.#execution
     const marks = isCompensating && ({ isCompensation: true, undoes } as const)
@@ -278,7 +279,7 @@ class Driver {
         data: tries
           ? [journal, id, purpose, deployment, tries]
           : [journal, id, purpose, deployment],
-        key: this.#execution.keyOf(id),
+        ...this.#execution.keyOf(id),
         run,
         unread,
         repeats,

@@ -1,6 +1,7 @@
 /** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
 
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
+import type { Origin } from './commands.ts'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
 import {
@@ -15,7 +16,7 @@ import { PastSteps } from './past-steps.ts'
 import type { Settings } from './settings.ts'
 import type { RunRows, RunState } from './state.ts'
 import { StepError } from './step-error.ts'
-import { StepTable } from './step-table.ts'
+import { type OpenStep, StepTable } from './step-table.ts'
 import { isSetAside, Replacements, TryFilter } from './tries.ts'
 import { load } from './values.ts'
 
@@ -117,8 +118,19 @@ export class Execution {
   }
 
   /** What the step's idempotency key follows from. */
-  keyOf(step: string): string {
-    return `${this.#identity.journal}.${this.#filter?.replacements.keyTryOf(step) || ''}/${step}`
+  keyOf(step: string): Pick<Origin, 'key' | 'hasOldKey'> {
+    const replacements = this.#filter?.replacements
+    return {
+      key: `${this.#identity.journal}.${replacements?.keyTryOf(step) || ''}/${step}`,
+      hasOldKey: replacements?.hasOldKey(step) === true,
+    }
+  }
+
+  /** Throws if a step that is about to begin for the first time is one that a retry has kept, under another name. */
+  verifyNew(step: OpenStep): void {
+    if (this.isCompensating || this.#filter?.replacements.has(step.id, 0)) return
+    this.steps.verifyNotRenamed(step)
+    if (this.failure !== undefined) throw this.failure
   }
 
   /** Reads a slice of the rows, apart from the replay. Undefined if that has not reached their end. */
@@ -182,8 +194,9 @@ export class Execution {
   }
 
   #onStart(start: Start): void {
+    const isKept = this.#filter?.hasSetAside === true && this.#filter.tries !== this.#identity.tries
     if (isSetAside(start.id)) this.steps.onReplaced(start)
-    else this.steps.onStart(start, this.#filter?.tries !== (this.#identity.tries ?? 0))
+    else this.steps.onStart(start, isKept)
   }
 
   #begin(input: Input): void {

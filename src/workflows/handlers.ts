@@ -80,6 +80,7 @@ export function handlersOf(workflow: Settings): Record<string, never> {
   const child = withMembers({
     input,
     id: z.string(),
+    hasOldKey: z.boolean().optional(),
     tries: z.int().optional(),
     run: z.string(),
     journal: z.string(),
@@ -188,11 +189,22 @@ function onStartChild(
   {
     input,
     id,
+    hasOldKey,
     lineage,
     ...place
-  }: Omit<Owner, keyof Requester> & { input: unknown; id: string; lineage: Lineage },
+  }: Omit<Owner, keyof Requester> & {
+    input: unknown
+    id: string
+    hasOldKey?: boolean
+    lineage: Lineage
+  },
   context: RunContext,
 ): void {
+  // Its compensations may have used up some of its keys, and not others.
+  if (hasOldKey && state.status === 'none')
+    throw new Error(
+      `the child ${nameOf(context.self)} no longer exists; to start it anew, retry with "${place.step}" as "undone"`,
+    )
   const requester = context.defer()
   const request = { given: Object(context.rawInput).input, input, id, lineage }
   startChild(workflow, state, context, request, { ...requester, ...place })

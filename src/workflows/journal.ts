@@ -37,6 +37,10 @@ export const STEP_TYPES = {
 
 export type StepType = keyof typeof STEP_TYPES
 
+/** Whether a step does something outside the run. */
+export const isWork = ({ type }: { readonly type: StepType }): boolean =>
+  STEP_TYPES[type].worksElsewhere || type === 'send'
+
 export interface Start extends RecordedInput {
   readonly entry: 'start'
   readonly id: string

@@ -11,8 +11,9 @@ export interface PastStep
   /** The position of its first start, in any try. */
   readonly order: number
   status: 'running' | 'completed' | 'failed' | 'cancelled'
-  /** It has failed or was cancelled, and is known to have done nothing. */
+  /** It has failed or was cancelled, and no attempt of it can be in progress. */
   isRefused?: boolean
+  isSupplied?: boolean | undefined
   /** The position at which it has given back its place at a limiter. */
   stopOrder?: number
 }
@@ -75,8 +76,11 @@ export class PastSteps {
   }
 }
 
-function outcomeOf({ error }: End): Pick<PastStep, 'status' | 'isRefused'> {
-  if (error === undefined) return { status: 'completed' }
+function outcomeOf({
+  error,
+  isSupplied,
+}: End): Pick<PastStep, 'status' | 'isRefused' | 'isSupplied'> {
+  if (error === undefined) return { status: 'completed', isSupplied }
   const isCancelled = error.reason === 'withdrawn' || error.code === 'cancelled'
   return { status: isCancelled ? 'cancelled' : 'failed', isRefused: !error.isUndetermined }
 }

@@ -82,7 +82,7 @@ export interface RetriedStep {
   readonly reason: 'failed' | 'undone' | 'unfinished' | 'later'
   /** Of an effect or a child. The others have no key, and are applied again. */
   readonly key?: 'same' | 'new' | undefined
-  /** Its work may have been done. */
+  /** No attempt has reported its outcome, so its work may have been done. */
   readonly isUndetermined: boolean
 }
 

@@ -7,10 +7,11 @@ import type { ResultError } from 'plasma-cluster/actors'
 import type { Command } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
 import { findDifference, omitMembers } from './inputs.ts'
-import { type End, STEP_TYPES, type Start } from './journal.ts'
+import { type End, isWork, STEP_TYPES, type Start } from './journal.ts'
 import { isAbbreviated, summarizeLike } from './legacy.ts'
 import type { Settings } from './settings.ts'
 import { StepError } from './step-error.ts'
+import { withoutCounters } from './step-ids.ts'
 import { StepNames } from './step-names.ts'
 import { load } from './values.ts'
 import { Waits } from './waits.ts'
@@ -26,7 +27,7 @@ export interface OpenStep {
   start?: Start
   end?: End
   isStopped?: boolean
-  /** An earlier try has begun it. It stands, wherever the code now has it, and whatever its input. */
+  /** An earlier try has begun it after a step that is replaced, so the code may now have it elsewhere. */
   isKept?: boolean
   /** Its branch is cancelled, and waits to learn what has become of it. */
   isCancelled?: boolean
@@ -188,6 +189,16 @@ export class StepTable {
     this.mismatch(`the code ${code} where the run has step "${passed.id}"`)
   }
 
+  /** Halts the run if a kept step that the code has not reached has done the same work. */
+  verifyNotRenamed({ id, command }: OpenStep): void {
+    if (command === undefined || !isWork(command)) return
+    for (const { start } of this.#kept) {
+      if (start?.type !== command.type || start.target !== command.target) continue
+      if (this.#differenceOf(start, command.input) !== undefined) continue
+      this.#requireEdit(start.id, `step "${id}" would repeat step "${start.id}"`, 'keep its name')
+    }
+  }
+
   mismatch(problem: string, advice = ADVICE): void {
     const error = Object.assign(new Error(`${problem}; ${advice}`), { name: 'JournalMismatch' })
     this.#scheduler.halt(withoutStack(error))
@@ -219,8 +230,10 @@ export class StepTable {
     if (command.type !== start.type || (command.target !== start.target && !mayDiffer))
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
-    const difference = isExact || step.isKept ? undefined : this.#differenceOf(start, command.input)
-    if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`)
+    const isFree = isExact || (step.isKept && !isWork(start))
+    const difference = isFree ? undefined : this.#differenceOf(start, command.input)
+    const advice = step.isKept ? 'retry with it as "undone" to do it again' : undefined
+    if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`, advice)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end !== undefined) this.#deliver(step, step.end)
     else this.waits.add(start)
@@ -289,11 +302,11 @@ export class StepTable {
   }
 
   /** Only the author can tell whether this difference is harmless. */
-  #requireEdit(id: string, problem: string): void {
-    const names = id.replace(/#\d+/g, '').split('/')
+  #requireEdit(id: string, problem: string, advice = 'keep the code deterministic'): void {
+    const names = withoutCounters(id).split('/')
     if (names.some((name) => this.#editedSteps.includes(name))) return
     const option = `editedSteps: ['${decodeURIComponent(names.at(-1) ?? '')}']`
-    this.mismatch(problem, `keep the code deterministic, or after a deliberate edit, set ${option}`)
+    this.mismatch(problem, `${advice}, or after a deliberate edit, set ${option}`)
   }
 }
 

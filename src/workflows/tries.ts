@@ -33,6 +33,11 @@ export class Replacements {
     return this.#byStep.get(step)?.[2] ?? 0
   }
 
+  /** Whether an earlier try has begun the step under its present key. */
+  hasOldKey(step: string): boolean {
+    return this.has(step, this.keyTryOf(step))
+  }
+
   /** The row for the try `since`. */
   with(steps: readonly { id: string; hasNewKey: boolean }[], since: number): Replaced[] {
     const all = new Map(this.#byStep)
@@ -51,6 +56,8 @@ export const isSetAside = (id: string): boolean => id.startsWith('#')
 export class TryFilter {
   /** The marks so far. */
   tries = 0
+  /** Until then, the journal is that of a run which was never retried. */
+  hasSetAside = false
   readonly replacements: Replacements
   readonly #ids = new Map<string, string>()
 
@@ -63,6 +70,7 @@ export class TryFilter {
     if (entry.entry === 'retried') this.tries++
     const id = entry.entry === 'cancel' ? CANCELLATION : Object(entry).id
     if (!this.replacements.has(id, this.tries)) return entry
+    this.hasSetAside = true
     if (!('id' in entry)) return undefined
     if (entry.entry === 'start') this.#ids.set(id, `#${this.tries}/${id}`)
     return { ...entry, id: this.#ids.get(id) ?? `#/${id}` }

@@ -155,7 +155,28 @@ test('each action needs its own permission, and is audited', async () => {
       (await actors.counts()).kinds.map(({ kind }) => kind),
       ['order'],
     )
-    await actors.jobs.start('resume', 'order', { keys: ['o-5'] })
+    const id = await actors.jobs.start('resume', 'order', { keys: ['o-5'] })
+    await assert.rejects(actors.delete('plasma-bulk', id), /actor:durable:repair/)
+    await client.actors.jobs.start('cancel', 'order', { keys: [] })
+    const listed = await cluster.run(['bulk', 'list', '--token', token])
+    assert.equal(JSON.parse(listed).job, id)
+    await cluster.run([
+      'iam',
+      'guardrail',
+      'create',
+      'keep',
+      '--forbid',
+      'actor:durable:call',
+      '--on',
+      'actor/order/o-4',
+    ])
+    await becomes('a job gets past a guardrail', () =>
+      actors.jobs.start('resume', 'order', { keys: [] }).then(
+        () => false,
+        (error) => /actor:durable:call/.test(error.message),
+      ),
+    )
+    await cluster.run(['iam', 'guardrail', 'delete', 'keep'])
   } finally {
     ada.close()
   }
@@ -176,7 +197,7 @@ test('jobs finish every order once, and outlast their client and a node', async 
   const [plan] = await plasma('workflow', 'retry', 'order', 'o-5', '--dry-run')
   assert.deepEqual(
     plan.steps.map(({ id, key }: Record<string, string>) => `${id} ${key}`),
-    ['deposit new', 'charge new'],
+    ['deposit new', 'charge same'],
   )
   await assert.rejects(plasma('bulk', 'retry', '--status', 'failed'), /confirm with --yes/)
   const [{ count }, { job }] = await plasma(

@@ -25,6 +25,7 @@ function playWith(
     if (calls.at(-1)?.join() !== `${name},${idempotencyKey}` || faults[name] !== 'bug')
       calls.push([name, idempotencyKey])
     if (faults[name] === 'refuse') throw new ApplicationError('refused')
+    if (faults[name] === 'dearer') return 100
     if (faults[name]) throw new Error('a bug')
     return name.length
   }
@@ -75,13 +76,13 @@ function* order(flow: Flow, isDeclared = true) {
   return yield* call(flow, 'ship')
 }
 
-it('does the undone steps and the refused one again with new keys, and keeps the rest and the first try', () => {
+it('does the undone steps again with new keys and the refused one with its own, and keeps the rest and the first try', () => {
   const faults: Record<string, string> = { ship: 'refuse' }
   return playWith(
     (flow) => order(flow),
     faults,
     async ({ run, retry, keys, notes }) => {
-      const plan = ['reserve undone undefined', 'charge undone new', 'ship failed new']
+      const plan = ['reserve undone undefined', 'charge undone new', 'ship failed same']
       assert.deepEqual(shown(await retry({ preview: true })), plan)
       assert.equal(keys(), 'quote:a charge:a mail:a ship:a refund:a')
       assert.deepEqual(shown(await retry()), plan)
@@ -91,7 +92,7 @@ it('does the undone steps and the refused one again with new keys, and keeps the
       assert.equal(await run.result(), 4)
       assert.equal(
         keys(),
-        'quote:a charge:a mail:a ship:a refund:a charge:b ship:b refund:b charge:c ship:c',
+        'quote:a charge:a mail:a ship:a refund:a charge:b ship:a refund:b charge:c ship:a',
       )
       assert.equal(await notes(), 'reserve release reserve release reserve')
       const steps = await run.steps()
@@ -117,16 +118,90 @@ it('does not guess what a compensation has undone', () =>
         retry(),
         /"refund", "release" may have undone earlier steps.*"quote", "reserve", "charge"/,
       )
-      await assert.rejects(retry({ undone: ['chrage'] }), threw('no-step'))
-      assert.deepEqual(shown(await retry({ undone: [], preview: true })), ['ship failed new'])
+      await assert.rejects(retry({ undone: ['charge', 'resevre'] }), threw('no-step'))
+      assert.deepEqual(shown(await retry({ undone: [], preview: true })), ['ship failed same'])
       assert.deepEqual(shown(await retry({ undone: ['charge'] })), [
         'charge undone new',
-        'ship failed new',
+        'ship failed same',
       ])
     },
   ))
 
-it('nor what a catch has', () => {
+it('nor which steps it means, if its name fits none, or more than were compensated', async () => {
+  const codeOf = (undoes: string, compensated: readonly number[]): Code =>
+    function* (flow) {
+      for (const i of [1, 2]) {
+        if (compensated.includes(i)) flow.onFailure(call(flow, 'refund'), { undoes })
+        yield* call(flow, 'charge')
+      }
+      yield* call(flow, 'ship')
+    }
+  const plans = {
+    'charge#2': ['charge#2 undone new', 'ship failed same'],
+    'charge#1': ['charge undone new', 'ship failed same'],
+  }
+  for (const code of [codeOf('chrage', [1, 2]), codeOf('charge', [2])])
+    await playWith(code, { ship: 'refuse' }, async ({ retry }) => {
+      await assert.rejects(retry(), threw('unclear'))
+      for (const [name, plan] of Object.entries(plans))
+        assert.deepEqual(shown(await retry({ undone: [name], preview: true })), plan)
+    })
+  await playWith(codeOf('charge', [1, 2]), { ship: 'refuse' }, async ({ retry }) =>
+    assert.equal((await retry({ preview: true })).count, 3),
+  )
+})
+
+it('a refused step gets a new key only if it was undone, since its work may have been done before', async () => {
+  for (const undoes of ['charge', []]) {
+    function* code(flow: Flow) {
+      flow.onFailure(call(flow, 'refund'), { undoes })
+      yield* call(flow, 'charge')
+    }
+    await playWith(code, { charge: 'refuse' }, async ({ retry }) => {
+      assert.deepEqual(shown(await retry()), [
+        `charge failed ${undoes.length > 0 ? 'new' : 'same'}`,
+      ])
+      assert.deepEqual(shown(await retry({ undone: ['charge'] })), ['charge failed new'])
+    })
+  }
+})
+
+it('a step that was renamed since the first try parks the run, and is not done again', async () => {
+  for (const undone of [[], ['quote']]) {
+    let name = ''
+    function* code(flow: Flow) {
+      yield* call(flow, 'quote')
+      yield* flow.run(name || 'charge', pay, undone.length > 0 ? 'charge' : `charge${name}`)
+      yield* call(flow, 'ship')
+    }
+    await playWith(code, { ship: 'refuse' }, async ({ run, retry, keys }) => {
+      name = 'pay'
+      await retry({ undone })
+      const { status, error } = await run.status()
+      name = ''
+      assert.match(`${status}: ${error?.message}`, /^parked: .*step "pay".*step "charge"/)
+      assert.equal(keys().match(/charge/g)?.length, 1)
+    })
+  }
+})
+
+it('a kept step whose input has changed with a step before it parks the run', () => {
+  function* code(flow: Flow) {
+    const price = yield* call(flow, 'quote')
+    yield* flow.run('charge', pay, `${price} cents`)
+  }
+  const faults: Record<string, string> = {}
+  return playWith(code, faults, async ({ run, retry }) => {
+    faults.quote = 'dearer'
+    await retry({ undone: ['quote'] })
+    delete faults.quote
+    assert.match(`${(await run.status()).error?.message}`, /step "charge" had .*"undone"/)
+    await retry({ undone: ['charge'] })
+    assert.equal((await run.status()).status, 'completed')
+  })
+})
+
+it('does not guess what a catch has undone', () => {
   function* code(flow: Flow) {
     yield* call(flow, 'charge')
     try {
@@ -139,7 +214,7 @@ it('nor what a catch has', () => {
   return playWith(code, { ship: 'refuse' }, async ({ retry }) => {
     await assert.rejects(retry({ from: 'charge' }), threw('unclear'))
     const plan = await retry({ undone: ['charge', 'refund'] })
-    assert.deepEqual(shown(plan), ['charge undone new', 'ship failed new', 'refund undone new'])
+    assert.deepEqual(shown(plan), ['charge undone new', 'ship failed same', 'refund undone new'])
   })
 })
 
@@ -233,6 +308,17 @@ it('an operator supplies the result of a parked step', () =>
     },
   ))
 
+it('a later retry keeps a supplied result', () => {
+  function* code(flow: Flow) {
+    return [yield* call(flow, 'quote'), yield* call(flow, 'charge')]
+  }
+  return playWith(code, { charge: 'bug' }, async ({ run, retry }) => {
+    await retry({ result: 7 })
+    assert.deepEqual(shown(await retry({ from: 'quote' })), ['quote later same'])
+    assert.deepEqual(await run.result(), [5, 7])
+  })
+})
+
 it('a compensation that was refused is done again alone, and the run still fails', () => {
   const faults: Record<string, string> = { ship: 'refuse', refund: 'refuse' }
   return playWith(
@@ -242,7 +328,7 @@ it('a compensation that was refused is done again alone, and the run still fails
       assert.equal((await run.status()).status, 'parked')
       await assert.rejects(retry({ from: 'ship' }), threw('unclear'))
       delete faults.refund
-      assert.deepEqual(shown(await retry()), ['refund failed new'])
+      assert.deepEqual(shown(await retry()), ['refund failed same'])
       assert.deepEqual([(await run.status()).status, await notes()], ['failed', 'reserve release'])
     },
   )
@@ -259,14 +345,22 @@ it('a child that has failed is retried with its parent, so its earlier steps are
     },
   })
   return playWith(
-    (flow) => flow.child('parcel', child),
+    (flow) => flow.child('parcel', child, 'p', undefined),
     faults,
-    async ({ run, retry, keys }) => {
+    async ({ run, retry, keys, cluster, sleep }) => {
       delete faults.ship
       await retry()
-      assert.deepEqual([await run.result(), keys()], [[6, 4], 'charge:a ship:a ship:b'])
+      assert.deepEqual([await run.result(), keys()], [[6, 4], 'charge:a ship:a ship:a'])
       await retry({ undone: ['parcel'] })
-      assert.equal(keys(), 'charge:a ship:a ship:b charge:b ship:c')
+      assert.equal(keys(), 'charge:a ship:a ship:a charge:b ship:b')
+      // Nothing tells any more which of its keys it has used up.
+      await cluster.delete(child, 'p')
+      await retry({ from: 'parcel' })
+      await sleep(MINUTE)
+      assert.match(`${(await run.status()).error?.message}`, /child\/p no longer exists/)
+      await retry({ undone: ['parcel'] })
+      await run.result()
+      assert.match(keys(), /ship:b charge:c ship:c$/)
     },
     [child],
   )
@@ -283,7 +377,7 @@ it('plans the retry of a long journal in several handlers', () => {
     await sleep(DAY)
     delete faults.ship
     await assert.rejects(retry({ from: 'nothing' }), threw('no-step'))
-    assert.deepEqual(shown(await retry()), ['ship failed new'])
+    assert.deepEqual(shown(await retry()), ['ship failed same'])
     assert.equal(await run.result(), 4)
   })
 })

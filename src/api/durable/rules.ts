@@ -3,7 +3,7 @@
  * option.
  */
 
-import { parseJobKey } from '../../core/durable/bulk.ts'
+import { type BulkAction, parseJobKey } from '../../core/durable/bulk.ts'
 import {
   actionOf,
   isRepair,
@@ -31,6 +31,9 @@ export type KindLookup = Pick<ReadonlyMap<string, KindAccess>, 'get'>
 
 const ACTOR = 'actor'
 const READ = 'actor:durable:read'
+const CALL = 'actor:durable:call'
+const REPAIR = 'actor:durable:repair'
+const RETRY_ACTION = 'actor:durable:retry'
 export const PAUSE_ACTION = 'actor:effect:pause'
 
 const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
@@ -89,12 +92,31 @@ export function listAccess(iam: ActorIam | undefined, prefix: ActorId): Required
   return { action: READ, resource: rangeFrom(actorResource(prefix)) }
 }
 
-/** A job acts on any actor of a kind, and its key names both. See `core/durable/bulk.ts`. */
-function bulkAccess(key: string, kinds: KindLookup): RequiredAccess {
-  const { action = 'unknown', kind = '' } = parseJobKey(key) ?? {}
-  const isOfProjects = kind === '' || kinds.get(kind)?.iam !== undefined
-  const resource = isOfProjects ? SYSTEM_RESOURCE : rangeFrom(actorResource({ kind, key: '' }))
-  return { action: `actor:bulk:${action}`, resource }
+/** What a job does to each actor. The name of a signal is not in its key. */
+const JOB_ACTIONS: Record<BulkAction, [action: string, handler?: string]> = {
+  cancel: [CALL, 'cancel'],
+  resume: [CALL, 'resume'],
+  signal: [CALL],
+  retry: [RETRY_ACTION],
+  delete: [REPAIR],
+  replay: [REPAIR],
+}
+
+/** A job acts on any actor of a kind, so its author must be allowed that for each. See `core/durable/bulk.ts`. */
+function bulkAccess(request: ActorId & { handler: string }, kinds: KindLookup): RequiredAccess[] {
+  const job = parseJobKey(request.key)
+  const own = `actor:bulk:${job?.action ?? 'unknown'}`
+  const audit = request.handler !== 'status' && ({ unsampled: true } as const)
+  if (job === undefined || kinds.get(job.kind)?.iam !== undefined)
+    return [{ action: own, resource: SYSTEM_RESOURCE, ...audit }]
+  const all = rangeFrom(actorResource({ kind: job.kind, key: '' }))
+  const [action, handler] = JOB_ACTIONS[job.action]
+  const acting = { action, resource: handler ? withHandler(all, handler) : all }
+  return [
+    { action: own, resource: all, ...audit },
+    { action: READ, resource: all },
+    ...(request.handler === 'start' ? [acting] : []),
+  ]
 }
 
 /**
@@ -115,19 +137,16 @@ export function actorRules(kinds: KindLookup) {
       const { kind, handler } = request
       const iam = kinds.get(kind)?.iam
       if (handler === STEPS) return reading(READ)(request)
-      if (kind === BULK)
-        return [
-          { ...bulkAccess(request.key, kinds), ...(handler !== 'status' && { unsampled: true }) },
-        ]
+      if (kind === BULK && !isRepair(handler)) return bulkAccess(request, kinds)
       if (isRepair(handler) || handler === RETRY) {
         // A project's patterns must not reach the actors of other projects.
         const resource = iam === undefined ? actorResource(request) : SYSTEM_RESOURCE
-        const action = handler === RETRY ? 'actor:durable:retry' : 'actor:durable:repair'
+        const action = handler === RETRY ? RETRY_ACTION : REPAIR
         return [{ action, resource, unsampled: true }]
       }
       if (iam === undefined) {
         const resource = withHandler(actorResource(request), handler)
-        return [{ action: 'actor:durable:call', resource }]
+        return [{ action: CALL, resource }]
       }
       const action = actionOf(iam, handler)
       const resource = projectResource(iam, request)
@@ -139,7 +158,8 @@ export function actorRules(kinds: KindLookup) {
     subscribe: reading('actor:durable:subscribe'),
     // It is put to the gate again, as a call or a subscription.
     attach: AUTHENTICATED,
-    list: ({ kind, prefix }) => listing({ kind, key: prefix }),
+    // The key of a job tells only its time, its action and a kind.
+    list: ({ kind, prefix }) => (kind === BULK ? [] : listing({ kind, key: prefix })),
     // The service decides on each entry.
     search: AUTHENTICATED,
     listKinds: AUTHENTICATED,

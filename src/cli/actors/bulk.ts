@@ -64,11 +64,12 @@ async function act(session: Session, action: BulkAction, name: string | undefine
   const jobs = await jobsOf(session, action, name)
   const total = jobs.reduce((sum, { count }) => sum + count, 0)
   const noun = action === 'replay' ? 'actors with dead letters' : 'runs or actors'
+  const target = total === 1 ? noun.replace(/(actor|run)s/g, '$1') : noun
   for (const { kind, count } of jobs) out.result({ kind, count }, `${kind}: ${count} match`)
   if (total === 0) out.print(`no ${noun} match`)
   if (action === 'retry' && !out.json) for (const job of jobs) await showSample(session, job)
   if (total === 0 || options.dryRun) return EXIT.ok
-  if (!options.yes) await confirm(`This will ${action} ${total} ${noun}.`)
+  if (!options.yes) await confirm(`This will ${action} ${total} ${target}.`)
   const ids: string[] = []
   for (const { kind, options } of jobs) ids.push(await actors.jobs.start(action, kind, options))
   await notePauses(session)
@@ -80,6 +81,8 @@ async function act(session: Session, action: BulkAction, name: string | undefine
 /** One for each kind in which anything matches. */
 async function jobsOf(session: Session, action: BulkAction, name: string | undefined) {
   const { all, rate, signal } = session.options
+  if (rate !== undefined && !(Number(rate) >= 0.1 && Number(rate) <= 1000))
+    throw new NodeError('--rate must be a number from 0.1 to 1000')
   const input = await inputOf(session, action)
   const jobs = []
   for (const loaded of await kindsOf(session, action, name)) {
@@ -189,7 +192,10 @@ const describe = (
 async function list({ actors, out }: Session) {
   const rows: string[][] = []
   for await (const id of actors.jobs.list()) {
-    const job = await actors.jobs.status(id)
+    const job = await actors.jobs.status(id).catch((error) => {
+      if (error.code !== 'denied') throw error
+    })
+    if (job === undefined) continue
     const { phase, author = '', startedMs = 0, found, applied, failed } = job
     if (out.json) out.line({ job: id, ...job })
     else if (

@@ -56,6 +56,8 @@ async function change(
   const target: PauseTarget = name === undefined ? { scope: 'all', name: '' } : { scope, name }
   const reply = await actors[verb](target)
   out.result(reply, describePauses(reply.pauses))
+  if (verb === 'resume' && options.all && reply.pauses.length > 0)
+    printNotice('the pauses of single effects and queues remain; resume each by its name')
   if (
     options.queue &&
     verb === 'pause' &&

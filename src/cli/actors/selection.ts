@@ -43,6 +43,10 @@ export function boundOf({ kind, timeIndexes }: LoadedKind, index: string, text: 
       `the index ${index} of ${kind} is not a time; if it is, list it in "timeIndexes"`,
     )
   if (amount) return Date.now() - Number(amount) * (UNITS_MS[unit] as number)
+  if (isTime && text.endsWith(' ago'))
+    throw new NodeError(
+      `write an age like "30s ago", "10m ago", "1h ago" or "7d ago", not "${text}"`,
+    )
   return (isTime && ISO_DATE.test(text) && Date.parse(text)) || jsonOrText(text)
 }
 
@@ -53,7 +57,7 @@ function termsOf({ status, step, error, where = [] }: Session['options']) {
     error && `error^=${error}`,
   ]
   return [...own.filter(Boolean), ...where].map((text = '') => {
-    const [, index, operator, value = ''] = /^([\w-]+) ?(=|\^=|>=|<) ?(.*)$/s.exec(text) ?? []
+    const [, index, operator, value = ''] = /^([\w-]+) ?(=|\^=|>=|<)(?!=) ?(.*)$/s.exec(text) ?? []
     if (index !== undefined)
       return { index, option: OPERATORS[operator as keyof typeof OPERATORS], value }
     throw new NodeError(

@@ -32,6 +32,7 @@ interface Options extends ClusterFlags {
   readonly reason?: string
   readonly force?: boolean
   readonly reuse?: string
+  readonly id?: string
   readonly signal?: string
   readonly value?: string
   readonly from?: string

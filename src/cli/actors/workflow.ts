@@ -54,6 +54,7 @@ export function defineCommand(workflow: Command): void {
   }
   add('start <kind> <key> [input]', 'Start a run with a JSON input, once per key', start)
     .addOption(new Option('--reuse <when>', 'replace a run that has ended').choices(REUSE))
+    .option('--id <id>', 'a run with the same key and ID gives its steps the same idempotency keys')
     .option('--signal <name>', 'send this signal in the same commit')
     .option('--value <json>', 'the value of that signal')
   add('signal <kind> <key> <name> [value]', 'Send a signal with a JSON value', signal)
@@ -120,13 +121,13 @@ async function change(
 }
 
 async function start(session: Session, kind: string, key: string, text?: string) {
-  const { reuse, signal: name, value } = session.options
+  const { reuse, id, signal: name, value } = session.options
   if (value !== undefined && name === undefined) throw new NodeError('--value needs --signal')
   const input = await readInput(text)
   const signal = name && { name, value: await readInput(value, 'value') }
   const isApplied =
-    reuse || signal
-      ? await change(session, kind, key, 'startWith', { input, reuse, signal })
+    reuse || id || signal
+      ? await change(session, kind, key, 'startWith', { input, reuse, id, signal })
       : await change(session, kind, key, 'start', input)
   return isApplied || !signal ? EXIT.ok : EXIT.mismatch
 }

@@ -69,8 +69,8 @@ export class Filter {
       throw new TypeError(`where must be like { "status": { "equals": "failed" } }`)
     this.#tests = Object.entries(where).map(([name, condition]) => {
       if (!Object.hasOwn(ids, name)) throw new TypeError(noSuchIndex(kind, name, ids))
-      if (typeof condition !== 'object' || condition === null)
-        throw new TypeError(`where.${name} must be like { "equals": ${JSON.stringify(condition)} }`)
+      if (typeof condition !== 'object' || condition === null || Array.isArray(condition))
+        throw new TypeError(`where.${name} must be like { "equals": VALUE }`)
       const range = positionsOf(condition, CONDITION_OPTIONS)
       const doubts = new Map(boundsOf(condition).map((bound) => [bound, undefined]))
       return { name, id: ids[name] as string, range, doubts }

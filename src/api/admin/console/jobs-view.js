@@ -1,7 +1,7 @@
 /** The jobs that act on many actors: their progress and their failures. */
 
 import { html } from 'htm/preact'
-import { get, post } from './actor-api.js'
+import { codeOf, get, post } from './actor-api.js'
 import { formatDate, formatNumber } from './display.js'
 import { badge, problem, Section, table } from './parts.js'
 import { useAction, useRead } from './read.js'
@@ -31,7 +31,12 @@ export const startJob = (action, kind, options) =>
 async function readJobs() {
   const { keys } = await get(['kinds', KIND, 'actors'])
   const jobOf = async (/** @type {string} */ id) => ({ id, ...(await call(id, 'status')) })
-  return Promise.all(keys.slice(0, SHOWN_JOBS).map(jobOf))
+  const unlessDenied = (/** @type {unknown} */ error) =>
+    codeOf(error) === 'denied' ? [] : Promise.reject(error)
+  const jobs = keys
+    .slice(0, SHOWN_JOBS)
+    .map((/** @type {string} */ id) => jobOf(id).catch(unlessDenied))
+  return (await Promise.all(jobs)).flat()
 }
 
 /** @param {{ view: import('./view.js').View }} props */

@@ -1,7 +1,7 @@
 /** What needs attention. */
 
 import { html } from 'htm/preact'
-import { get, getPage } from './actor-api.js'
+import { codeOf, get, getPage } from './actor-api.js'
 import { healthNotices } from './cluster.js'
 import { formatNumber, formatSpan } from './display.js'
 import { problem, Section, table } from './parts.js'
@@ -63,6 +63,7 @@ export function Overview({ kinds }) {
         ]
       : [],
   )
+  const failures = [counts.error, queues.error, health.error, errors.error]
   const title = counts.value
     ? items.length > 0
       ? 'Needs attention'
@@ -71,7 +72,8 @@ export function Overview({ kinds }) {
   return html`<main>
     <h1 id="title">${counts.error ? 'Overview' : title}</h1>
     <p class="muted">${health.value?.[0]?.severity === 'ok' && health.value[0].text}</p>
-    ${[counts.error, queues.error, health.error, errors.error].map(problem)}
+    ${failures.filter((each) => codeOf(each) !== 'denied').map(problem)}
+    ${failures.some((each) => codeOf(each) === 'denied') && html`<p class="muted">This leaves out what you may not read, such as nodes or queues.</p>`}
     <ul id="attention">${items}</ul>
     ${errors.value?.length ? html`<${Section} id="errors" title="Parked and failed runs, by error">${errorTable(errors.value, {})}<//>` : undefined}
     ${rows.length > 0 && html`<${Section} id="workflows" title="Runs" note=${counts.value?.isExact ? '' : 'still being counted'}>${table(['Workflow', ...STATUSES], rows, { textColumns: 1, hasRowHeadings: true })}<//>`}

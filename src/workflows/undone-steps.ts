@@ -1,0 +1,68 @@
+/** Finds the steps whose work no longer stands, by the names that an operator or the compensations have given. */
+
+import { ApplicationError } from 'plasma-cluster/actors'
+import { escapeName } from './fiber.ts'
+import { isWork } from './journal.ts'
+import type { PastStep } from './past-steps.ts'
+import { levelsOf, namesOf, withoutCounters } from './step-ids.ts'
+
+/** An undetermined step may yet be done, so it is never undone. */
+const isSettled = ({ status, isRefused }: PastStep): boolean =>
+  status === 'completed' || (status === 'failed' && isRefused === true)
+
+/** A name stands for every step or group that has it. Throws for one that none has. */
+export function namedUndone(all: readonly PastStep[], names: readonly string[]): Set<PastStep> {
+  const steps = names.flatMap((name) => {
+    const found = [...occurrencesOf(name, all).values()].flat()
+    if (found.length > 0) return found
+    const text = `no step has the name "${name}"; the run has ${namesOf(all.filter(isWork))}`
+    throw new ApplicationError('no-step', text)
+  })
+  // A child with a new key is another run, so the end of the old one does not matter.
+  return new Set(steps.filter((step) => isWork(step) && (isSettled(step) || step.type === 'child')))
+}
+
+/** `doubtful` has the compensations that do not tell. Those of a run that has not finished with them never do. */
+export function declaredUndone(all: readonly PastStep[], isFinished: boolean) {
+  const [own, compensations] = [false, true].map((is) =>
+    all.filter((step) => isWork(step) && (step.isCompensation === true) === is),
+  ) as [PastStep[], PastStep[]]
+  const isKnown = (step: PastStep) => isFinished && step.status === 'completed' && step.undoes
+  const doubtful = compensations.filter((step) => !isKnown(step))
+  const known = compensations.filter(isKnown)
+  const steps = new Set<PastStep>()
+  for (const name of new Set(known.flatMap(({ undoes = [] }) => undoes))) {
+    const undoing = known.filter(({ undoes }) => undoes?.includes(name))
+    const occurrences = [...occurrencesOf(name, own).values()]
+    if (!covers(undoing, occurrences)) doubtful.push(...undoing)
+    else for (const step of occurrences.flat()) if (isUndoable(step)) steps.add(step)
+  }
+  return { steps, doubtful }
+}
+
+/** A child that has failed is retried too, so it needs its keys. */
+const isUndoable = (step: PastStep): boolean =>
+  step.type === 'child' ? step.status === 'completed' : isSettled(step)
+
+/** Whether they have run once for each occurrence. A request has its compensation only once it has returned. */
+function covers(compensations: readonly PastStep[], occurrences: readonly PastStep[][]): boolean {
+  const repeats = Map.groupBy(compensations, ({ id }) => withoutCounters(id))
+  const needed = occurrences.filter((steps) =>
+    steps.some(({ type, status }) => type === 'run' || status === 'completed'),
+  )
+  return occurrences.length > 0 && repeats.values().some(({ length }) => length >= needed.length)
+}
+
+/** The steps of each step or group with this name or ID. The ID of the first with a name may end with `#1`. */
+function occurrencesOf(name: string, steps: readonly PastStep[]): Map<string, PastStep[]> {
+  const escaped = escapeName(name)
+  const occurrenceOf = ({ id }: PastStep): string | undefined =>
+    id === name || `${id}#1` === name
+      ? id
+      : levelsOf(id)
+          .find(([, each]) => withoutCounters(each) === escaped)
+          ?.join('/')
+  const groups = Map.groupBy(steps, occurrenceOf)
+  groups.delete(undefined)
+  return groups as Map<string, PastStep[]>
+}
