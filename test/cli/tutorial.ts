@@ -138,12 +138,12 @@ export async function develop(t: TestContext, project: string): Promise<void> {
   await waitForOutput(dev, /running order/)
 
   await browse(`http://${env.PLASMA_ENDPOINTS}/console`, async (page) => {
-    const keys = page.getByRole('navigation', { name: 'Actors' })
-    await keys.getByRole('link', { name: 'ada', exact: true }).click()
-    await shows(page, '#state', 'approval/given')
+    await page.getByRole('link', { name: 'Runs', exact: true }).click()
+    await page.getByRole('link', { name: 'ada', exact: true }).click()
+    await shows(page, '#run', 'approval/given')
     await page.selectOption('#handler', 'approve')
     await page.getByRole('button', { name: 'Signal', exact: true }).click()
-    await shows(page, '#state', '"paid 1500 cents"')
+    await shows(page, '#run', '"paid 1500 cents"')
   })
   await waitForOutput(dev, /^charged 1500 cents/m, 0)
   await dev.stop('SIGINT')

@@ -96,7 +96,10 @@ describe('searches and histories', { timeout: 300_000 }, () => {
     const recent = await plasma('actor search order customer ada --limit 2 --from', '10m ago')
     assert.equal(keysOf(linesOf(recent)), 'a1,a2')
     assert.equal(await plasma('actor search order customer ada --to 2020-01-01'), '')
-    await assert.rejects(plasma('actor search order customer ada --to 10m'), /Unix ms.*10m ago/)
+    await assert.rejects(
+      plasma('actor search order customer ada --to 10m'),
+      /write an age like.*10m ago/,
+    )
     await assert.rejects(plasma('actor search order customer 5'), /in a shell '"5"'/)
     await assert.rejects(plasma('actor search order customer ada --prefix 1'), /use from and to/)
     for (const command of ['search', 'history'])

@@ -7,6 +7,7 @@ export const order = defineDurableActor({
   kind: 'order',
   state: z.object({ customer: z.string().optional(), sinceMs: z.number().default(0) }),
   history: { omit: ['card'] },
+  timeIndexes: ['customer'],
   indexes: {
     customer: (state) => state.customer && [state.customer, state.sinceMs],
     actors: (state) => state.customer,

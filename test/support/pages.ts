@@ -4,8 +4,16 @@ import type { Page } from 'playwright-core'
 
 export const CHROMIUM = '/usr/bin/chromium'
 
-export const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
-  page.locator(selector, { hasText }).first().waitFor()
+export async function shows(page: Page, selector: string, hasText: string | RegExp): Promise<void> {
+  try {
+    await page.locator(selector, { hasText }).first().waitFor()
+  } catch (cause) {
+    const text = await page.locator('body').ariaSnapshot()
+    throw new Error(`no ${hasText} in ${selector} at ${page.url()}:\n${text.slice(0, 5000)}`, {
+      cause,
+    })
+  }
+}
 
 /** With the keyboard, which must reach everything. */
 export const press = (

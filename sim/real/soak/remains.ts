@@ -21,7 +21,7 @@ async function actorRows(client: PlasmaClient): Promise<string[]> {
   await readBackup(download(), (record) => {
     if (record.type === 'namespace') namespace = record.name
     if (record.type !== 'rows' || namespace !== ACTORS_NAMESPACE) return
-    for (const { key } of record.rows) if (!/\0[fhij]$/.test(keyText(key))) keys.push(keyText(key))
+    for (const { key } of record.rows) if (!/\0[fhijn]$/.test(keyText(key))) keys.push(keyText(key))
   })
   return keys
 }

@@ -43,7 +43,7 @@ export function boundOf({ kind, timeIndexes }: LoadedKind, index: string, text: 
       `the index ${index} of ${kind} is not a time; if it is, list it in "timeIndexes"`,
     )
   if (amount) return Date.now() - Number(amount) * (UNITS_MS[unit] as number)
-  if (isTime && text.endsWith(' ago'))
+  if (isTime && / ago$|^\d+[smhd]$/.test(text))
     throw new NodeError(
       `write an age like "30s ago", "10m ago", "1h ago" or "7d ago", not "${text}"`,
     )

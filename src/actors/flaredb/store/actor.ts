@@ -23,6 +23,7 @@ import type { StoreOp } from '../../../storage/store.ts'
 import type { NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { emptyPeerOps, initialPeerOps, ownPeer } from '../peer-bootstrap.ts'
+import { readSealedSource } from '../region/merge-source.ts'
 import { regionActor } from '../region/protocol.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
 import { type StoreDeps, StoreHeartbeat } from './heartbeat.ts'
@@ -205,13 +206,19 @@ class Store {
     const local = this.inventory.get(source.id)
     if (local === undefined) caller.reply()
     else if (local.leaving) caller.reject(`region ${source.id} is being destroyed`)
-    else if (this.inventory.get(target)?.leaving === false) {
+    else if (this.inventory.get(target)?.leaving === false || this.#awaitsSplit(source)) {
       caller.reject(`region ${target} has not applied the merge on this store yet`)
     } else {
       const epoch = { ...source.epoch, confVer: Number.MAX_SAFE_INTEGER }
       this.#notifyRemoved({ ...source, epoch, peers: [] })
       caller.reject(`region ${source.id} is being destroyed with its rows`)
     }
+  }
+
+  /** Whether the source's target is yet to come from a split, which a lagging peer here has not applied. */
+  #awaitsSplit(source: RegionDescriptor): boolean {
+    const target = readSealedSource(this.#context, source)?.mergeTarget
+    return target !== undefined && this.inventory.hasAncestorOf(target)
   }
 
   #startRegion(region: RegionId, campaign: 'at-once' | 'in-turn' | 'no'): void {

@@ -103,6 +103,16 @@ export class Inventory {
     return { status: 'new' }
   }
 
+  hasAncestorOf(region: RegionDescriptor): boolean {
+    return this.peers.some(
+      ({ descriptor, leaving }) =>
+        !leaving &&
+        descriptor.namespace === region.namespace &&
+        descriptor.epoch.version < region.epoch.version &&
+        overlaps(descriptor, region),
+    )
+  }
+
   add(descriptor: RegionDescriptor, peer: PeerId): void {
     const added = { peer, leaving: false, absorbed: false, descriptor, report: undefined }
     this.#peers.set(descriptor.id, added)

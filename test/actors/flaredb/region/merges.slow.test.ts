@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
+import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
 import { namespaceId, regionId, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { DriverMergeCluster, LEFT, MergeCluster } from '../../../support/merge-cluster.ts'
@@ -210,6 +211,28 @@ test('a source peer that missed a rollback catches up by snapshot', async () => 
   cluster.start(down)
   await cluster.until(() => cluster.marks.has('raft.snapshot-installed'), 'a snapshot is installed')
   await assertPeersAgree(cluster, LEFT)
+})
+
+test('a store keeps a source whose target is yet to come from a split, and destroys one whose target has gone', async () => {
+  for (const isSplitPending of [true, false]) {
+    const cluster = await MergeCluster.withTwoRegions()
+    const name = await cluster.waitForServing()
+    const right = cluster.descriptorOf(FIRST, name)
+    const epoch = { ...right.epoch, version: right.epoch.version + Number(isSplitPending) }
+    const target = { ...right, id: regionId(3), to: bytes('r'), epoch }
+    await cluster.sendStepToLeader({ type: 'prepare-merge', target }, LEFT)
+    await cluster.world.advance(1000)
+    const request = {
+      kind: 'destroy-merge-source',
+      source: cluster.descriptorOf(LEFT, name),
+      target: target.id,
+    } as const
+    const answer = rejectionOf(await cluster.ask(name, storeActor.ref(name, name), request))
+    assert.match(
+      `${answer}`,
+      isSplitPending ? /has not applied the merge/ : /destroyed with its rows/,
+    )
+  }
 })
 
 /** Seals the source, then crashes and returns a node that leads neither region. */
