@@ -176,7 +176,7 @@ test('each action needs its own permission, and is audited', async () => {
         (error) => /actor:durable:call/.test(error.message),
       ),
     )
-    await cluster.run(['iam', 'guardrail', 'delete', 'keep'])
+    await cluster.run(['iam', 'guardrail', 'rm', 'keep'])
   } finally {
     ada.close()
   }

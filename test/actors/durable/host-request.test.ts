@@ -522,3 +522,13 @@ test('the reply to a round of loads ends at a megabyte, and fails as a whole', (
   assert.deepEqual([reads, (answers[0] as unknown[]).filter(Boolean).length], [10, 3])
   assert.deepEqual(run(0), { reads: 8, answers: [{ reason: 'not-ready' }] })
 })
+
+test('a round of loads without queries gets its reply', () => {
+  const replies: unknown[] = []
+  const caller = {
+    replyNow: (reply: unknown) => replies.push(reply),
+    rejectNow: () => assert.fail(),
+  }
+  loadMany([], () => assert.fail(), caller)
+  assert.deepEqual(replies, [[]])
+})

@@ -18,7 +18,8 @@ export function loadMany(
   const results: (QueryResult | undefined)[] = queries.map(() => undefined)
   let failure: RegionError | undefined
   let [next, bytes] = [0, 0]
-  let lanes = Math.min(CONCURRENT_QUERIES, queries.length)
+  // A round is empty if an earlier one has loaded what its jobs wanted. It still needs its reply.
+  let lanes = Math.max(1, Math.min(CONCURRENT_QUERIES, queries.length))
 
   function proceed(): void {
     const index = next++
