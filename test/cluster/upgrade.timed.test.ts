@@ -137,6 +137,8 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   const withRole = join(cluster.directory, 'role.js')
   writeFileSync(withRole, WITH_ROLE)
   await assert.rejects(cluster.run(['deploy', withRole]), TOO_EARLY)
+  await assert.rejects(client.actors.pause({ scope: 'all', name: '' }), TOO_EARLY)
+  await assert.rejects(client.actors.jobs.start('replay', account.kind, {}), TOO_EARLY)
   if (has0_3) await writeSince0_3()
   else {
     // After a rollback, the old release would run no actor at all.
