@@ -1,7 +1,7 @@
 /** The Helm chart on a real API server, with its pods in namespaces. The tests run in order. */
 
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
@@ -19,7 +19,7 @@ import { codeBlocks } from '../support/guide.ts'
 import { Kubernetes, type Pod } from '../support/kubernetes.ts'
 import { Lab, type LabHost } from '../support/lab.ts'
 
-const CHART = `${join(CONTRIB, 'helm/plasma')} --set image=plasma`
+const CHART = `${join(CONTRIB, 'helm/plasma')} --set image=plasma,backups.claim=backups,config.backup.intervalSeconds=5`
 const ALL = [0, 1, 2]
 const skip = unlessContainers(
   'helm',
@@ -46,6 +46,30 @@ test('with config.users, a separate Service has the port for end users', {
   assert.deepEqual([type, ports], ['LoadBalancer', [{ name: 'users', port: 2381 }]])
   const [container] = find('StatefulSet', 'plasma').spec.template.spec.containers
   assert.deepEqual(container.ports.at(-1), { name: 'users', containerPort: 2381 })
+})
+
+test('the monitoring has the scraper and the alerts', {
+  skip: unlessInstalled(findOnPath('helm')),
+}, async () => {
+  const alerts = join(CONTRIB, 'prometheus/alerts.yaml')
+  const flags = `--set monitoring.tokenSecret=scraper,monitoring.labels.team=a --set-file monitoring.rules=${alerts}`
+  const { stdout } = await runProgram(
+    'helm',
+    `template plasma ${CHART} ${flags} -s templates/monitoring.yaml`.split(' '),
+  )
+  const [monitor, rule] = parseAllDocuments(stdout).map((document) => document.toJS())
+  assert.deepEqual(
+    [rule.spec, rule.metadata.labels.team],
+    [parse(readFileSync(alerts, 'utf8')), 'a'],
+  )
+  assert.deepEqual(monitor.spec.podMetricsEndpoints, [
+    {
+      port: 'http',
+      scheme: 'https',
+      authorization: { credentials: { name: 'scraper', key: 'token' } },
+      tlsConfig: { serverName: 'plasma', ca: { secret: { name: 'plasma-tls', key: 'ca.crt' } } },
+    },
+  ])
 })
 
 describe('the Helm chart', { skip }, () => {
@@ -205,5 +229,59 @@ describe('the Helm chart', { skip }, () => {
     await start(0)
     await expectToServe('restarted')
     assert.doesNotMatch(at(containers, 0).child.output, /node initialized/)
+  })
+
+  test("the worker's example is accepted without a warning", async () => {
+    const { code, stderr } = await kubernetes.run(
+      `kubectl apply --dry-run=server -f ${join(CONTRIB, 'helm/worker.yaml')}`,
+    )
+    assert.deepEqual([code, stderr], [0, ''])
+  })
+
+  test('the nodes save backups, from which a Job restores a new release', async () => {
+    const backups = () =>
+      readdirSync(kubernetes.claims.get('backups') ?? assert.fail()).filter((name) =>
+        name.endsWith('.backup'),
+      )
+    const before = backups()
+    const latest = () => backups().find((name) => !before.includes(name))
+    await until(WAIT_MS, logs, () => latest() !== undefined)
+    await Promise.all(containers.map((each) => each.stop()))
+    const restore = `${CHART} --set backups.restore=${latest()}`
+    assert.match(
+      (await kubernetes.run(`helm upgrade plasma ${restore}`)).stderr,
+      /creates a new cluster/,
+    )
+    async function awaitPods(count: number): Promise<void> {
+      await until(
+        WAIT_MS,
+        () => `${pods.length} pods`,
+        async () => {
+          pods = (await kubernetes.list<Pod>('pods')).filter(({ metadata }) =>
+            metadata.name.startsWith('restored-'),
+          )
+          pods = pods.filter(({ spec }) => (spec.subdomain === undefined) === (count === 1))
+          return pods.length === count
+        },
+      )
+    }
+    await kubernetes.ok(`helm install restored ${restore}`)
+    assert.equal(
+      await kubernetes.ok('kubectl get statefulset restored -o jsonpath={.spec.replicas}'),
+      '0',
+    )
+    await awaitPods(1)
+    await start(0)
+    assert.equal((await at(containers, 0).child.exit).code, 0, logs())
+    await kubernetes.ok(`helm upgrade restored ${CHART} --reuse-values --set backups.restore=`)
+    await awaitPods(3)
+    writeFileSync(
+      path('ca.crt'),
+      (await kubernetes.data()).get('Secret/restored-tls')?.['ca.crt'] ?? '',
+    )
+    publish()
+    await Promise.all(ALL.map(start))
+    await expectToServe('restored')
+    assert.match(await at(containers, 2).plasma('effect list', token), /"scope":"all"/)
   })
 })

@@ -1,4 +1,4 @@
-/** A real API server and StatefulSet controller, and the part of a kubelet that turns a pod into a container. */
+/** A real API server with the controllers of StatefulSets and Jobs, and the part of a kubelet that turns a pod into a container. */
 
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
@@ -16,7 +16,8 @@ interface KeyReference {
 
 interface Variable {
   readonly name: string
-  readonly valueFrom: {
+  readonly value?: string
+  readonly valueFrom?: {
     readonly configMapKeyRef?: KeyReference
     readonly secretKeyRef?: KeyReference
   }
@@ -111,10 +112,10 @@ export class Kubernetes {
     const [{ args, env: variables, volumeMounts }] = spec.containers
     const data = await this.data()
     const env: Record<string, string> = {}
-    for (const { name, valueFrom } of variables) {
+    for (const { name, value: given = metadata.name, valueFrom = {} } of variables) {
       const source = valueFrom.configMapKeyRef ?? valueFrom.secretKeyRef
       const kind = valueFrom.secretKeyRef ? 'Secret' : 'ConfigMap'
-      const value = source ? data.get(`${kind}/${source.name}`)?.[source.key] : metadata.name
+      const value = source ? data.get(`${kind}/${source.name}`)?.[source.key] : given
       if (value !== undefined) env[name] = value
     }
     const mounts: Record<string, string> = {}
@@ -169,7 +170,7 @@ current-context: a`,
     const isReady = async () => (await this.run('kubectl get --raw /readyz')).code === 0
     await until(WAIT_MS, () => server.output, isReady)
     const controllers = [
-      '--controllers=statefulset,serviceaccount',
+      '--controllers=statefulset,job,serviceaccount',
       '--leader-elect=false',
       '--secure-port=0',
     ]

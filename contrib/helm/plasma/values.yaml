@@ -22,6 +22,8 @@ config:
     clientAuth: none
   limits:
     stopEffectsMs: 20000
+    # Set it to 0 if a client, such as Kubernetes, compacts Chainfire's history.
+    keepRevisions: 100000
   # Opens the port for end users. Browsers do not trust the generated certificate, so set tlsSecret, or
   # set users.tls to false behind a proxy that terminates TLS.
   # users: { issuer: https://id.example/, audience: my-app }
@@ -42,6 +44,24 @@ storage:
   size: 20Gi
   # By default, the cluster's default class.
   className: ""
+
+backups:
+  # The name of a PersistentVolumeClaim that all pods can write at once, on other disks than their data.
+  # Each node then saves its backups there, as often as config.backup says.
+  claim: ""
+  # The name of a file on that claim. A Job then restores it to the first pod's volume, and no node runs until this is empty again.
+  restore: ""
+  # Further flags of plasma restore.
+  restoreFlags: [--pause-effects]
+
+# For the Prometheus Operator.
+monitoring:
+  # The name of a Secret whose key `token` has an API key with chainfire:server:read. It enables a PodMonitor.
+  tokenSecret: ""
+  # The contents of contrib/prometheus/alerts.yaml, for a PrometheusRule. Pass it with --set-file.
+  rules: ""
+  # By which your Prometheus selects both.
+  labels: {}
 
 # Further fields of each pod's spec, such as nodeSelector, tolerations, affinity and imagePullSecrets.
 pod:

@@ -23,6 +23,9 @@ http: { host: 0.0.0.0, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.do
 {{- if .Values.config.users }}
 users: { host: 0.0.0.0, port: 2381 }
 {{- end }}
+{{- if .Values.backups.claim }}
+backup: { directory: /var/backups/plasma }
+{{- end }}
 tls: { cert: /etc/plasma-tls/tls.crt, key: /etc/plasma-tls/tls.key, ca: /etc/plasma-tls/ca.crt }
 links:
   host: 0.0.0.0
@@ -42,4 +45,60 @@ metadata:
   labels: {{- include "plasma.labels" .root | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+{{- end }}
+
+{{- define "plasma.tlsSecret" -}}
+{{ .Values.tlsSecret | default (printf "%s-tls" .Release.Name) }}
+{{- end }}
+
+{{- define "plasma.dataClaim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ . }}
+{{- end }}
+resources:
+  requests: { storage: {{ .Values.storage.size }} }
+{{- end }}
+
+{{/* What the container of a node and that of a restore share. It ends within `env`, which lacks POD_NAME. */}}
+{{- define "plasma.container" -}}
+name: plasma
+image: {{ required "set image to one that was built from contrib/docker/Dockerfile" .Values.image | quote }}
+resources: {{ toJson .Values.resources }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+terminationMessagePolicy: FallbackToLogsOnError
+volumeMounts:
+  - { name: data, mountPath: /var/lib/plasma }
+  - { name: config, mountPath: /etc/plasma }
+  - { name: tls, mountPath: /etc/plasma-tls }
+  - { name: tmp, mountPath: /tmp }
+  {{- if .Values.backups.claim }}
+  - { name: backups, mountPath: /var/backups/plasma }
+  {{- end }}
+envFrom: {{ toJson .Values.envFrom }}
+env:
+  - name: PLASMA_CLUSTER_NODES
+    valueFrom:
+      configMapKeyRef: { name: {{ .Release.Name }}-members, key: nodes }
+  - name: PLASMA_CLUSTER_SECRET
+    valueFrom:
+      secretKeyRef: { name: {{ .Values.clusterSecret | default (printf "%s-cluster" .Release.Name) }}, key: secret }
+{{- end }}
+
+{{/* All but the data. */}}
+{{- define "plasma.volumes" -}}
+- name: config
+  configMap: { name: {{ .Release.Name }} }
+- name: tls
+  secret: { secretName: {{ include "plasma.tlsSecret" . }} }
+# For effects. The node needs none.
+- name: tmp
+  emptyDir: {}
+{{- with .Values.backups.claim }}
+- name: backups
+  persistentVolumeClaim: { claimName: {{ . }} }
+{{- end }}
 {{- end }}

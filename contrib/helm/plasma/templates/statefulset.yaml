@@ -9,7 +9,8 @@ metadata:
   name: {{ $name }}
   labels: {{- include "plasma.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  # Nodes that started before a restore would form an empty cluster.
+  replicas: {{ if .Values.backups.restore }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-members
   # The first start waits for all members, and later ones for a majority.
   podManagementPolicy: Parallel
@@ -42,25 +43,16 @@ spec:
         {{- end }}
       {{- end }}
       containers:
-        - name: plasma
-          image: {{ required "set image to one that was built from contrib/docker/Dockerfile" .Values.image | quote }}
-          # Kubernetes leaves $(REJOIN) as it is while the variable is not set, and that names no node.
-          args: [node, --config, node.yaml, --rejoin-if-empty, $(REJOIN)]
-          env:
+        - {{- include "plasma.container" . | nindent 10 }}
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
-            - name: PLASMA_CLUSTER_NODES
-              valueFrom:
-                configMapKeyRef: { name: {{ $name }}-members, key: nodes }
-            - name: PLASMA_CLUSTER_SECRET
-              valueFrom:
-                secretKeyRef: { name: {{ .Values.clusterSecret | default (printf "%s-cluster" $name) }}, key: secret }
             # Not a value of the chart, because a rolling update while a member is down would cost the quorum.
             - name: REJOIN
               valueFrom:
                 configMapKeyRef: { name: {{ $name }}-rejoin, key: node, optional: true }
-          envFrom: {{ toJson .Values.envFrom }}
+          # Kubernetes leaves $(REJOIN) as it is while the variable is not set, and that names no node.
+          args: [node, --config, node.yaml, --rejoin-if-empty, $(REJOIN)]
           ports:
             - { name: client, containerPort: 2379 }
             - { name: http, containerPort: 8081 }
@@ -83,32 +75,8 @@ spec:
             httpGet: { port: http, scheme: {{ $scheme }}, path: "/ready?exclude=disk_space" }
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          terminationMessagePolicy: FallbackToLogsOnError
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/plasma }
-            - { name: config, mountPath: /etc/plasma }
-            - { name: tls, mountPath: /etc/plasma-tls }
-            - { name: tmp, mountPath: /tmp }
-      volumes:
-        - name: config
-          configMap: { name: {{ $name }} }
-        - name: tls
-          secret: { secretName: {{ .Values.tlsSecret | default (printf "%s-tls" $name) }} }
-        # For effects. The node needs none.
-        - name: tmp
-          emptyDir: {}
+      volumes: {{- include "plasma.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests: { storage: {{ .Values.storage.size }} }
+      spec: {{- include "plasma.dataClaim" . | nindent 8 }}
