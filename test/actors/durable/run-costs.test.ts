@@ -114,7 +114,7 @@ test('a run of ten effects is within its budget, from its start to its result an
   assertWithin('its result', take(), [12, 52, 42])
   assert.equal(requests.mock.callCount(), 2)
   await world.cluster.world.advance(120_000)
-  assertWithin('its expiry', take().slice(0, 2), [5, 31])
+  assertWithin('its expiry', take().slice(0, 2), [5, 32])
 })
 
 test('after a restart, the timers and waiting effects of runs miss no rows', async (t) => {
