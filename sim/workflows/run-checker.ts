@@ -110,6 +110,10 @@ export class RunChecker {
     return this.#state?.status !== 'running'
   }
 
+  get isParkedAtStep(): boolean {
+    return this.#state?.status === 'parked' && this.#state.error?.step !== undefined
+  }
+
   stepOfChild(key: string): Past | undefined {
     return this.#children.get(key)
   }

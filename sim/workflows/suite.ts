@@ -166,6 +166,9 @@ async function repair(client: Client): Promise<void> {
     isRetryable && isRepaired(key) ? key : [],
   )
   const key = random.pick(keys.length > 0 ? keys : KEYS.filter(isRepaired))
+  const parked = keys.find((each) => runs.get(each)?.isParkedAtStep)
+  if (parked !== undefined && random() < 0.7)
+    return void (await client.cluster.retry(NEW.job, parked, { result: 'supplied' }))
   for (let left = random.between(1, 4); left > 0; left--) {
     if (!runs.get(key)?.isRetryable && random() < 0.5) await runOf(client, key).cancel()
     await unlessItFails(retry(client, key))
