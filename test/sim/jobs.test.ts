@@ -28,7 +28,7 @@ test('a job counts each key once, keeps its rate, and stops', async () => {
         const next = from + PAGE < KEYS.length ? `${from + PAGE - 1}` : undefined
         return { keys: KEYS.slice(from, from + PAGE), next }
       },
-      'plasma-bulk-act'({ keys }, { shared, idempotencyKey }): Verdicts {
+      async 'plasma-bulk-act'({ keys }, { shared, idempotencyKey, sleep }): Promise<Verdicts> {
         const isRepeated = shared.batches.has(idempotencyKey)
         assert.ok(
           isRepeated || keys.every((key) => !shared.acted.has(key)),
@@ -36,22 +36,25 @@ test('a job counts each key once, keeps its rate, and stops', async () => {
         )
         shared.batches.add(idempotencyKey)
         for (const key of keys) shared.acted.add(key)
+        await sleep(200)
         return keys.map((key) => [key, verdictOf(key)])
       },
     },
+    // The job expires before a check would run.
     async workload({ cluster, random, shared, sleep }) {
-      await retrying(() => cluster.actor(job, ID).start({ where: { status: {} }, rate: RATE }))
-      if (random() < 0.7) return
-      await sleep(random.between(0, 2000))
-      await retrying(() => cluster.actor(job, ID).stop())
-      shared.stoppedAt = shared.batches.size
-    },
-    async check({ cluster, shared, sleep }) {
-      await sleep(600_000)
-      const status = await cluster.actor(job, ID).status()
-      const failures = await cluster.actor(job, ID).failures(undefined)
+      const own = cluster.actor(job, ID)
+      await retrying(() => own.start({ where: { status: {} }, rate: RATE }))
+      if (random() < 0.4) {
+        await sleep(random.between(0, 2000))
+        await retrying(() => own.stop())
+        shared.stoppedAt = shared.batches.size
+      }
+      await sleep(3_600_000)
+      const status = await retrying(() => own.status())
+      const failures = await retrying(() => own.failures(undefined))
       const { phase, found, applied, skipped, failed, startedMs = 0, endedMs = 0 } = status
-      if (phase === 'none') return
+      // A fault can pause the client for longer than a job is kept.
+      if ((await retrying(() => own.status())).phase === 'none') return
       assert.deepEqual([applied + skipped + failed, failures.length], [shared.acted.size, failed])
       assert.ok(shared.batches.size <= shared.stoppedAt + 1, 'it has gone on after its stop')
       if (phase === 'stopped') return

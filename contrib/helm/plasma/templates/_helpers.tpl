@@ -24,7 +24,7 @@ http: { host: 0.0.0.0, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.do
 users: { host: 0.0.0.0, port: 2381 }
 {{- end }}
 {{- if .Values.backups.claim }}
-backup: { directory: /var/backups/plasma }
+backup: { directory: /backups }
 {{- end }}
 tls: { cert: /etc/plasma-tls/tls.crt, key: /etc/plasma-tls/tls.key, ca: /etc/plasma-tls/ca.crt }
 links:
@@ -76,7 +76,7 @@ volumeMounts:
   - { name: tls, mountPath: /etc/plasma-tls }
   - { name: tmp, mountPath: /tmp }
   {{- if .Values.backups.claim }}
-  - { name: backups, mountPath: /var/backups/plasma }
+  - { name: backups, mountPath: /backups }
   {{- end }}
 envFrom: {{ toJson .Values.envFrom }}
 env:

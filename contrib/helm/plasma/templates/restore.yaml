@@ -32,7 +32,7 @@ spec:
       containers:
         - {{- include "plasma.container" $ | nindent 10 }}
             - { name: POD_NAME, value: {{ $name }}-0 }
-          args: {{ concat (list "restore" (printf "/var/backups/plasma/%s" .) "--config" "node.yaml" "--reason" "helm install") $.Values.backups.restoreFlags | toJson }}
+          args: {{ concat (list "restore" (printf "/backups/%s" .) "--config" "node.yaml" "--reason" "helm install") $.Values.backups.restoreFlags | toJson }}
       volumes: {{- include "plasma.volumes" $ | nindent 8 }}
         - name: data
           persistentVolumeClaim: { claimName: data-{{ $name }}-0 }
