@@ -24,8 +24,16 @@ export function statusOf({ end, stopOrder }: Past) {
   return end.error.reason === 'withdrawn' || end.error.code === 'cancelled' ? 'cancelled' : 'failed'
 }
 
-export const outcomeOf = ({ error, given, value = given ?? null }: End): Outcome =>
-  error ? { code: error.code ?? error.reason } : { value }
+export function outcomeOf(
+  { error, given, value = given ?? null }: End,
+  { branch }: Pending,
+): Outcome {
+  if (error === undefined) return { value }
+  const hasObeyed = branch.mustThrow && (error.reason === 'withdrawn' || error.code === 'cancelled')
+  return hasObeyed
+    ? { code: 'cancelled', isCancellation: true }
+    : { code: error.code ?? error.reason }
+}
 
 /** Whether it has begun later, and not in another branch of the same group. */
 function follows(later: Past, earlier: Past): boolean {

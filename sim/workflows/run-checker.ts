@@ -290,7 +290,7 @@ export class RunChecker {
       this.#kept.delete(past)
       this.#world.mark('kept-later')
       step.begun = past
-      return past.end && (ended.has(past) || !isReplaying) ? outcomeOf(past.end) : undefined
+      return past.end && (ended.has(past) || !isReplaying) ? outcomeOf(past.end, step) : undefined
     }
     let isReplaying = true
     for (const event of this.#events) {
@@ -303,7 +303,7 @@ export class RunChecker {
       } else {
         const step = pending.find(({ begun }) => begun === event.ended)
         ended.add(event.ended)
-        if (step) round.end(step, outcomeOf(event.ended.end as End))
+        if (step) round.end(step, outcomeOf(event.ended.end as End, step))
       }
     }
     isReplaying = false
