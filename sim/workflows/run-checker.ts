@@ -371,7 +371,7 @@ export class RunChecker {
   #outcomeOfChild(step: Pending, { id, value, error }: End): Outcome {
     const child = this.#world.history.findLast(([, { parent }]) => parent?.step === step.begun)?.[1]
     // It was parked, because its child had expired.
-    if (child === undefined && error?.reason === 'withdrawn' && step.branch.mustThrow)
+    if (error?.reason === 'withdrawn' && step.branch.mustThrow)
       return { code: 'cancelled', isCancellation: true }
     const got = error ? error.code : value
     const outcome = child?.outcomes.find((each) =>
