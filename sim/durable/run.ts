@@ -299,7 +299,7 @@ export class DurableSuite extends UserSuite<undefined> {
 
   /** Adds keys among an actor's rows, which the cluster must refuse. */
   protected override splitKeys(): string[] {
-    return super.splitKeys().flatMap((name) => [name, name, `${name}\0c`])
+    return super.splitKeys().flatMap((name) => [name, name, `${name}\0b`])
   }
 
   override checkHistory(): Violation[] {
