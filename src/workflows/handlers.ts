@@ -203,7 +203,7 @@ function onStartChild(
   // Its compensations may have used up some of its keys, and not others.
   if (hasOldKey && state.status === 'none')
     throw new Error(
-      `the child ${nameOf(context.self)} no longer exists; to start it anew, retry with "${place.step}" as "undone"`,
+      `the child ${nameOf(context.self)} no longer exists; to start a new one, retry with "${place.step}" as "undone"`,
     )
   const requester = context.defer()
   const request = { given: Object(context.rawInput).input, input, id, lineage }

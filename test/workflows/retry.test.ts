@@ -345,20 +345,20 @@ it('a child that has failed is retried with its parent, so its earlier steps are
     },
   })
   return playWith(
-    (flow) => flow.child('parcel', child, 'p', undefined),
+    (flow) => flow.child('shipment', child, 'p', undefined),
     faults,
     async ({ run, retry, keys, cluster, sleep }) => {
       delete faults.ship
       await retry()
       assert.deepEqual([await run.result(), keys()], [[6, 4], 'charge:a ship:a ship:a'])
-      await retry({ undone: ['parcel'] })
+      await retry({ undone: ['shipment'] })
       assert.equal(keys(), 'charge:a ship:a ship:a charge:b ship:b')
       // Nothing tells any more which of its keys it has used up.
       await cluster.delete(child, 'p')
-      await retry({ from: 'parcel' })
+      await retry({ from: 'shipment' })
       await sleep(MINUTE)
       assert.match(`${(await run.status()).error?.message}`, /child\/p no longer exists/)
-      await retry({ undone: ['parcel'] })
+      await retry({ undone: ['shipment'] })
       await run.result()
       assert.match(keys(), /ship:b charge:c ship:c$/)
     },

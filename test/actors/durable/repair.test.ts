@@ -37,8 +37,8 @@ function setUp(nodes = 1) {
   })
   const effects = { mail: effectOf('mail'), pay: effectOf('pay'), resize }
   const ignore = () => {}
-  const desk = defineDurableActor({
-    kind: 'desk',
+  const team = defineDurableActor({
+    kind: 'team',
     state: z.object({}),
     retry: { attempts: 1 },
     handlers: {
@@ -72,7 +72,7 @@ function setUp(nodes = 1) {
     },
   })
   let pauses: readonly PauseTarget[] = []
-  const actors = [desk, order]
+  const actors = [team, order]
   const world = new DurableWorld({ nodes, actors, durable: { pageRows: 3 }, pauses: () => pauses })
   world.routerKinds = actors
   const advance = (ms: number) => world.cluster.world.advance(ms)
@@ -151,7 +151,7 @@ test('dead letters are counted until their actor is deleted, also those from bef
     world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
   setVersion(VERSION_0_3)
   await advance(100)
-  for (const key of 'abcde') await world.call(`desk/${key}`, 'later')
+  for (const key of 'abcde') await world.call(`team/${key}`, 'later')
   await advance(1000)
   assert.equal(
     unwrap(await world.request<Sum>((router, done) => router.readCounts(done))).isExact,
@@ -159,10 +159,10 @@ test('dead letters are counted until their actor is deleted, also those from bef
   )
   setVersion(VERSION_0_4)
   await advance(5000)
-  await world.call('desk/a', 'later')
-  assert.deepEqual(await counts(), { 'desk/dead-letters': 6 })
-  await world.call('desk/a', 'leave')
-  assert.deepEqual(await counts(), { 'desk/dead-letters': 4 })
+  await world.call('team/a', 'later')
+  assert.deepEqual(await counts(), { 'team/dead-letters': 6 })
+  await world.call('team/a', 'leave')
+  assert.deepEqual(await counts(), { 'team/dead-letters': 4 })
 })
 
 test('a search checks further conditions in every region, on every page', async () => {
@@ -232,16 +232,16 @@ test('a condition that cannot match is an error', async () => {
 test('a pause holds its own effects, also after a restart, and uses up no attempts', async () => {
   const { world, advance, attempts, pause, counts } = setUp()
   await pause({ scope: 'effect', name: 'pay' }, { scope: 'queue', name: 'mail' })
-  for (const name of ['pay', 'pay', 'mail']) await world.call('desk/a', name)
-  await world.call('desk/b', 'pay')
+  for (const name of ['pay', 'pay', 'mail']) await world.call('team/a', name)
+  await world.call('team/b', 'pay')
   await advance(1000)
   await world.restartAll()
   await advance(3_600_000)
   const seen = () => attempts.map(({ name, attempt }) => `${name} ${attempt}`)
-  assert.deepEqual([seen(), await counts()], [['mail 1'], { 'desk/backlog/paid': 3 }])
+  assert.deepEqual([seen(), await counts()], [['mail 1'], { 'team/backlog/paid': 3 }])
   await pause({ scope: 'all', name: '' })
-  await world.call('desk/a', 'mail')
-  assert.deepEqual(await counts(), { 'desk/backlog/paid': 3, 'desk/backlog/mailed': 1 })
+  await world.call('team/a', 'mail')
+  assert.deepEqual(await counts(), { 'team/backlog/paid': 3, 'team/backlog/mailed': 1 })
   await pause()
   assert.deepEqual(
     [seen().sort(), await counts()],
@@ -259,8 +259,8 @@ test('a worker gets nothing from a queue or of an effect that is paused', async 
     return JSON.parse(unwrap(text)).length
   }
   await pause({ scope: 'effect', name: 'resize' })
-  await world.call('desk/a', 'resize')
-  await world.call('desk/a', 'resize', 'disk-1')
+  await world.call('team/a', 'resize')
+  await world.call('team/a', 'resize', 'disk-1')
   assert.deepEqual([await poll('images'), await poll('disk-1')], [0, 0])
   await pause({ scope: 'queue', name: 'images' })
   assert.deepEqual([await poll('images'), await poll('disk-1')], [0, 1])
@@ -272,9 +272,9 @@ test('work with a key has the same idempotency key in another cluster, and only 
   async function keysIn(earlier: number): Promise<string[]> {
     const { world, advance, attempts } = setUp()
     await advance(earlier * 1000)
-    for (let i = 0; i < earlier; i++) await world.call('desk/a', 'pay')
+    for (let i = 0; i < earlier; i++) await world.call('team/a', 'pay')
     for (const [actor, key] of [['a', 'invoice'], ['a', 'other'], ['b', 'invoice'], ['a']])
-      await world.call(`desk/${actor}`, 'mail', key)
+      await world.call(`team/${actor}`, 'mail', key)
     await advance(1000)
     return attempts.flatMap(({ name, idempotencyKey }) => (name === 'mail' ? idempotencyKey : []))
   }
