@@ -6,6 +6,7 @@ import { z } from 'plasma-cluster/actors'
 import type { Flow, RunStatus, StepStatus, WorkflowOptions } from 'plasma-cluster/workflows'
 import { Execution } from '../../src/workflows/execution.ts'
 import { findDifference } from '../../src/workflows/inputs.ts'
+import { type Entry, lineOf } from '../../src/workflows/journal.ts'
 import { settingsOf } from '../../src/workflows/settings.ts'
 import { DurableWorld } from '../support/durable-world.ts'
 import { unused } from '../support/unused.ts'
@@ -229,4 +230,22 @@ it('does not show an omitted value that an edit has changed', () => {
     'another a.card',
   )
   assert.equal(findDifference({ given: { a: 1 } }, { a: 2 }, ['card']), 'a 1, but now has 2')
+})
+
+it("a deployment's check replays a journal beyond its first slice", () => {
+  const entries: Entry[] = [{ entry: 'input', given: 0 }]
+  for (const id of ['go', 'go#2', 'go#3', 'last'])
+    entries.push(
+      { entry: 'start', id, atMs: 0, type: 'signal', target: 'go' },
+      { entry: 'end', id, atMs: 0, given: 'x'.repeat(60_000) },
+    )
+  const rows = entries.map((entry, key) => ({ key, value: lineOf(entry) }))
+  const journal = {
+    count: () => rows.length,
+    get: (key: number) => rows[key]?.value,
+    range: ({ from = 0, limit = 0 }) => rows.slice(from, from + limit),
+  }
+  const context = { self: { key: 'a' }, memory: { bytes: 0 }, collections: { journal } }
+  const check: (...args: unknown[]) => void = Object(workflowOf(script('go go go go'))).check
+  assert.throws(() => check({ status: 'running', id: 'r', journal: 'j' }, context), /step "last"/)
 })
