@@ -63,7 +63,6 @@ function generateLimits(random: RandomStream): DurableLimits {
     DurableLimits,
     | 'overflowBytes'
     | 'inlineSessionBytes'
-    | 'resultsMs'
     | 'retentionMs'
     | 'waitGraceMs'
     | 'codeWaitMs'
@@ -81,7 +80,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     deliveryBytes: 1024,
     sliceHandlers: random.between(1, 3),
     pageRows: 2,
-    sessions: random.between(2, 3),
+    resultsMs: random.pick([20, 1000]),
     sessionBytes: 16,
     outboxMessages: 1,
     retryMs: 200,
@@ -94,8 +93,8 @@ function generateLimits(random: RandomStream): DurableLimits {
   // Faults prolong the upgrade, and the checkers expect that messages wait for its end.
   const fixed = { sharedEntriesMs: 1000, codeWaitMs: Infinity }
   const limits = { ...DURABLE_LIMITS, ...Object.fromEntries(chosen), ...fixed }
-  if (limits.sessions === DURABLE_LIMITS.sessions) return limits
-  return { ...limits, inlineSessionBytes: random.pick([0, 40]), resultsMs: random.pick([20, 1000]) }
+  if (limits.resultsMs === DURABLE_LIMITS.resultsMs) return limits
+  return { ...limits, inlineSessionBytes: random.pick([0, 40]) }
 }
 
 async function readFinalStates(

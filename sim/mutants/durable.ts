@@ -340,7 +340,7 @@ export const EXPIRY = [
   mutant(
     'actor-deletion-forgets-sessions',
     "a call is applied once after its actor's deletion has expired",
-    edit('core/durable/session-rows.ts', '...evict(record, 0), ', 'sessions: [], '),
+    edit('core/durable/session-rows.ts', '...evictAll(record), ', 'sessions: [], '),
   ),
   mutant(
     'actor-key-expires-early',

@@ -12,17 +12,11 @@ export interface VersionRange {
 /** That of Plasma 0.2.0. Every later release restores the backups from this version on. */
 export const FIRST_VERSION = 21
 
-/** That of Plasma 0.3. Its additions to formats are written only once the cluster has reached it. */
-export const VERSION_0_3 = 22
-
-/** That of Plasma 0.4, likewise. */
+/** That of Plasma 0.4. Its additions to formats are written only once the cluster has reached it. */
 export const VERSION_0_4 = 23
 
-/**
- * The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. It stays 21 until
- * the release of 0.4 removes the upgrade from 0.2.0.
- */
-export const VERSIONS: VersionRange = { min: 21, max: 23 }
+/** The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. */
+export const VERSIONS: VersionRange = { min: 22, max: 23 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max
@@ -39,7 +33,7 @@ export function versionMismatch(
   const problem = `${subject} has cluster version ${version}, but this release supports ${formatVersions(supported)}`
   if (version > supported.max) return `${problem}; install a newer release of Plasma`
   if (version >= supported.min) return undefined
-  return version < FIRST_VERSION
-    ? `${problem}; it is from before Plasma 0.2.0, and cannot be upgraded`
-    : `${problem}; upgrade by one release at a time, and run plasma upgrade finalize after each`
+  if (version < FIRST_VERSION)
+    return `${problem}; it is from before Plasma 0.2.0, and cannot be upgraded`
+  return `${problem}; upgrade the cluster to Plasma 0.3.0 first, and run plasma upgrade finalize with that`
 }

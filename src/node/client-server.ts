@@ -20,7 +20,7 @@ import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { clusterReport } from '../api/membership/cluster-report.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
-import { VERSION_0_3, VERSION_0_4 } from '../base/versions.ts'
+import { VERSION_0_4 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { HttpGuard } from '../rpc/http.ts'
@@ -140,7 +140,6 @@ export function actorOptions(
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
-      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
       isBefore0_4: () => !hasClusterVersion(thread, VERSION_0_4),
     }),
     endUsers: spec.users && {

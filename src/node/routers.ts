@@ -56,7 +56,6 @@ interface ActorServiceOptions {
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
   readonly catalog: Catalog
-  isUpgrading?(): boolean
   isBefore0_4?(): boolean
 }
 
@@ -64,16 +63,10 @@ export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets, isUpgrading, isBefore0_4 } = options
+  const { node, timeoutMs, catalog, secrets, isBefore0_4 } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, {
-          node,
-          timeoutMs,
-          kinds: catalog,
-          isUpgrading,
-          isBefore0_4,
-        })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, isBefore0_4 })
       : undefined,
     catalog,
     secrets,

@@ -7,9 +7,11 @@ import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { brotliDecompressSync } from 'node:zlib'
 import { connect } from '../../src/client/index.ts'
-import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
+import { buildRelease, unlessInHistory } from '../releases/build.ts'
+import { PREVIOUS, RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { connectServices } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { PLASMA } from '../support/program.ts'
 
 for (const { release, clusterVersion, isUpgradable, apiKey, directory } of RELEASES) {
   async function check(t: TestContext, fill: (cluster: TestCluster) => unknown): Promise<void> {
@@ -34,7 +36,16 @@ for (const { release, clusterVersion, isUpgradable, apiKey, directory } of RELEA
       return cluster.run(['restore', join(directory, 'cluster.backup'), ...flags])
     }))
 
-  if (!isUpgradable) continue
+  if (!isUpgradable) {
+    it(`tells the owner of a data directory from ${release} how to upgrade`, async (t) => {
+      const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
+      t.after(() => cluster.stop())
+      execFileSync('tar', ['-xzf', join(directory, 'data.tar.gz'), '-C', cluster.directory])
+      assert.equal((await cluster.launch(0).exit).code, 1)
+      assert.match(cluster.child(0).output, /to Plasma 0\.3\.0 first, .* upgrade finalize/)
+    })
+    continue
+  }
 
   it(`opens a data directory from ${release}`, (t) =>
     check(t, (cluster) =>
@@ -52,8 +63,11 @@ for (const { release, clusterVersion, isUpgradable, apiKey, directory } of RELEA
 
 // In this directory of 0.2.0, 257 clients have each deposited 1 eight times, and acknowledged no result. The actor has
 // evicted the first, and is at its limits of sessions and of results. `calls.json` has each call's ID and reply.
-it('deduplicates retries against a full session table of 0.2.0', async (t) => {
-  const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
+const [previous = assert.fail()] = PREVIOUS
+const options = { skip: unlessInHistory(previous) }
+it('deduplicates retries against a full session table of 0.2.0', options, async (t) => {
+  const { program } = await buildRelease(previous)
+  const cluster = await TestCluster.create({ nodes: 1, program, sets: ['access=iam'] })
   t.after(() => cluster.stop())
   const archive = readFileSync(join(import.meta.dirname, '../releases/0.2.0/sessions.tar.br'))
   execFileSync('tar', ['-xf', '-', '-C', cluster.directory], {
@@ -75,7 +89,8 @@ it('deduplicates retries against a full session table of 0.2.0', async (t) => {
 
   await retryAll()
   cluster.token = token
-  await cluster.run(['upgrade', 'finalize'])
+  await cluster.run(['upgrade', 'finalize'], program)
+  cluster.program = PLASMA
   let balance = calls.length
   // A part of the table moves to rows, and then the rest.
   for (const count of [4, 40]) {

@@ -4,12 +4,16 @@ import assert from 'node:assert/strict'
 import { copyFileSync, globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
+import { actorRows } from '../../sim/real/soak/remains.ts'
+import type { PlasmaClient } from '../../src/client/index.ts'
 import type { UpgradeStatus } from '../../src/client/membership/members.ts'
-import { account, ledger } from '../releases/actors.ts'
+import { account } from '../releases/actors.ts'
 import { buildRelease, unlessInHistory } from '../releases/build.ts'
 import { Load } from '../releases/load.ts'
+import { note } from '../releases/notes.ts'
 import { OWN_VERSION, PREVIOUS, type Release } from '../releases/releases.ts'
-import { actorFile, OWN_LIBRARIES, visit } from '../releases/services.ts'
+import { leaveRemains, RunsInFlight } from '../releases/runs-in-flight.ts'
+import { ACTOR_FILES, actorFile, OWN_LIBRARIES, settles, visit } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
@@ -31,8 +35,7 @@ function projectOf(program: string, parent: string): string {
   mkdirSync(join(project, 'node_modules'), { recursive: true })
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
   symlinkSync(join(program, '../..'), join(project, 'node_modules/plasma-cluster'))
-  for (const name of ['actors', 'notes', 'workflows'] as const)
-    copyFileSync(actorFile(name), join(project, `${name}.ts`))
+  for (const name of ACTOR_FILES) copyFileSync(actorFile(name), join(project, `${name}.ts`))
   return project
 }
 
@@ -43,8 +46,6 @@ for (const previous of PREVIOUS) {
 
 async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   const { program: old, libraries } = await buildRelease(previous)
-  // The features of 0.3 must either be refused until the finalization, or work throughout.
-  const has0_3 = !previous.release.startsWith('0.2.')
   const iam = await startIamCluster({ program: old, sets: ['shards=0'] })
   const { cluster } = iam
   let phase: string | undefined = 'the start'
@@ -55,7 +56,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     return cluster.stop()
   })
   await createFirstAdministrator(iam)
-  const oldCode = join(projectOf(old, cluster.directory), has0_3 ? 'workflows.ts' : 'actors.ts')
+  const oldCode = join(projectOf(old, cluster.directory), 'stages.ts')
   await cluster.run(['deploy', oldCode], old)
 
   // The same bundle again would be no new deployment.
@@ -114,7 +115,14 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
       for (const service of since0_3) await service.check(n)
     }
   }
-  if (has0_3) await writeSince0_3()
+  await writeSince0_3()
+  // Each group of runs goes on in another phase.
+  const groupOf = (name: string) => new RunsInFlight(cluster.directory, name)
+  const groups = [groupOf('mixed'), groupOf('back'), groupOf('final')] as const
+  const [mixed, rolledBack, finalized] = groups
+  const oldClient = oldLoad.connected.client
+  await Promise.all([...groups.map((group) => group.start(oldClient)), leaveRemains(oldClient)])
+  const connection = await page.join('note', 'lasting')
   await progress()
   const oldBackup = await backUp('old', old)
 
@@ -125,12 +133,13 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     [true, false, false],
   )
   await assert.rejects(upgrade('finalize'), /n2, n3 cannot run cluster version/)
-  if (has0_3) await writeSince0_3()
-  await assert.rejects(deploy('workflows'), TOO_EARLY)
+  await writeSince0_3()
+  await assert.rejects(deploy('stages'), TOO_EARLY)
   await install(PLASMA, 1, 'SIGKILL')
   // Either release coordinates a deployment on both, and for the other's command.
   await cluster.run(['deploy', changedCode, '--endpoints', cluster.node(2).endpoint])
   await cluster.run(['deploy', 'rollback', '--endpoints', cluster.node(0).endpoint], old)
+  await mixed.finish(client)
   await install(PLASMA, 2)
 
   // Every node loads it now, but none would after a rollback.
@@ -139,13 +148,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await assert.rejects(cluster.run(['deploy', withRole]), TOO_EARLY)
   await assert.rejects(client.actors.pause({ scope: 'all', name: '' }), TOO_EARLY)
   await assert.rejects(client.actors.jobs.start('replay', account.kind, {}), TOO_EARLY)
-  if (has0_3) await writeSince0_3()
-  else {
-    // After a rollback, the old release would run no actor at all.
-    await assert.rejects(deploy('notes'), TOO_EARLY)
-    await assert.rejects(client.actor(ledger, 'early').enter('.'.repeat(70_000)), TOO_EARLY)
-    await assert.rejects(page.join('ledger', 'early'), TOO_EARLY)
-  }
+  await writeSince0_3()
   await depositOnce()
   const newBackup = await backUp('new', PLASMA)
 
@@ -153,8 +156,9 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   for (const i of [0, 1, 2]) await install(old, (leader + i) % 3, i === 0 ? 'SIGKILL' : 'SIGTERM')
   await depositOnce()
   // The old release reads what this build has written.
+  await rolledBack.finish(oldClient)
   await checkSince0_3()
-  if (has0_3) await writeSince0_3()
+  await writeSince0_3()
 
   for (const i of [0, 1]) await install(PLASMA, i)
   phase = 'SIGTERM of n3'
@@ -168,7 +172,13 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await progress()
   // The old command verifies what it receives.
   await assert.rejects(backUp('finalized', old), /install a newer release/)
-  await deploy('workflows')
+  // Only a new deployment tells the nodes what a kind omits, and what its effects are called.
+  const effects = async () => (await client.actors.kinds()).flatMap(({ effects }) => effects)
+  assert.deepEqual(await effects(), [])
+  await cluster.run(['deploy', oldCode], old)
+  assert.ok((await effects()).includes('knock'))
+  assert.equal(JSON.parse(await cluster.run(['deploy', oldCode], old)).isUnchanged, true)
+  await deploy('stages')
   await writeSince0_3()
   writeFileSync(gate, '')
 
@@ -182,8 +192,14 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   }
   assert.deepEqual(filesIn(cluster.node(1).data), files)
   await install(PLASMA, 1, 'SIGKILL')
+  await finalized.finish(client)
 
   phase = undefined
+  for (const group of groups) await group.check(client)
+  const present = async () => (await client.actors.inspect(note, 'lasting'))?.state.present
+  await settles('the number of connections', present, 1)
+  connection.close()
+  await settles('the number of connections', present, 0)
   await depositOnce()
   await checkSince0_3()
   for (const load of loads) {
@@ -196,6 +212,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await assert.rejects(upgrade('finalize'), /leader|majority/)
   await cluster.kill(0)
 
+  await t.test('collects what runs have left', (t) => collectRemains(t, cluster, client))
   await t.test('restores a backup of the old release', (t) => restore(t, oldBackup, PLASMA))
   await t.test('lets the old release restore a backup from before the finalization', (t) =>
     restore(t, newBackup, old),
@@ -209,6 +226,21 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
       [],
     )
   })
+}
+
+/** Starts the cluster again a month later, when all runs and their events have expired. */
+async function collectRemains(t: TestContext, cluster: TestCluster, client: PlasmaClient) {
+  const later = join(cluster.directory, 'later.js')
+  writeFileSync(later, 'const { now } = Date\nDate.now = () => now() + 30 * 86_400_000')
+  const { NODE_OPTIONS = '' } = process.env
+  process.env.NODE_OPTIONS = `${NODE_OPTIONS} --import=${later}`
+  cluster.program = PLASMA
+  const started = [0, 1, 2].map((i) => cluster.startNode(i, '--set', 'debug.retentionSeconds=2'))
+  process.env.NODE_OPTIONS = NODE_OPTIONS
+  t.after(() => Promise.all([0, 1, 2].map((i) => cluster.kill(i))))
+  await Promise.all(started)
+  const isRemain = (row: string) => /^(brief|stage|helper|turnstile|trip)\/|\0c/.test(row)
+  await settles('what is left', async () => (await actorRows(client)).filter(isRemain), [])
 }
 
 interface Backup {

@@ -45,7 +45,7 @@ export function refusals(before: DumpFile, after: DumpFile, permissions: Permiss
       const [a, b] = [old[key], current[key]]
       if (b === undefined) breaks(prefix + key, 'was removed')
       else if (a !== undefined) compare(a, b, prefix + key, key)
-      else if (!namesOnly || !isName(key)) extend(prefix + key)
+      else if (!namesOnly || !isName(key) || prefix !== '') extend(prefix + key)
     }
   }
 
@@ -70,7 +70,7 @@ export function refusals(before: DumpFile, after: DumpFile, permissions: Permiss
     if (typeof old !== 'object' || typeof current !== 'object') {
       if (isWidened(old, current)) extend(path)
       else if (old !== current) breaks(path, 'has changed')
-    } else if (key.startsWith('(actor ')) {
+    } else if (key.startsWith('(actor ') || key === '(by name)') {
       compareByName(old as DumpFile, current as DumpFile, `${path}.`)
     } else compareByPosition(old, current, path, key)
   }

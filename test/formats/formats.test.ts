@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { FIRST_VERSION, VERSION_0_3, VERSION_0_4, VERSIONS } from '../../src/base/versions.ts'
+import { FIRST_VERSION, VERSION_0_4, VERSIONS } from '../../src/base/versions.ts'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
@@ -35,7 +35,7 @@ test('the build supports the cluster version of the last release', () => {
 })
 
 test('each release has the cluster version that is named after it', () => {
-  const named: Record<string, number> = { 0.2: FIRST_VERSION, 0.3: VERSION_0_3, 0.4: VERSION_0_4 }
+  const named: Record<string, number> = { 0.2: FIRST_VERSION, 0.3: 22, 0.4: VERSION_0_4 }
   for (const { release, clusterVersion } of RELEASES)
     assert.equal(clusterVersion, named[release.split('.', 2).join('.')], release)
   assert.equal(VERSIONS.max, Math.max(...Object.values(named)))
@@ -55,11 +55,11 @@ for (const { release, clusterVersion, directory } of RELEASES) {
     )
     const permissions = { mayExtend: clusterVersion < VERSIONS.max, namesOnly: true }
     for (const [name, file] of Object.entries(dump)) {
-      assert.deepEqual(refusals(released[name], file, permissions), [])
+      assert.deepEqual(refusals(released[name] ?? {}, file, permissions), [])
     }
   })
 
-  if (clusterVersion >= VERSION_0_3) {
+  if (clusterVersion > FIRST_VERSION) {
     test(`reads an export from ${release}`, () => {
       const { rows } = readExport(readFileSync(join(directory, 'actors.export'), 'utf8'))
       const records = rows.filter(([key]) => !key.includes('\0'))
@@ -74,7 +74,13 @@ for (const { release, clusterVersion, directory } of RELEASES) {
 
 const row = { a: 'count', b: 'text 8' }
 const kind = { '(union)': { put: { '(tag)': 0 } } }
-const before = { row, kind, '(actor a)': { '(message m)': row }, key: { '(sample)': '0x01' } }
+const before = {
+  json: { '(by name)': { b: 'present' } },
+  row,
+  kind,
+  '(actor a)': { '(message m)': row },
+  key: { '(sample)': '0x01' },
+}
 const check = (change: DumpFile, mayExtend: boolean, namesOnly = false): string =>
   refusals(before, { ...before, ...change }, { mayExtend, namesOnly }).join('\n')
 
@@ -86,6 +92,7 @@ test('an extension needs a new cluster version', () => {
     { '(actor a)': { '(message first)': row, '(message m)': row } },
     { '(actor b)': {} },
     { other: 'id' },
+    { json: { '(by name)': { a: 'present', b: 'present' } } },
   ]
   for (const change of extensions) {
     assert.match(check(change, false), /needs a new cluster version/)
@@ -103,6 +110,7 @@ test('no version allows an incompatible change', () => {
     { kind: { '(union)': { get: { '(tag)': 0 }, put: { '(tag)': 1 } } } },
     { '(actor a)': { '(message n)': row } },
     { key: { '(sample)': '0x02' } },
+    { json: { '(by name)': { a: 'present' } } },
   ]
   for (const change of changes) assert.match(check(change, true, true), /incompatible/)
 })

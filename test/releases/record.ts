@@ -22,7 +22,7 @@ mkdirSync(directory)
 const iam = await startIamCluster({ nodes: 1 })
 const { cluster } = iam
 const apiKey = await createFirstAdministrator(iam)
-await cluster.run(['deploy', actorFile('workflows')])
+await cluster.run(['deploy', actorFile('errands')])
 const { servicesOf, close } = connectServices(cluster, 'kept')
 const services = servicesOf(VERSIONS.max)
 for (let n = 1; n <= RECORDED_WRITES; n++) {

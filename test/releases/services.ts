@@ -3,20 +3,25 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { VERSION_0_3 } from '../../src/base/versions.ts'
+import { FIRST_VERSION, VERSION_0_4 } from '../../src/base/versions.ts'
 import * as browser from '../../src/client/browser/index.ts'
 import * as chainfire from '../../src/client/chainfire/index.ts'
 import * as flare from '../../src/client/flaredb/index.ts'
 import * as iam from '../../src/client/iam/index.ts'
 import * as client from '../../src/client/index.ts'
+import type { Assignment } from '../../src/core/durable/queues.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { org } from '../support/policy-requests.ts'
 import { account, ledger, order } from './actors.ts'
+import { errand, yearly } from './errands.ts'
+import { RECORDED_WRITES } from './releases.ts'
+import { helper } from './stages.ts'
 import { note, trip } from './workflows.ts'
 
 /** Each file also exports the actors of the one before. */
-export const actorFile = (name: 'actors' | 'notes' | 'workflows'): string =>
+export const ACTOR_FILES = ['actors', 'notes', 'workflows', 'stages', 'errands'] as const
+export const actorFile = (name: (typeof ACTOR_FILES)[number]): string =>
   join(import.meta.dirname, `${name}.ts`)
 
 export interface Service {
@@ -31,7 +36,7 @@ export type Libraries = typeof OWN_LIBRARIES
 
 /** Some are large enough for the files of values. */
 const valueAt = (n: number): string => String(n).padEnd(n % 5 === 0 ? 3000 : 20, '.')
-/** The first is beyond the limits of Plasma 0.2.0. */
+/** The first is too large for a record. */
 const textAt = (n: number): string => String(n).padEnd(n === 1 ? 70_000 : 20, '.')
 
 /** Waits until `read` returns the expected value. */
@@ -113,7 +118,6 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
   }
   const twice = (n: number): string[] => [`a ${key(n)}`, `b ${key(n)}`]
 
-  /** Plasma 0.2.0 serves these too. */
   const compound: Service[] = [
     {
       name: 'transactions',
@@ -177,17 +181,88 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     },
   ]
 
+  /** As a worker in another language would. */
+  async function work(n: number, path: string, body: unknown) {
+    const response = await fetch(`http://${target.endpoints[0]}/v1/queues/${key(n)}/${path}`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${target.token}` },
+      body: JSON.stringify(body),
+    })
+    const text = await response.text()
+    assert.equal(response.status, 200, text)
+    return JSON.parse(text)
+  }
+  async function takeAttempt(n: number): Promise<Assignment> {
+    const poll = () => work(n, 'poll', { worker: 'test', effects: ['carry'] })
+    let attempt: Assignment | undefined
+    await until(
+      60_000,
+      () => `no attempt waits in ${key(n)}`,
+      async () => {
+        attempt = (await poll()).attempts[0]
+        return attempt !== undefined
+      },
+    )
+    return attempt as Assignment
+  }
+
+  const since0_4: Service[] = [
+    {
+      name: 'retried and parked runs, and workers',
+      async write(n) {
+        const run = client.workflow(errand, key(n))
+        await run.start(n)
+        await run.approve(false)
+        await assert.rejects(run.result(), /refused/)
+        await client.actors.retry(errand, key(n), { from: 'approve' })
+        await run.approve(true)
+        const { id, idempotencyKey } = await takeAttempt(n)
+        await work(n, `attempts/${id}/save?name=key`, idempotencyKey)
+        // The others keep their leases, which end in the cluster that opens the data.
+        if (n > RECORDED_WRITES) await work(n, `attempts/${id}/fail`, { message: 'not yet' })
+        await settles(`the run ${key(n)}`, async () => (await run.status()).status, 'parked')
+      },
+      async check(n) {
+        const run = client.workflow(errand, key(n))
+        const { id, idempotencyKey, saved } = await takeAttempt(n)
+        assert.deepEqual(saved, [{ name: 'key', value: idempotencyKey }])
+        assert.equal(await run.view(), 'under way')
+        await work(n, `attempts/${id}/complete`, 2 * n)
+        await client.actors.retry(errand, key(n), { from: 'work/1/broken', result: 3 })
+        await client.workflow(helper, key(n)).go(null)
+        await run.approve(true)
+        assert.equal(await run.ask(1), n + 1)
+        const last = { winner: 'approve', approve: true }
+        assert.deepEqual(await run.result(), [2 * n, 3, null, { ok: true, value: n + 1 }, last])
+        const { count } = client.actor(ledger, 'errands')
+        const counts = [await count(`booked ${key(n)}`), await count(`cancelled ${key(n)}`)]
+        assert.deepEqual(counts, [2, 1])
+      },
+    },
+    {
+      name: 'schedules',
+      write: (n) => client.actor(yearly, key(n)).set({ cron: `${n} 0 1 1 *` }),
+      async check(n) {
+        const { repeat, nextMs = 0 } = await client.actor(yearly, key(n)).status()
+        assert.deepEqual(repeat, { cron: `${n} 0 1 1 *`, timeZone: 'UTC' })
+        assert.equal(new Date(nextMs).getUTCMinutes(), n)
+      },
+    },
+  ]
+
   return {
     client,
     page,
     placeOrder,
     checkOrder,
-    /** What Plasma 0.2.0 can serve. */
     common: [...basic, ...compound],
     since0_3,
     /** What the recorded data of a release with this cluster version has. */
-    servicesOf: (version: number) =>
-      version < VERSION_0_3 ? basic : [...basic, ...compound, ...since0_3],
+    servicesOf: (version: number) => [
+      ...basic,
+      ...(version > FIRST_VERSION ? [...compound, ...since0_3] : []),
+      ...(version >= VERSION_0_4 ? since0_4 : []),
+    ],
     close(): void {
       for (const each of [client, store, db, page]) each.close()
     },

@@ -7,7 +7,8 @@ import { defineJob } from '../../src/actors/durable/bulk/job.ts'
 import type { Verdicts } from '../../src/core/durable/bulk.ts'
 
 const ID = '1/cancel/order'
-const KEYS = Array.from({ length: 30 }, (_, i) => `k${`${i}`.padStart(2, '0')}`)
+/** Some are as long as the key of an actor can be. */
+const KEYS = Array.from({ length: 30 }, (_, i) => `${i}`.padStart(i % 2 ? 2 : 512, 'k'))
 const PAGE = 8
 const RATE = 10
 

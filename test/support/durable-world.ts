@@ -10,7 +10,6 @@ import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../src/base/json.ts'
-import { VERSION_0_3 } from '../../src/base/versions.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import type { DescribedEntry } from '../../src/core/durable/history-entry.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
@@ -86,7 +85,6 @@ export class DurableWorld extends FlareWorld {
       node,
       timeoutMs: 15_000,
       kinds: this.routerKinds.map(manifestOf),
-      isUpgrading: () => this.cluster.roster(node).clusterVersion < VERSION_0_3,
     })
     return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)
   }

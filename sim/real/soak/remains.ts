@@ -12,7 +12,7 @@ const SPARE_MS = 60_000
 const POLL_MS = 2000
 
 /** The keys of all actors' rows, as a backup has them. */
-async function actorRows(client: PlasmaClient): Promise<string[]> {
+export async function actorRows(client: PlasmaClient): Promise<string[]> {
   async function* download(): AsyncGenerator<Uint8Array> {
     for await (const { bytes } of client.backup()) yield bytes
   }

@@ -263,9 +263,9 @@ export interface DurableActor<
   readonly retry: Required<RetryOptions>
   readonly iam?: ActorIam
   readonly check?: (state: never, context: never) => unknown
-  /** The first of its options that Plasma 0.2.0 rejects. */
+  /** The first of its options that were added in Plasma 0.3. */
   readonly addedOption?: string | undefined
-  /** Likewise for 0.3.0. */
+  /** Likewise in 0.4. */
   readonly latestOption?: string | undefined
 }
 

@@ -264,7 +264,7 @@ export const linkProtocol = {
   /** These are idempotent, and are answered once their changes are committed. */
   'call-actors': request({ epoch, calls }, outcomes),
   'deliver-messages': request({ epoch, deliveries }, cursors),
-  /** Replaces `deliver-messages` from cluster version 22 on. Each side follows the other's clock. */
+  /** Has replaced `deliver-messages` between regions. Each side follows the other's clock. */
   'deliver-with-clock': request(
     { epoch, deliveries, clock },
     { reply: struct({ cursors: cursors.reply, clock }), error: writeError },

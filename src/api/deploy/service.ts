@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
-import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
 import {
   addDeployment,
   CHUNK_BYTES,
@@ -104,20 +104,17 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   if (call.isClosed) return failure('unavailable', 'nothing was changed')
   const joined = roster.value.members.filter(({ state }) => state !== 'added')
   const nodes = joined.map(({ name }) => nodeName(name))
-  const isUnchanged = target.value.hash === before.value.history.at(-1)?.hash
+  const { clusterVersion } = roster.value
+  const isUnchanged =
+    target.value.hash === before.value.history.at(-1)?.hash &&
+    !(await lacksDetails(deps, clusterVersion))
   const next = {
     ...target.value,
     after: currentNumber(before.value),
     removeKinds: request.removeKinds,
   }
   const isOnlyCheck = request.check === 'only'
-  const plan = {
-    nodes,
-    next,
-    before: before.value,
-    check: request.check,
-    clusterVersion: roster.value.clusterVersion,
-  }
+  const plan = { nodes, next, before: before.value, check: request.check, clusterVersion }
   const record = isUnchanged && !isOnlyCheck ? before : await loadAndCommit(deps, plan, call)
   // Also after a failure, which discards what the nodes have loaded.
   const following = askAll(
@@ -130,6 +127,13 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   await following
   call.send({ ...NO_RESPONSE, deployment: record.value.history.at(-1), isUnchanged, zod: ZOD })
   return record
+}
+
+/** After an upgrade is finalized, deploying the same code again completes its manifest. */
+async function lacksDetails({ store }: DeployDeps, clusterVersion: number): Promise<boolean> {
+  if (clusterVersion < VERSION_0_4) return false
+  const manifest = await store.manifest(0)
+  return !manifest.ok || manifest.value?.kinds.some(({ details }) => !details) === true
 }
 
 function targetOf({ history, bundles }: Deployments, { hash, file, number }: DeployRequest) {
@@ -183,7 +187,7 @@ async function loadAndCommit(
       hash: next.hash,
       kinds: kinds.map(({ kind }) => kind),
       current: current.value?.kinds ?? [],
-      nodes: clusterVersion >= VERSION_0_3 ? [...reports.keys()].sort() : [deps.membership.node],
+      nodes: [...reports.keys()].sort(),
       isQuick: check !== 'all' && check !== 'only',
       isCancelled: () => call.isClosed,
       onProgress: (report) => call.send({ ...NO_RESPONSE, check: report }),
@@ -198,12 +202,10 @@ async function loadAndCommit(
 /** Until an upgrade is finalized, the earlier release must be able to load what is deployed. */
 function obstacleToRollback(reports: readonly NodeReport[], clusterVersion: number) {
   const kinds = reports.flatMap(({ manifest = '[]' }): KindManifest[] => JSON.parse(manifest))
-  for (const { addition, latestAddition } of kinds) {
-    if (latestAddition && clusterVersion < VERSION_0_4)
-      return `Plasma 0.3.0 cannot load ${latestAddition}`
-    if (addition && clusterVersion < VERSION_0_3) return `Plasma 0.2.0 cannot load ${addition}`
-  }
-  return undefined
+  const addition = kinds.find(({ latestAddition }) => latestAddition)?.latestAddition
+  return clusterVersion < VERSION_0_4 && addition
+    ? `Plasma 0.3.0 cannot load ${addition}`
+    : undefined
 }
 
 /** Returns the reports of the nodes that are up, and sends each to `call` as it arrives. */

@@ -1,6 +1,7 @@
 /** What a job does to actors, as a client of them. See `actors/durable/bulk/job.ts`. */
 
 import { shortDigest } from '../../base/crypto.ts'
+import { stringifyJson } from '../../base/json.ts'
 import { ApplicationError } from '../../core/durable/application-error.ts'
 import type { Attempt, Job, Repairs, Verdicts } from '../../core/durable/bulk.ts'
 import { Filter } from '../../core/durable/conditions.ts'
@@ -167,7 +168,7 @@ export class RoutedRepairs implements Repairs {
     handler: string,
     value?: unknown,
   ): Promise<boolean> {
-    const input = JSON.stringify(value) ?? ''
+    const input = stringifyJson(value)
     const idempotencyKey = shortDigest(`${id} ${input}`)
     const call = {
       actor: { kind, key },

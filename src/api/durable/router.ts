@@ -17,7 +17,7 @@ import {
 } from '../../core/durable/iam.ts'
 import type { IndexIds, SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import { actorRow } from '../../core/durable/keys.ts'
-import { checkOldSize, UNTIL_FINALIZED } from '../../core/durable/limits.ts'
+import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import { actorRecord, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
@@ -62,26 +62,20 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
-  /** Whether the cluster version is below 22, so that an actor's node may be unable to read a large input. */
-  readonly isUpgrading?: (() => boolean) | undefined
-  /** Whether it is below 23, so that an actor's node may know no order and no waits, and rely on this one to parse inputs. */
+  /** Whether the cluster version is below 23, so that an actor's node may know no order and no waits, and rely on this one to parse inputs. */
   readonly isBefore0_4?: (() => boolean) | undefined
 }
 
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared
-  extends CallDeps,
-    Pick<DurableRouterOptions, 'node' | 'isUpgrading' | 'isBefore0_4'> {
+interface Shared extends CallDeps, Pick<DurableRouterOptions, 'node' | 'isBefore0_4'> {
   known(): KnownKinds<Kind>
   readonly events: EventReader
   readonly attachments: Attachments
 }
 
-const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
 const NO_WAITS = `no call waits ${UNTIL_FINALIZED}`
-const OLD_POLL_MS = 250
 
 export class DurableRouter {
   readonly #clients: Clients
@@ -98,7 +92,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs, isUpgrading, isBefore0_4 } = options
+    const { node, timeoutMs, isBefore0_4 } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -110,7 +104,7 @@ export class DurableRouter {
     const batcher = new CallBatcher(clients)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { node, clients, catalog, known, batcher, events, attachments, isUpgrading, isBefore0_4 },
+      { node, clients, catalog, known, batcher, events, attachments, isBefore0_4 },
       timeoutMs,
     )
   }
@@ -157,7 +151,7 @@ export class DurableRouter {
   /** After any problem but `undetermined`, this request has not applied the call. */
   call(request: ClientCall, done: Done<CallAnswer>): void {
     const { actor, handler, input, trace } = request
-    const { isUpgrading, isBefore0_4 } = this.#shared
+    const { isBefore0_4 } = this.#shared
     const definition = this.#kinds.get(actor.kind)
     const rejection = checkCall(request, definition)
     if (rejection !== undefined) {
@@ -167,7 +161,7 @@ export class DurableRouter {
     const call = {
       ...routedCall(request, definition, isBefore0_4?.()),
       deployment: this.#known.deploymentOf(actor.kind) || undefined,
-      trace: trace && !isUpgrading?.() ? trace : undefined,
+      trace,
     }
     const isQuery = roleOf(definition, handler) === 'query'
     const error = this.#checkFinalized(request) ?? this.#checkJson(input)
@@ -219,22 +213,14 @@ export class DurableRouter {
   /** The caller must close it. */
   attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
     const { actor, type, name, input, user } = request
-    const isPolled = type === 'subscribe' && !user && this.#shared.isUpgrading?.()
-    const tooEarly = this.#shared.isUpgrading?.() && !isPolled ? NOT_FINALIZED : undefined
     const noWaits = type === 'wait' && this.#shared.isBefore0_4?.() ? NO_WAITS : undefined
     const error =
-      this.#checkRead(actor) ??
-      checkAttachment(request) ??
-      tooEarly ??
-      noWaits ??
-      this.#checkJson(input)
+      this.#checkRead(actor) ?? checkAttachment(request) ?? noWaits ?? this.#checkJson(input)
     const access = accessOf(request, this.#kinds.get(actor.kind))
     const isPermitted = this.#watchPermission(actor.kind, name)
     const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
     this.#beginStream(actor.kind, user, error, done, () => {
-      const opened = isPolled
-        ? this.#pollLastEvent(actor, checked)
-        : this.#shared.attachments.open({ ...request, access }, checked)
+      const opened = this.#shared.attachments.open({ ...request, access }, checked)
       const broadcast: Attachment['broadcast'] = (name, data) => {
         const text = this.#checkJson(data)
         if (text === undefined) opened.broadcast(name, data)
@@ -242,26 +228,6 @@ export class DurableRouter {
       }
       done({ ok: true, value: { ...opened, broadcast } })
     })
-  }
-
-  /** A host of Plasma 0.2.0 takes no attachments. */
-  #pollLastEvent(actor: ActorId, onPush: OnPush): Attachment {
-    let isOpen = true
-    const poll = (): void =>
-      this.readRecord(actor, (record) => {
-        if (!isOpen) return
-        onPush(
-          record.ok
-            ? { type: 'value', data: `${record.value.lastEvent}` }
-            : endedBy(record.problem),
-        )
-        if (record.ok) this.after(OLD_POLL_MS, poll)
-      })
-    poll()
-    const close = (): void => {
-      isOpen = false
-    }
-    return { broadcast() {}, renew() {}, close }
   }
 
   /** Returns a function that tells whether the kind still requires the permissions that it does now. */
@@ -276,12 +242,10 @@ export class DurableRouter {
   }
 
   /** A node of an earlier release could not read the request. */
-  #checkFinalized({ actor, user, input, withdraws }: ClientCall): string | undefined {
-    if (actor.kind === BULK && this.#shared.isBefore0_4?.())
-      return `jobs are refused ${UNTIL_FINALIZED}`
-    if (withdraws !== undefined && this.#shared.isBefore0_4?.()) return NO_WAITS
-    if (!this.#shared.isUpgrading?.()) return undefined
-    return user ? NOT_FINALIZED : checkOldSize('the input', input)
+  #checkFinalized({ actor, withdraws }: ClientCall): string | undefined {
+    if (!this.#shared.isBefore0_4?.()) return undefined
+    if (actor.kind === BULK) return `jobs are refused ${UNTIL_FINALIZED}`
+    return withdraws === undefined ? undefined : NO_WAITS
   }
 
   /** Once all nodes have Plasma 0.4, only actor processes parse what clients send. */
@@ -315,12 +279,9 @@ export class DurableRouter {
 
   /** A page is a snapshot, which has every call that had returned before it. */
   search(request: SearchRequest, filter: KeyFilter | undefined, done: Done<SearchPage>): void {
-    const tooEarly = this.#shared.isUpgrading?.()
-      ? `searches are refused ${UNTIL_FINALIZED}`
-      : undefined
     const definition = this.#kinds.get(request.kind)
     const ids = definition && (definition.indexIds ?? {})
-    this.#begin(tooEarly, done, (backoff) =>
+    this.#begin(undefined, done, (backoff) =>
       readSearch({ clients: this.#clients, backoff, request, ids, filter, done }),
     )
   }

@@ -80,14 +80,11 @@ export class GrpcTransport implements ActorTransport {
       ok((await this.#unary(methods.listPauses, {}, ms)).pauses as Pause[]),
     listKinds: async (_, ms) => {
       const { kinds } = await this.#unary(methods.listKinds, {}, ms)
-      // A node of version 0.2 also lists its node-local kinds.
       return ok(
-        kinds
-          .filter(({ durable }) => durable)
-          .map(({ durable: _, ...each }) => ({
-            ...each,
-            role: each.role ?? inferListedRole(each.handlers),
-          })),
+        kinds.map(({ durable: _, ...each }) => ({
+          ...each,
+          role: each.role ?? inferListedRole(each.handlers),
+        })),
       )
     },
   }

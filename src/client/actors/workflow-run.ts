@@ -12,7 +12,8 @@ import type {
   StepStatus,
 } from '../../workflows/status.ts'
 import type { StartOptions, Workflow } from '../../workflows/types.ts'
-import { ActorError } from './error.ts'
+import { ActorError, errorOf } from './error.ts'
+import { CLOSED } from './transport.ts'
 import type { CallOptions } from './types.ts'
 
 /** `start`, `startWith`, `cancel`, `resume`, `status`, `view`, a method for each signal, and these. */
@@ -99,7 +100,7 @@ async function awaitView(
     if (endedMs !== undefined)
       throw new ActorError('not-found', 'the run has completed without such a view')
   }
-  throw signal?.reason
+  throw signal?.aborted ? signal.reason : errorOf(CLOSED)
 }
 
 async function awaitOutcome(

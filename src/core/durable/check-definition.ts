@@ -70,7 +70,9 @@ const IS_ASYNC = 'is async, but must be synchronous; move that work to an effect
 const IAM_CONNECTIONS =
   'a kind with iam has no action for connections; move onConnect, onDisconnect and broadcasts to another kind'
 
-const NAME = /^[A-Za-z][\w-]*$/
+const NAME_RULE = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
+const isName = (name: unknown): boolean =>
+  typeof name === 'string' && name.length <= MAX_NAME_LENGTH && /^[A-Za-z][\w-]*$/.test(name)
 /** JavaScript calls these methods of a client's actor object by itself. */
 const RESERVED = new Set(['then', 'toJSON', ...Object.getOwnPropertyNames(Object.prototype)])
 
@@ -147,8 +149,7 @@ function checkIndexes(indexes: unknown): string | undefined {
     return 'indexes must be functions by name, like { city: (state) => state.city }'
   if (Object.keys(indexes).length > MAX_INDEXES) return `a kind has at most ${MAX_INDEXES} indexes`
   for (const [name, index] of Object.entries(indexes)) {
-    if (name.length > MAX_NAME_LENGTH || !NAME.test(name))
-      return `the name of the index ${name} must be a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
+    if (!isName(name)) return `the name of the index ${name} must be ${NAME_RULE}`
     if (typeof index !== 'function') return `indexes.${name} must be a function of the state`
     if (index.constructor.name === 'AsyncFunction') return `indexes.${name} must be synchronous`
   }
@@ -177,9 +178,7 @@ export function checkEffect(
   isDeclared = false,
 ): string | undefined {
   const { name, input, output, secrets } = options
-  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
-    return `name must be a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
-  }
+  if (!isName(name)) return `name must be ${NAME_RULE}`
   if (!isSchema(input) || !isSchema(output)) {
     return 'input and output must be schemas; use z.void() for none'
   }
@@ -352,10 +351,7 @@ function checkResult(path: string, result: unknown): string | undefined {
 }
 
 function checkName(option: string, name: string): string | undefined {
-  if (name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
-    const rule = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
-    return `${option}.${name} has an invalid name; use ${rule}`
-  }
+  if (!isName(name)) return `${option}.${name} has an invalid name; use ${NAME_RULE}`
   if (RESERVED.has(name)) return `${option}.${name} has a special meaning in JavaScript; rename it`
   return undefined
 }

@@ -4,7 +4,7 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
 import { dropCollections } from './collections.ts'
 import { deadLetterRow } from './keys.ts'
 import { type ActorRecord, DELETED } from './record.ts'
@@ -27,7 +27,6 @@ export function endLife(
   before: ActorRecord,
   host: Pick<RowEnvironment, 'rows' | 'nowMs' | 'hasClusterVersion' | 'keepRows'>,
 ): ActorRecord {
-  if (!host.hasClusterVersion(VERSION_0_3)) return before
   const record = host.hasClusterVersion(VERSION_0_4) ? abandonRequests(before, host) : before
   if (record !== before) host.keepRows()
   const { lastSequence, overflowTo, lastEvent } = record

@@ -30,9 +30,9 @@ export interface KindManifest extends KindAccess {
   readonly queuedEffects?: readonly QueuedEffect[] | undefined
   /** What was deployed before the upgrade to 0.4 was finalized lacks it. */
   readonly details?: KindDetails | undefined
-  /** Of a deployed kind: why Plasma 0.2.0 cannot load its bundle. */
+  /** Nothing reads it, but nodes of Plasma 0.3.0 report it, and all nodes must agree on a manifest. */
   readonly addition?: string | undefined
-  /** Likewise for 0.3.0. */
+  /** Of a deployed kind: why Plasma 0.3.0 cannot load its bundle. */
   readonly latestAddition?: string | undefined
   /** Its part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }

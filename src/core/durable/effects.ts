@@ -1,6 +1,6 @@
 /** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
 
-import { VERSION_0_3, VERSION_0_4 } from '../../base/versions.ts'
+import { VERSION_0_4 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
@@ -58,10 +58,8 @@ export function leased(task: Task, environment: EffectEnvironment, taker?: Taker
   const { attempts } = task
   const endMs = nowMs + limits.leaseMs
   const dueMs = endMs - (endMs % Math.ceil(limits.leaseMs / LEASE_STEPS))
-  const first = environment.hasClusterVersion(VERSION_0_3)
-    ? { count: attempts, last: attempts }
-    : undefined
-  const next = { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
+  const failed = task.failed ?? { count: attempts, last: attempts }
+  const next = { ...task, attempts: attempts + 1, dueMs, failed }
   if (taker === undefined) return task.worker ? { ...next, worker: undefined } : next
   const { name, queue, timeoutMs } = taker
   const worker = { name, queue, startedMs: nowMs, deadlineMs: nowMs + timeoutMs, renewedMs: nowMs }

@@ -22,7 +22,7 @@ import { type LowWatermark, NO_WATERMARKS, type Watermarks } from '../flaredb/re
 import { hasDroppedEntries, hasEntries } from './history.ts'
 import { hasOverflow, SEQUENCES_PER_MS, sentMsOf } from './outbox.ts'
 import { type ActorRecord, DELETED, exists, NEW_RECORD } from './record.ts'
-import { evict } from './sessions.ts'
+import { evictAll } from './sessions.ts'
 
 /** In the order in which they are stored. Times are in cluster time. */
 const NAMES = ['promiseMs', 'messagesMs', 'collectedMs', 'sessionMs', 'sequence', 'event'] as const
@@ -105,7 +105,7 @@ export const isEmpty = (record: ActorRecord, nowMs: number, resultsMs: number): 
 export const emptied = (record: ActorRecord): ActorRecord => ({
   ...record,
   ...DELETED,
-  ...evict(record, 0),
+  ...evictAll(record),
   evictMs: undefined,
   history: undefined,
   lastEvent: 0,

@@ -12,7 +12,7 @@ export const MAX_ACTOR_KEY_BYTES = 512
 /** Of calls, messages and effects, as JSON text. */
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
-/** A larger value never enters a record. It needs cluster version 22, or between actors 23. */
+/** A larger value never enters a record. Between actors it needs cluster version 23. */
 export const SMALL_VALUE_BYTES = 64 * KIB
 /** The input of a larger message has a row of its own, because every commit rewrites its sender's record. */
 export const INLINE_MESSAGE_BYTES = 4 * KIB
@@ -71,8 +71,6 @@ export const ROW_LIMITS = {
   read: { rows: 10_000, bytes: 4 * MIB },
   write: { rows: 2048, bytes: 2 * MIB + 256 * KIB },
 } as const
-/** What it may write before cluster version 22. */
-export const SMALL_WRITE_BYTES = 256 * KIB
 /** What the ID of a wait has at most. */
 export const MAX_WAIT_LENGTH = 24
 /** How often a handler is run in order to find out which rows it needs. */
@@ -111,8 +109,6 @@ export interface DurableLimits {
   readonly sliceHandlers: number
   /** The rows of one scan. */
   readonly pageRows: number
-  /** Sessions per actor, before cluster version 22. */
-  readonly sessions: number
   /** The stored replies of one session, and about those of all in an actor's record. */
   readonly sessionBytes: number
   /** The sessions that an actor keeps in its record, besides the latest. */
@@ -163,7 +159,6 @@ export const DURABLE_LIMITS: DurableLimits = {
   deliveryBytes: 2 * MIB,
   sliceHandlers: 512,
   pageRows: 1024,
-  sessions: 256,
   sessionBytes: 128 * KIB,
   inlineSessionBytes: 48,
   keepsHistory: false,
@@ -210,12 +205,6 @@ export const isLarge = (text: string): boolean =>
 /** The code of the `ApplicationError` for a call that cannot wait yet. */
 export const NOT_FINALIZED = 'not-finalized'
 export const UNTIL_FINALIZED = 'until the upgrade is finalized; run plasma upgrade finalize'
-
-/** Like `checkSize`, for a cluster in which an earlier release may still run. */
-export function checkOldSize(what: string, text: string): string | undefined {
-  const error = checkSize(what, text, SMALL_VALUE_BYTES)
-  return error && `${error} ${UNTIL_FINALIZED}`
-}
 
 /** Shortens a text to `MAX_ERROR_LENGTH` characters. */
 export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>

@@ -47,7 +47,7 @@ import {
 } from './limits.ts'
 import type { ActorId, ActorSnapshot, CallAnswer, Exception } from './types.ts'
 
-/** Sampled work has a trace context from cluster version 22 on. See `traces.ts`. */
+/** Sampled work has a trace context. See `traces.ts`. */
 export interface Traced {
   readonly trace?: string | undefined
 }

@@ -6,7 +6,6 @@
  * same commit. Clocks thus decide only when a retry is refused, and never whether it is applied twice.
  */
 
-import { VERSION_0_3 } from '../../base/versions.ts'
 import { laterTs, NO_TS } from '../flaredb/region/timestamps.ts'
 import { type Timestamp, timestamp } from '../flaredb/region/types.ts'
 import { afterType, sessionRow } from './keys.ts'
@@ -18,7 +17,7 @@ import {
   sumBytes,
 } from './record.ts'
 import type { Environment } from './run.ts'
-import { evict } from './sessions.ts'
+import { evictAll } from './sessions.ts'
 
 /** The latest session may be larger than the others together, so that a busy client needs no row. */
 const LATEST_FACTOR = 64
@@ -59,8 +58,6 @@ export function storeTable(
   environment: Environment,
 ): ActorRecord {
   const { limits, nowMs } = environment
-  if (record.sessionRows === undefined && !environment.hasClusterVersion(VERSION_0_3))
-    return { ...record, ...evict(table, limits.sessions) }
   const count = Math.min(MAX_MOVED, countExcess(table.sessions, limits.inlineSessionBytes))
   if (count === 0) return { ...record, ...table }
   const { rows } = environment
@@ -95,7 +92,7 @@ export function expireSessions(record: ActorRecord, environment: Environment): A
   const { nowMs, limits } = environment
   const { sessionRows } = record
   if (expiryMsOf(record) > nowMs) return record
-  if (sessionRows === undefined) return { ...record, ...evict(record, 0), evictMs: undefined }
+  if (sessionRows === undefined) return { ...record, ...evictAll(record), evictMs: undefined }
   const { rows } = environment
   const from = sessionRow(rows.actor, sessionRows.sweepFrom)
   const limit = Math.min(SWEEP_ROWS, limits.pageRows)

@@ -5,7 +5,7 @@
 
 import { laterTs } from '../flaredb/region/timestamps.ts'
 import type { IdempotencyKey } from '../flaredb/region/types.ts'
-import { type DurableLimits, MAX_RESULTS, MAX_SESSION_RESULTS, utf8Length } from './limits.ts'
+import { type DurableLimits, MAX_SESSION_RESULTS, utf8Length } from './limits.ts'
 import { type Session, type SessionTable, sumBytes } from './record.ts'
 import type { CallAnswer } from './types.ts'
 
@@ -35,18 +35,10 @@ export function addResult(
   return { sessions: dropReplies(sessions, sessionBytes + spareBytes), evicted: table.evicted }
 }
 
-/** Evicts the least recently used sessions until at most `maxSessions` are left. */
-export function evict(table: SessionTable, maxSessions: number): SessionTable {
-  const sessions = [...table.sessions]
-  let { evicted } = table
-  let count = sessions.reduce((sum, { results }) => sum + results.length, 0)
-  while (sessions.length > maxSessions || count > MAX_RESULTS) {
-    const { id, results } = sessions.shift() as Session
-    evicted = laterTs(evicted, id)
-    count -= results.length
-  }
-  return { sessions, evicted }
-}
+export const evictAll = ({ sessions, evicted }: SessionTable): SessionTable => ({
+  sessions: [],
+  evicted: sessions.reduce((highest, { id }) => laterTs(highest, id), evicted),
+})
 
 function addToSession(
   known: Session | undefined,

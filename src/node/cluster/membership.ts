@@ -265,10 +265,7 @@ export class NodeMembership {
     const { name } = this.config.cluster
     const confirmed = confirmedOf(cache)
     const diskVersion = Math.max(this.diskVersion, confirmed.clusterVersion)
-    // Plasma 0.2.0 refuses the version of any stored roster.
-    const stored: RosterCache =
-      cache.roster.clusterVersion > diskVersion ? { roster: confirmed } : cache
-    const { roster, provisional } = stored
+    const { roster, provisional } = cache
     const cluster = { name, ...this.#clusterConfig, roster, ...(provisional && { provisional }) }
     const identity = { ...this.directory.identity, diskVersion, cluster }
     this.directory = { ...this.directory, identity }

@@ -1,6 +1,6 @@
 /**
  * Finds what keeps an earlier release from loading a bundle. With such a deployment, a node that is rolled back
- * would run no actor at all.
+ * would run no actor at all. The functions without `latest` only repeat what a node of Plasma 0.3.0 reports.
  */
 
 import type { DurableActor } from '../../actors/durable/definition.ts'
@@ -28,12 +28,12 @@ function findImport(source: string, names: string): string | undefined {
 
 export function additionInKind(actor: DurableActor): string | undefined {
   const { kind, addedOption, handlers } = actor
+  if ('isWorkflow' in actor) return `the workflow ${kind}`
   if (addedOption !== undefined) return `the option ${addedOption} of ${kind}`
   const streaming = Object.values(handlers).find(({ effect }) => effect?.chunk !== undefined)
   return streaming?.effect && `the option chunk of ${streaming.effect.name}`
 }
 
-/** The functions with `latest` find what Plasma 0.3.0 rejects. The others are for 0.2.0. */
 export function latestAdditionInKind({ kind, role, latestOption }: DurableActor) {
   if (role !== undefined) return `the ${role} ${kind}, which is built with a later release`
   return latestOption && `the option ${latestOption} of ${kind}`

@@ -18,7 +18,6 @@ import { ROSTER_KEY, rosterRecord } from '../../actors/membership/rows.ts'
 import { readStaged } from '../../actors/raft-peer/snapshot-install.ts'
 import { type Bytes, ownBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId, type NodeName } from '../../base/ids.ts'
-import { VERSION_0_3 } from '../../base/versions.ts'
 import type { Command } from '../../core/chainfire/kv/types.ts'
 import { ClusterState } from '../../core/flaredb/placement/cluster-state.ts'
 import { type NamespaceHoldings, restartOnStore } from '../../core/flaredb/placement/new-cluster.ts'
@@ -85,9 +84,7 @@ export async function planNewCluster(store: Store, survivor: Survivor): Promise<
   const namespaces = restartOnStore(driver, { name: node, incarnation }, regions)
 
   function finish(cluster: NewCluster): StoreOp[] {
-    if (cluster.roster.clusterVersion >= VERSION_0_3) {
-      driver.put({ type: 'ids', value: { ...driver.ids, recoveredMs: cluster.nowMs } })
-    }
+    driver.put({ type: 'ids', value: { ...driver.ids, recoveredMs: cluster.nowMs } })
     const commands = [
       ...driver.takeChanges().map(encodeChange),
       windowRow(records.get(WINDOW_KEY), regions, cluster),

@@ -25,7 +25,6 @@ const REQUEST = {
   task: 5,
   caller: { actor: { kind: 'peer', key: 'p' } },
 } as const
-const UPGRADING = { services: { isUpgrading: true } }
 const BEFORE_0_4 = { services: { isBefore0_4: true } }
 const [WORKED, REPLIED] = [{ onResult: 'worked' }, { onResult: 'replied' }]
 
@@ -56,13 +55,6 @@ const sendCount =
 
 const LIMITS: readonly Limit[] = [
   ["a call's reply", KIB * KIB, (n) => () => jsonOf(n), /the reply has/],
-  [
-    'a reply before an upgrade is finalized',
-    64 * KIB,
-    (n) => () => jsonOf(n),
-    /finalize/,
-    UPGRADING,
-  ],
   ["a request's reply", KIB * KIB, (n) => () => jsonOf(n), /the reply has/, REQUEST],
   [
     "a request's reply before an upgrade is finalized",
@@ -104,13 +96,6 @@ const LIMITS: readonly Limit[] = [
     { ...REQUEST, ...BEFORE_0_4 },
   ],
   ["an effect's input", KIB * KIB, (n) => (c) => c.run(work, jsonOf(n), WORKED), /the input has/],
-  [
-    "an effect's input before an upgrade is finalized",
-    64 * KIB,
-    (n) => (c) => c.run(work, jsonOf(n), WORKED),
-    /finalize/,
-    UPGRADING,
-  ],
   [
     "a result's data",
     16 * KIB,

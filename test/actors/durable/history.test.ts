@@ -14,8 +14,6 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
-import type { NodeName } from '../../../src/base/ids.ts'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import { DurableWorld, type DurableWorldOptions, unwrap } from '../../support/durable-world.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: each test has a handler of its own
@@ -315,15 +313,7 @@ test('a deletion erases the history, unless the handler keeps it', async () => {
   }
 })
 
-test('there is no history until the upgrade is finalized, or without the option', async () => {
-  const { world, advance, lines } = setUp()
-  const node = world.cluster.names[0] as NodeName
-  for (const clusterVersion of [FIRST_VERSION, VERSION_0_3]) {
-    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-    await advance(100)
-    await world.call('order/a', 'add')
-  }
-  assert.deepEqual(await lines(), ['add() from a client; count: 1 → 2; returns 2'])
+test('there is no history with the option false', async () => {
   const without = setUp(false, { durable: { keepsHistory: true } })
   await without.world.call('order/a', 'add')
   assert.deepEqual(await without.lines(), [])

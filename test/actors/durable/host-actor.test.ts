@@ -10,7 +10,7 @@ import type { HostProtocol } from '../../../src/actors/durable/protocol.ts'
 import { defineDurableActor, defineEffect, handler, z } from '../../../src/actors/index.ts'
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { VERSION_0_3, VERSIONS } from '../../../src/base/versions.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import { countsRecord } from '../../../src/core/durable/counts.ts'
 import { Floors } from '../../../src/core/durable/floors.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
@@ -253,27 +253,22 @@ test('work without code waits until the shard has had its code for 30 s, and for
 })
 
 test('a hand-over waits for the effects that are about to start, and then they report through the deployer', () => {
-  for (const [clusterVersion, outcome] of [
-    [VERSION_0_3, /"ok\\":true/],
-    [VERSION_0_3 - 1, /invalid-output/],
-  ] as const) {
-    const { context, region, handlers, tokens, ask, open, call } = setUp({ clusterVersion })
-    const handOver = () => ask((caller) => handlers['hand-over']({ kind: 'hand-over' }, caller))
-    open()
-    region.faults = { commit: 'held' }
-    call('k/a', 'buy')
-    assert.deepEqual(handOver(), [1])
-    region.faults = {}
-    assert.deepEqual([call('k/b', 'buy').length, tokens.length], [1, 1])
-    assert.deepEqual([handOver(), call('k/a')], [[0], [NOT_READY]])
-    const result = { type: 'returned', reply: `"${'x'.repeat(64 * KIB)}"` } as const
-    handlers['attempt-ended'](
-      { kind: 'attempt-ended', token: Number(tokens[0]), result },
-      context.self,
-    )
-    assert.equal(context.sent.at(-1)?.to.kind, 'deployer')
-    assert.match(JSON.stringify(context.sent.at(-1)?.message), outcome)
-  }
+  const { context, region, handlers, tokens, ask, open, call } = setUp()
+  const handOver = () => ask((caller) => handlers['hand-over']({ kind: 'hand-over' }, caller))
+  open()
+  region.faults = { commit: 'held' }
+  call('k/a', 'buy')
+  assert.deepEqual(handOver(), [1])
+  region.faults = {}
+  assert.deepEqual([call('k/b', 'buy').length, tokens.length], [1, 1])
+  assert.deepEqual([handOver(), call('k/a')], [[0], [NOT_READY]])
+  const result = { type: 'returned', reply: `"${'x'.repeat(64 * KIB)}"` } as const
+  handlers['attempt-ended'](
+    { kind: 'attempt-ended', token: Number(tokens[0]), result },
+    context.self,
+  )
+  assert.equal(context.sent.at(-1)?.to.kind, 'deployer')
+  assert.match(JSON.stringify(context.sent.at(-1)?.message), /"ok\\":true/)
 })
 
 test('an effect that is suspended does not start', () => {
@@ -480,7 +475,7 @@ test('what Plasma 0.3.0 has left is collected, once the cluster is finalized', (
     createdMs: 0,
     dueMs: undefined,
   } as const
-  for (const clusterVersion of [VERSION_0_3, VERSIONS.max]) {
+  for (const clusterVersion of [VERSIONS.min, VERSIONS.max]) {
     const { context, region, open, seed } = setUp({
       clusterVersion,
       durableActors: [PLAIN, run],
@@ -502,7 +497,7 @@ test('what Plasma 0.3.0 has left is collected, once the cluster is finalized', (
     context.advance(5500)
     const withdrawal = context.requests.some(({ message }) => message.kind === 'scan-regions')
     const left = region.keys().filter((key) => !key.startsWith('\0'))
-    if (clusterVersion === VERSION_0_3) assert.deepEqual([left, withdrawal], [before, false])
+    if (clusterVersion === VERSIONS.min) assert.deepEqual([left, withdrawal], [before, false])
     else
       assert.deepEqual(
         [left, withdrawal],

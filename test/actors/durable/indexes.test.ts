@@ -16,8 +16,6 @@ import {
   type ReadonlyCollection,
   z,
 } from '../../../src/actors/index.ts'
-import type { NodeName } from '../../../src/base/ids.ts'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { IndexEntry, SearchOptions, SearchPage } from '../../../src/core/durable/indexes.ts'
 import { SPLIT_ROW_MS } from '../../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
@@ -323,20 +321,6 @@ test('an index can read rows that are not in memory, and is built without an act
   await world.restartAll()
   await world.call('user/a', 'set', { age: 1 })
   assert.deepEqual(await search('note'), expected)
-})
-
-test('the indexes are built once the upgrade is finalized', async () => {
-  const { world, advance, page, keys, fill, stored } = setUp(define({ city }))
-  const node = world.cluster.names[0] as NodeName
-  const setVersion = (clusterVersion: number) =>
-    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-  setVersion(FIRST_VERSION)
-  await advance(100)
-  await fill()
-  assert.equal(await stored(), 0)
-  assert.match(inspect(await page('city')), /plasma upgrade finalize/)
-  setVersion(VERSION_0_3)
-  assert.equal(await keys('city'), 'byanz')
 })
 
 const pay = defineEffect({

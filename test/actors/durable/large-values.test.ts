@@ -13,7 +13,6 @@ import {
 } from 'plasma-cluster/actors'
 import { simulate } from 'plasma-cluster/sim'
 import { strictJson } from '../../../src/base/json.ts'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import { LARGE_REPLY_MS } from '../../../src/core/durable/limits.ts'
 import type { ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
 import { blob, largestBytes } from '../../support/blob-actors.ts'
@@ -167,25 +166,4 @@ test('the largest commits, and 48 of the largest replies to one request, fit in 
       for (const reply of replies) assertSame(reply, '€'.repeat(MAX / 3))
     },
   })
-})
-
-test('the old limits apply until the upgrade is finalized', async () => {
-  const { world, attempt, result } = setUp(1)
-  const [node = assert.fail()] = world.cluster.names
-  const setVersion = (clusterVersion: number) =>
-    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-  const cases = [
-    ['take', text(70_000)],
-    ['make', { rows: [70_000] }],
-    ['make', { rows: Array(5).fill(60_000) }],
-    ['make', { reply: 70_000 }],
-    ['make', { input: 70_000 }],
-  ] as const
-  setVersion(FIRST_VERSION)
-  for (const [handler, input] of cases)
-    assert.match(await attempt(handler, input), /run plasma upgrade finalize/)
-  await attempt('make', { output: 70_000 })
-  assert.match(await result(), /run plasma upgrade finalize/)
-  setVersion(VERSION_0_3)
-  for (const [handler, input] of cases) assert.match(await attempt(handler, input), /^("x*")?$/)
 })

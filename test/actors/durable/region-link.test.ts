@@ -6,7 +6,7 @@ import { BUSY, NOT_READY, UNDETERMINED } from '../../../src/actors/durable/host/
 import { durableCoprocessor } from '../../../src/actors/durable/host/region-link.ts'
 import { hostActor, type LinkProtocol, linkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { keyText } from '../../../src/base/bytes.ts'
-import { VERSION_0_3 } from '../../../src/base/versions.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionError, regionId, timestamp } from '../../../src/core/flaredb/region/types.ts'
@@ -30,7 +30,7 @@ const { epoch } = descriptorOf()
 const CLOCK = { maxTs: timestamp(1n), issuedTs: timestamp(2n) }
 const OTHER_CLOCK = { maxTs: timestamp(3n), issuedTs: timestamp(4n) }
 
-function setUp(status = { running: 0, hasFailed: false }, clusterVersion = VERSION_0_3) {
+function setUp(status = { running: 0, hasFailed: false }, clusterVersion = VERSIONS.min) {
   const context = new TimedContext()
   const peer: { serving?: object | undefined; version: number; error?: RegionError } = {
     version: 1,
@@ -195,13 +195,12 @@ test('a node that lacks the code of a call has it retried, unless that code will
   }
 })
 
-test("a sender follows its receiver's clock, which it learns only from cluster version 22 on", () => {
-  for (const [region, version, kind, value, followed] of [
-    [2, VERSION_0_3, 'deliver-with-clock', { cursors: [5], clock: OTHER_CLOCK }, [OTHER_CLOCK]],
-    [2, VERSION_0_3 - 1, 'deliver-messages', [5], [undefined]],
-    [1, VERSION_0_3, 'deliver-messages', [5], []],
+test("a sender follows its receiver's clock", () => {
+  for (const [region, kind, value, followed] of [
+    [2, 'deliver-with-clock', { cursors: [5], clock: OTHER_CLOCK }, [OTHER_CLOCK]],
+    [1, 'deliver-messages', [5], []],
   ] as const) {
-    const { context, handlers, notes } = setUp(undefined, version)
+    const { context, handlers, notes } = setUp()
     const caller = recordingCaller()
     const request = { node: NODE, region: regionId(region), epoch, deliveries: [] }
     for (const result of [

@@ -13,7 +13,7 @@ import {
 } from '../../../src/actors/index.ts'
 import type { Sum } from '../../../src/api/durable/count-reader.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import { VERSION_0_3, VERSION_0_4 } from '../../../src/base/versions.ts'
+import { VERSION_0_4, VERSIONS } from '../../../src/base/versions.ts'
 import type { IndexEntry, SearchOptions, SearchPage } from '../../../src/core/durable/indexes.ts'
 import type { PauseTarget } from '../../../src/core/durable/pauses.ts'
 import { defineWorkflow } from '../../../src/workflows/index.ts'
@@ -149,7 +149,7 @@ test('dead letters are counted until their actor is deleted, also those from bef
   const node = world.cluster.names[0] as NodeName
   const setVersion = (clusterVersion: number) =>
     world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-  setVersion(VERSION_0_3)
+  setVersion(VERSIONS.min)
   await advance(100)
   for (const key of 'abcde') await world.call(`team/${key}`, 'later')
   await advance(1000)

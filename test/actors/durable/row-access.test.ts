@@ -15,12 +15,12 @@ const KIB = 1024
 const MIB = KIB * KIB
 
 /** Each `access` has the limits of one handler. The rows `a` and `b` of `any` exist. */
-function createRows(isUpgrading = false) {
+function createRows() {
   const { run, active: actor, definition } = openActor()
   run(({ collections }) => [...'ab'].forEach((key) => void collections.any.put(key, 1)))
   function access() {
     actor.rows.rollback()
-    const rows = new RowAccess({ definition, actor, table: actor.record, isUpgrading, check() {} })
+    const rows = new RowAccess({ definition, actor, table: actor.record, check() {} })
     return { rows, any: rows.collections.any ?? assert.fail() }
   }
   return access
@@ -69,16 +69,6 @@ test('each operation counts the rows and the bytes that it touches', () => {
       }
     }
   }
-})
-
-test('until an upgrade is finalized, a value has 64 KiB and a handler writes 256 KiB', () => {
-  const access = createRows(true)
-  access().any.put('a', jsonOf(64 * KIB))
-  assert.throws(() => access().any.put('a', jsonOf(64 * KIB + 1)), /the value has .* finalize/)
-  const { rows } = access()
-  rows.charge('read', '', { length: 4 * MIB })
-  rows.charge('write', '', { length: 256 * KIB })
-  assert.throws(() => rows.charge('write', 'x', undefined), /262144 bytes until the upgrade/)
 })
 
 test('a range that has more rows than a handler may read fails, and is not cut short', () => {

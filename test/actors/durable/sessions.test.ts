@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defineDurableActor, handler, z } from '../../../src/actors/index.ts'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { ActorCall } from '../../../src/core/durable/types.ts'
 import { DurableWorld } from '../../support/durable-world.ts'
 
@@ -36,27 +35,6 @@ function setUp() {
 }
 
 const nextOf = (call: ActorCall): ActorCall => ({ ...call, id: { ...call.id, sequence: 2 } })
-
-test('a full table of 0.2.0 moves to rows, and deduplicates retries at every step', async () => {
-  const { world, repliesTo, newCalls } = setUp()
-  const [node = assert.fail()] = world.cluster.names
-  const setVersion = (clusterVersion: number) =>
-    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-  setVersion(FIRST_VERSION)
-  const calls = await newCalls(257)
-  const replies = await repliesTo(calls)
-  replies[0] = 'session-expired'
-  assert.deepEqual(await repliesTo(calls), replies)
-  assert.equal(await world.rowsOf('counter/a'), '')
-  setVersion(VERSION_0_3)
-  for (const count of [1, 10, 40]) {
-    await repliesTo(await newCalls(count))
-    await world.restartAll()
-    assert.deepEqual(await repliesTo(calls), replies)
-  }
-  assert.ok((await world.rowsOf('counter/a')).length > 290)
-  assert.deepEqual(await world.state('counter/a'), { count: 308 })
-})
 
 test('rows expire, after which a retry is refused, but a client that has called since is not', async () => {
   const { world, repliesTo, newCalls, advance } = setUp()

@@ -6,7 +6,6 @@ import { InMemorySpanExporter } from '@opentelemetry/sdk-trace-base'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 import { defineDurableActor, handler, z } from '../../../src/actors/index.ts'
 import { MAX_TRACE_BYTES } from '../../../src/base/tracer.ts'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import { MAX_SEND_BYTES } from '../../../src/core/durable/limits.ts'
 import { newSend } from '../../../src/core/durable/outbox.ts'
 import { sumBytes } from '../../../src/core/durable/record.ts'
@@ -115,15 +114,6 @@ test('a run whose commit fails has no span', async () => {
   await world.setQuota(1)
   await assert.rejects(call('parcel/b', 'remind', 1e9))
   assert.deepEqual(await edges(0), [])
-})
-
-test('nothing is stored before the upgrade is finalized', async () => {
-  const { world, call, edges } = setUp()
-  await call('parcel/a', 'remind', 1000)
-  const node = await world.leader()
-  world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion: FIRST_VERSION })
-  await call('parcel/b', 'ship')
-  assert.deepEqual(await edges(5000), ['call > parcel.remind', 'parcel.remind > parcel.due'])
 })
 
 test('each run of a handler that throws has a span with the error', async () => {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { serve, serviceOf } from '../../../sim/user/endpoint.ts'
 import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import type { DurableRouter } from '../../../src/api/durable/router.ts'
-import { VERSION_0_3 } from '../../../src/base/versions.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Push } from '../../../src/core/durable/attachments.ts'
 import type { DurableLimits } from '../../../src/core/durable/limits.ts'
 import type { CallAnswer } from '../../../src/core/durable/types.ts'
@@ -189,7 +189,7 @@ test('no call waits before an upgrade is finalized', async () => {
   const { cluster } = world
   await world.call('turnstile/a', 'open')
   for (const node of cluster.names)
-    cluster.setRoster(node, { ...cluster.roster(node), clusterVersion: VERSION_0_3 })
+    cluster.setRoster(node, { ...cluster.roster(node), clusterVersion: VERSIONS.min })
   await cluster.world.advance(100)
   const result = unwrap(await world.send(await world.newCall('turnstile/a', 'knock')))
   assert.equal(result.type === 'threw' && result.code, 'not-finalized')

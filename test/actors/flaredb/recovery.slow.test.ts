@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import type { RegionAction } from '../../../src/core/flaredb/placement/types.ts'
 import { containsKey } from '../../../src/core/flaredb/region/descriptor.ts'
 import { type RegionId, regionId } from '../../../src/core/flaredb/region/types.ts'
@@ -184,12 +183,8 @@ test('lost keys stay unavailable until they are recreated, which frees the locks
     lost.map(({ name, from, to }) => [name, text(from), text(to)]),
     [['default', '', 'm']],
   )
-  // The previous release could not read a descriptor with the time of its recovery.
-  for (const name of cluster.names) {
-    cluster.setRoster(name, { ...cluster.roster(name), clusterVersion: FIRST_VERSION })
-  }
   assert.equal((await recover(world, [], 'recreate')).lostCount, 1)
-  assert.ok((await regionsOf(world)).every(({ recoveredMs }) => recoveredMs === undefined))
+  assert.ok((await regionsOf(world)).some(({ recoveredMs }) => recoveredMs !== undefined))
   assert.deepEqual(await world.read(['a', 'z'], undefined, N5), ['old'])
   await world.put('a', 'new', N5)
   assert.equal((await world.value(world.flare(N5).recover([], 'plan'))).lostCount, 0)

@@ -21,7 +21,6 @@ import { AuditClient } from '../../../src/api/iam/state/audit-client.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Checkpoint } from '../../../src/core/iam/audit/chain.ts'
 import {
@@ -269,10 +268,6 @@ describe("a node's audit log", () => {
     const FLOODER = 'user/evil/eve'
     let audit: AuditCluster
     let store: RecordStore
-    const setVersion = (clusterVersion: number, nodes = audit.cluster.names): void => {
-      for (const name of nodes)
-        audit.cluster.setRoster(name, { ...audit.cluster.roster(name), clusterVersion })
-    }
     const change = async (actor: string, rowCount = 1): Promise<void> => {
       const rows = Array.from({ length: rowCount }, (_, i) => ({
         key: `iam/test/${i}`,
@@ -299,20 +294,13 @@ describe("a node's audit log", () => {
     beforeEach(async () => {
       audit = new AuditCluster({ audit: { ...AUDIT_OPTIONS, keepBytes: KEEP_BYTES } })
       const { cluster } = audit
-      setVersion(FIRST_VERSION)
       await cluster.leader(20_000, SYSTEM)
       const options = { node: N1, roster: fixedRoster(cluster.names), timeoutMs: 8_000 }
       store = new RecordStore(cluster.node(N1).external(1), options)
     })
 
-    it('bounds a chain of 0.2.0 after the upgrade, and pages through the rest', async () => {
+    it('bounds the chain, and pages through the rest', async () => {
       await flood(120)
-      assert.equal((await chain()).numbers.length, 120)
-      assert.deepEqual(await recordsOf({ kind: 'admin' }), [])
-      setVersion(VERSION_0_3, [N1])
-      await audit.cluster.world.advance(AUDIT_OPTIONS.checkpointMs)
-      setVersion(VERSION_0_3)
-      await audit.cluster.world.advance(5_000)
       const { numbers, size } = await chain()
       assert.ok(size <= KEEP_BYTES / 16 && size > KEEP_BYTES / 20, `${size} bytes`)
       assert.equal(numbers.at(-1), 120)
@@ -344,7 +332,6 @@ describe("a node's audit log", () => {
     })
 
     it('keeps the changes of others during a flood, in the log of each member', async () => {
-      setVersion(VERSION_0_3)
       await change('user/acme/ada', 200)
       await change('system/recovery')
       await flood(0)
@@ -365,7 +352,6 @@ describe("a node's audit log", () => {
     })
 
     it("keeps a principal's change during a flood of its own requests", async () => {
-      setVersion(VERSION_0_3)
       const denials = Array.from({ length: 1000 }, () =>
         denial(audit.cluster.world.clock.wallMs(), 'eve'),
       )
@@ -378,7 +364,6 @@ describe("a node's audit log", () => {
     })
 
     it('lets a member that was down skip the deleted changes, without an alarm', async () => {
-      setVersion(VERSION_0_3)
       await flood(1)
       audit.cluster.crash(N3)
       await audit.cluster.world.advance(5_000)
@@ -399,7 +384,6 @@ describe("a node's audit log", () => {
     })
 
     it('reports a kept change that is missing after a restart', async () => {
-      setVersion(VERSION_0_3)
       await flood(20)
       const [first = 0] = (await chain()).numbers
       const request = { compare: [], success: [deleteOf(adminKey(first))], failure: [] }

@@ -14,7 +14,7 @@ import {
   overflowRecord,
   recordBytes,
 } from '../../../src/core/durable/record.ts'
-import { addResult, evict } from '../../../src/core/durable/sessions.ts'
+import { addResult } from '../../../src/core/durable/sessions.ts'
 import { MAX_TRACED } from '../../../src/core/durable/traces.ts'
 import {
   MAX_RESERVED_WRITE_BYTES,
@@ -72,12 +72,12 @@ function largestRecord(): ActorRecord {
     fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)),
     sentAt(NOW),
   )
-  for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
+  for (let i = 0; i < limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
     const result = { type: 'returned', reply: 'r'.repeat(100) } as const
     record = {
       ...record,
-      ...evict(addResult(record, key, result, limits.DURABLE_LIMITS, 4096), 256),
+      ...addResult(record, key, result, limits.DURABLE_LIMITS, 4096),
     }
   }
   return record

@@ -1,12 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  abbreviate,
-  checkOldSize,
-  checkSize,
-  isLarge,
-  utf8Length,
-} from '../../../src/core/durable/limits.ts'
+import { abbreviate, checkSize, isLarge, utf8Length } from '../../../src/core/durable/limits.ts'
 
 test('a size is that in UTF-8', () => {
   for (const code of [0, 0x7f, 0x80, 0x7ff, 0x800, 0xd7ff, 0xe000, 0xffff, 0x10000, 0x10ffff]) {
@@ -21,11 +15,7 @@ test('a text may have as many bytes as its limit', () => {
     assert.equal(checkSize('it', text, 5), 'it has 6 bytes; the limit is 5')
   }
   for (const small of ['x'.repeat(65_536), `${'€'.repeat(21_845)}x`]) {
-    assert.deepEqual(
-      [isLarge(small), isLarge(`${small}x`), checkOldSize('it', small)],
-      [false, true, undefined],
-    )
-    assert.match(checkOldSize('it', `${small}x`) ?? '', /65537 bytes.*upgrade finalize/)
+    assert.deepEqual([isLarge(small), isLarge(`${small}x`)], [false, true])
   }
 })
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
@@ -65,9 +65,8 @@ test('a lease counts an attempt, and ends at a tenth of its duration', () => {
     failed: { count: 2, last: 2 },
   })
   assertHas(leased(taskOf(1, RUNNING), host), { failed: RUNNING.failed })
-  host.clusterVersion = FIRST_VERSION
   host.nowMs++
-  assertHas(leased(taskOf(1), host), { failed: undefined, dueMs: LEASE_END + 1000 })
+  assertHas(leased(taskOf(1), host), { dueMs: LEASE_END + 1000 })
 })
 
 test('a new effect starts at once, unless an earlier one is due or no place is free', () => {
@@ -151,7 +150,7 @@ test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 
     const effect = new Actor([taskOf(1, { dueMs: NOW - waitedMs })])
     effect.claim = () => 'blocked'
     assertHas(effect.advance(), { wakeMs: BLOCKED, firstMs: NOW - waitedMs })
-    effect.clusterVersion = VERSION_0_3
+    effect.clusterVersion = VERSIONS.min
     assertHas(effect.advance(), { wakeMs: NOW + delayMs, firstMs: NOW - waitedMs })
     const message = new Actor([taskOf(1, { type: 'message', createdMs: NOW - waitedMs })])
     message.code = () => ({ type: 'rejected', code: 'overloaded', text: '' })

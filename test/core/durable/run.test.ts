@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import { PROBE } from '../../../src/core/durable/deletion.ts'
 import { hasEntries } from '../../../src/core/durable/history.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
@@ -212,8 +211,6 @@ test("a deletion leaves the handler's own messages and events to the former life
     formerLife,
     evictMs: NOW + host.limits.resultsMs,
   })
-  host.clusterVersion = FIRST_VERSION
-  assertHas(run(LIVE, CALL, host).record, { state: '', tasks: 1, formerLife: undefined })
   assertHas(run(record, CALL, hostOf(THREW)).record, { formerLife, evictMs: record.evictMs })
   assertHas(run(record, CALL, new TestHost()).record, { formerLife, evictMs: undefined })
 })

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import { type ActorRecord, sessionRecord } from '../../../src/core/durable/record.ts'
 import {
   expireSessions,
@@ -25,7 +24,7 @@ class Actor extends TestHost {
   record: ActorRecord = LIVE
 
   constructor(inlineSessionBytes: number, pageRows = 2) {
-    super({ inlineSessionBytes, pageRows, resultsMs: ROUND_MS, sessions: 2 })
+    super({ inlineSessionBytes, pageRows, resultsMs: ROUND_MS })
   }
 
   lookUp(session: number, sequence = 1) {
@@ -144,18 +143,6 @@ test('only a session that may have a row costs a read', () => {
     return actor.rows.hasMissed
   })
   assert.deepEqual(misses, [true, false, true, false])
-})
-
-test('an old cluster evicts sessions instead, unless the actor has rows already', () => {
-  const actor = new Actor(1)
-  actor.clusterVersion = FIRST_VERSION
-  for (const session of [1, 2, 3]) actor.call(session)
-  assert.deepEqual([actor.inRecord(), actor.inRows(), actor.lookUp(1)], [[2, 3], [], 'expired'])
-  actor.clusterVersion++
-  actor.call(4)
-  actor.clusterVersion--
-  actor.call(5)
-  assert.deepEqual([actor.inRecord(), actor.inRows()], [[5], [2, 3, 4]])
 })
 
 test("an old cluster's large table moves to rows over several calls", () => {

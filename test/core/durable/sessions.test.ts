@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import {
-  DURABLE_LIMITS,
-  MAX_RESULTS,
-  MAX_SESSION_RESULTS,
-} from '../../../src/core/durable/limits.ts'
+import { DURABLE_LIMITS, MAX_SESSION_RESULTS } from '../../../src/core/durable/limits.ts'
 import { NEW_RECORD, type SessionTable, sumBytes } from '../../../src/core/durable/record.ts'
-import { addResult, evict, lookUpResult, resultBytes } from '../../../src/core/durable/sessions.ts'
+import {
+  addResult,
+  evictAll,
+  lookUpResult,
+  resultBytes,
+} from '../../../src/core/durable/sessions.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const keyOf = (session: number, sequence: number, ackedBelow = 0) => ({
@@ -18,7 +19,7 @@ const keyOf = (session: number, sequence: number, ackedBelow = 0) => ({
 const resultOf = (reply: string) => ({ type: 'returned', reply }) as const
 
 test('no order of attempts runs a call twice, returns the wrong result or exceeds a limit', () => {
-  const limits = { ...DURABLE_LIMITS, sessions: 3, sessionBytes: 12 }
+  const limits = { ...DURABLE_LIMITS, sessionBytes: 12 }
   const attempt = fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(6), fc.nat(3))
   fc.assert(
     fc.property(fc.array(attempt, { minLength: 30, maxLength: 80 }), (attempts) => {
@@ -32,9 +33,13 @@ test('no order of attempts runs a call twice, returns the wrong result or exceed
         assert.deepEqual(known, applied.has(name) ? resultOf(name) : 'new')
         if (known !== 'new') continue
         applied.add(name)
-        table = evict(addResult(table, key, resultOf(name), limits), limits.sessions)
+        table = addResult(
+          table.sessions.length > 3 ? evictAll(table) : table,
+          key,
+          resultOf(name),
+          limits,
+        )
         assert.deepEqual(lookUpResult(table, key), resultOf(name))
-        assert.ok(table.sessions.length <= limits.sessions)
         assert.ok(sumBytes(table.sessions.flatMap(({ results }) => results)) <= limits.sessionBytes)
       }
     }),
@@ -81,18 +86,4 @@ test('an acknowledgement frees the results below it, and is not taken back', () 
     [1, 2].map((sequence) => lookUpResult(table, keyOf(1, sequence))),
     ['expired', resultOf('')],
   )
-})
-
-test('sessions are evicted until the results of all fit', () => {
-  const sessionOf = (length: number, index: number) => ({
-    id: timestamp(BigInt(9 - index)),
-    ackedBelow: 0,
-    results: Array(length).fill({ sequence: 0, result: undefined, bytes: 0 }),
-    last: undefined,
-  })
-  const { sessions, evicted } = evict(
-    { ...NEW_RECORD, sessions: [1, 1, 1, MAX_RESULTS - 1].map(sessionOf) },
-    9,
-  )
-  assert.deepEqual([sessions.length, evicted], [2, 9n])
 })

@@ -18,7 +18,7 @@ import type { Disk } from '../../../src/actors/raft-peer/io.ts'
 import * as install from '../../../src/actors/raft-peer/snapshot-install.ts'
 import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
-import { FIRST_VERSION, VERSIONS } from '../../../src/base/versions.ts'
+import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import type { EventualState } from '../../../src/core/flaredb/eventual/types.ts'
 import { type RegionDescriptor, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { roster as rosterSchema } from '../../../src/core/membership/roster.ts'
@@ -26,7 +26,6 @@ import { publicKeyOf } from '../../../src/net/swarm/node-identity.ts'
 import { ClientUrlStore } from '../../../src/node/cluster/client-urls.ts'
 import {
   createJoinedDirectory,
-  readIdentity,
   setRecovering,
   writeFormat,
 } from '../../../src/node/disk/data-directory.ts'
@@ -202,7 +201,6 @@ disk.output('files of a data directory', () => {
         },
       },
     })
-    if (VERSIONS.min === FIRST_VERSION) readIdentity(path)
     starts.recordStart(path, starts.startId('seed', '06'.repeat(8)))
     starts.writePeerStarts(path, [{ name: 'n2', key: peer.publicKey, start: '07'.repeat(8) }])
     starts.markSuperseded(path, 'reason')

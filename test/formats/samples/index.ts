@@ -5,5 +5,6 @@ import { disk } from './disk.ts'
 import { records } from './records.ts'
 import { replicated } from './replicated.ts'
 import { wire } from './wire.ts'
+import { workflows } from './workflows.ts'
 
-export const SECTIONS = { wire, disk, replicated, records, backup }
+export const SECTIONS = { wire, disk, replicated, records, workflows, backup }

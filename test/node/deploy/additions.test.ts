@@ -16,7 +16,7 @@ import { sourceOf } from '../../../src/node/deploy/bundles.ts'
 import { actorFile } from '../../releases/services.ts'
 import { note, order, trip } from '../../releases/workflows.ts'
 
-test('finds the options that Plasma 0.2.0 rejects', () => {
+test('names the same additions as a node of Plasma 0.3.0', () => {
   const [input, output, chunk] = [z.null(), z.null(), z.null()]
   const talk = defineEffect({ name: 'talk', input, output, chunk, run: async () => null })
   const base = { kind: 'a', state: z.object({}), handlers: {} }
@@ -26,11 +26,11 @@ test('finds the options that Plasma 0.2.0 rejects', () => {
   })
   const converted = defineDurableActor({ ...base, results: {} })
   assert.deepEqual(
-    [order, note, trip, streaming, converted].map((each) => additionInKind(each)),
+    [order, note, { ...trip, isWorkflow: true }, streaming, converted].map((each) => additionInKind(each)),
     [
       undefined,
       'the option onConnect of note',
-      'the option check of trip',
+      'the workflow trip',
       'the option chunk of talk',
       'the option results of a',
     ],
@@ -68,7 +68,7 @@ test('finds the workflows among the kinds that a node of Plasma 0.3.0 lists', ()
   assert.deepEqual(roles, ['', 'workflow'])
 })
 
-test('finds the imports that Plasma 0.2.0 lacks', async () => {
+test('names the same imports as a node of Plasma 0.3.0', async () => {
   const find = async (name: 'notes' | 'workflows') =>
     additionInSource(sourceOf((await bundleActors(actorFile(name))).bytes))
   assert.equal(await find('notes'), undefined)

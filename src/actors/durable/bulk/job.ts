@@ -6,6 +6,7 @@
  */
 
 import { z } from 'zod'
+import { shortDigest } from '../../../base/crypto.ts'
 import { ApplicationError } from '../../../core/durable/application-error.ts'
 import {
   type Job,
@@ -16,6 +17,7 @@ import {
   type Verdicts,
 } from '../../../core/durable/bulk.ts'
 import { checkActorKey } from '../../../core/durable/keys.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
 import { BULK } from '../../../core/durable/reserved-names.ts'
 import { collection } from '../collection.ts'
 import { defineDurableActor } from '../definition.ts'
@@ -26,6 +28,7 @@ const DEFAULT_RATE = 100
 const BATCHES_PER_SECOND = 4
 const MAX_BATCH = 100
 const MAX_INPUT_LENGTH = 65_536
+const ROW_KEY_LENGTH = 128
 const KEEP_MS = 7 * 24 * 60 * 60 * 1000
 const RETRY_MS = 5000
 /** After so many, an actor that stays unavailable counts as a failure. */
@@ -60,8 +63,15 @@ const jobState = z.object({
 })
 type State = z.output<typeof jobState>
 
-/** By the keys of the actors. */
-const collections = { pending: collection(z.literal(0)), failures: collection(z.string()) }
+/** By `rowKeyOf`. A failure has its actor's key, and the reason as its `value`. */
+const collections = {
+  pending: collection(z.string()),
+  failures: collection(z.object({ key: z.string(), value: z.string() })),
+}
+
+/** The longest keys of actors are too long for rows. */
+const rowKeyOf = (key: string): string =>
+  key.length <= ROW_KEY_LENGTH ? key : abbreviate(key, ROW_KEY_LENGTH) + shortDigest(key)
 type Context = DurableContext<'proceed' | 'expire', typeof collections>
 type Found = Awaited<ReturnType<Repairs['find']>>
 
@@ -94,7 +104,7 @@ export function defineJob(repairs: Repairs) {
       context.run(find, { job, after: state.after ?? '' }, { onResult: 'found' })
     if (state.phase !== 'acting') return
     const limit = Math.min(MAX_BATCH, Math.ceil(rate / BATCHES_PER_SECOND))
-    const keys = context.collections.pending.range({ limit }).map(({ key }) => key)
+    const keys = context.collections.pending.range({ limit }).map(({ value }) => value)
     const dueMs = context.nowMs + (1000 * keys.length) / rate
     if (keys.length > 0) context.run(act, { job, keys }, { onResult: 'acted', data: dueMs })
     else end(state, context, 'done')
@@ -132,7 +142,9 @@ export function defineJob(repairs: Repairs) {
         }),
       ),
       failures: query(z.string().optional(), (_, after, { collections }) =>
-        collections.failures.range({ ...(after && { after }), limit: MAX_BATCH }),
+        collections.failures
+          .range({ ...(after && { after: rowKeyOf(after) }), limit: MAX_BATCH })
+          .map(({ value }) => value),
       ),
     },
     results: {
@@ -160,7 +172,7 @@ function addKeys(
   { collections: { pending } }: Context,
   keys: readonly string[],
 ): void {
-  for (const key of keys) pending.put(key, 0)
+  for (const key of keys) pending.put(rowKeyOf(key), key)
   state.found = pending.count()
 }
 
@@ -176,8 +188,8 @@ function onFound(state: State, result: Result<Found>, context: Context): void {
 function onActed(state: State, result: Result<Verdicts, number>, context: Context): void {
   const { pending, failures } = context.collections
   for (const [key, verdict] of result.ok ? result.value : []) {
-    pending.delete(key)
-    if (typeof verdict === 'string') failures.put(key, verdict)
+    pending.delete(rowKeyOf(key))
+    if (typeof verdict === 'string') failures.put(rowKeyOf(key), { key, value: verdict })
     state[typeof verdict === 'string' ? 'failed' : verdict ? 'applied' : 'skipped']++
   }
   if (isLive(state) && goesOn(state, result, context))

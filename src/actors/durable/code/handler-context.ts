@@ -121,9 +121,7 @@ export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly recoveredMs?: number | undefined
-  /** The cluster version is below 22, so the limits of Plasma 0.2.0 apply. */
-  readonly isUpgrading?: boolean
-  /** It is below 23, so messages are small, and no client can wait. */
+  /** The cluster version is below 23, so messages are small, and no client can wait. */
   readonly isBefore0_4?: boolean
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
@@ -184,7 +182,6 @@ export class HandlerContext
       definition: actor,
       actor: active,
       table: { collections, lastCollectionId, sweepFrom },
-      isUpgrading: services.isUpgrading,
       check: (isWrite) => (isWrite ? this.#checkWritable() : this.#checkOpen()),
     })
     this.collections = this.#rows.collections
@@ -249,7 +246,6 @@ export class HandlerContext
     if (this.#deferred !== undefined) return ''
     if (this.#requester !== undefined) return this.#outgoing.encodeReply(value)
     const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
-    this.#rows.checkUpgraded('the reply', reply)
     const needsRow = !this.#isQuery && isLarge(reply)
     if (needsRow) this.#rows.charge('write', '', { length: utf8Length(reply) })
     return reply
@@ -349,7 +345,6 @@ export class HandlerContext
   ): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
-    this.#rows.checkUpgraded('the input', text)
     if (effect.queue !== undefined && this.#services.isBefore0_4)
       throw new TypeError(`${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}`)
     const queue = this.#chosenQueue(effect, options?.queue)

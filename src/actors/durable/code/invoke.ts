@@ -195,8 +195,8 @@ function run(
   if (isQuery) return { type: 'answered', reply }
   if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
   const reported = caught && { ...exceptionOf(caught.error), stack: stackOf(caught.error) }
-  const isIndexed = changes.record.stateVersion > 0 && !services.isUpgrading
-  const indexed = isIndexed ? entriesOf(actor, changes.record, state, active) : undefined
+  const isDeleted = changes.record.stateVersion === 0
+  const indexed = isDeleted ? undefined : entriesOf(actor, changes.record, state, active)
   if (indexed !== record.indexed) changes.record = { ...changes.record, indexed }
   return { type: 'returned', reply, reported, ...changes }
 }

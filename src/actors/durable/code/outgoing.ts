@@ -4,7 +4,7 @@ import { messageRow } from '../../../core/durable/keys.ts'
 import { storedBytesOf, withoutInput } from '../../../core/durable/large-messages.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
-  checkOldSize,
+  checkSize,
   DURABLE_LIMITS,
   INLINE_MESSAGE_BYTES,
   MAX_INPUT_BYTES,
@@ -13,6 +13,7 @@ import {
   MAX_SENDS,
   RESULT_EXTRA_BYTES,
   SMALL_VALUE_BYTES,
+  UNTIL_FINALIZED,
 } from '../../../core/durable/limits.ts'
 import { fitsOutbox, newSend } from '../../../core/durable/outbox.ts'
 import type { ActorRecord, Send } from '../../../core/durable/record.ts'
@@ -63,8 +64,8 @@ export class Outgoing {
 
   /** Throws a `RangeError` if a member of the cluster may be unable to read so large a message. */
   checkUpgraded(what: string, json: string): void {
-    const error = this.#services.isBefore0_4 ? checkOldSize(what, json) : undefined
-    if (error !== undefined) throw new RangeError(error)
+    const error = this.#services.isBefore0_4 ? checkSize(what, json, SMALL_VALUE_BYTES) : undefined
+    if (error !== undefined) throw new RangeError(`${error} ${UNTIL_FINALIZED}`)
   }
 
   /** The largest input, or 0 if a message might throw, or wait for the record's outbox. */

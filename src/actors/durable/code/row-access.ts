@@ -11,14 +11,7 @@ import {
 import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
 import { CONNECTIONS } from '../../../core/durable/connections.ts'
 import { collectionRange } from '../../../core/durable/keys.ts'
-import {
-  checkOldSize,
-  MAX_COLLECTIONS,
-  MAX_ROW_BYTES,
-  ROW_LIMITS,
-  SMALL_WRITE_BYTES,
-  UNTIL_FINALIZED,
-} from '../../../core/durable/limits.ts'
+import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../../core/durable/limits.ts'
 import type { OwnCollection } from '../../../core/durable/own-collections.ts'
 import { rowRecord } from '../../../core/durable/record.ts'
 import type { TaskRows } from '../../../core/durable/tasks.ts'
@@ -40,7 +33,6 @@ export interface RowAccessOptions {
   readonly definition: DurableActor
   readonly actor: Pick<ActiveActor, 'row' | 'rows'>
   readonly table: CollectionTable
-  readonly isUpgrading?: boolean | undefined
   /** Throws unless the handler is running and, for a write, is not a query. */
   check(isWrite: boolean, collection: string): void
 }
@@ -104,7 +96,7 @@ export class RowAccess {
   get budget(): Pick<HandlerBudget, 'read' | 'write'> {
     const leftOf = (access: Access) => ({
       rows: ROW_LIMITS[access].rows - this.#used[access].rows,
-      bytes: this.#maxBytes(access) - this.#used[access].bytes,
+      bytes: ROW_LIMITS[access].bytes - this.#used[access].bytes,
     })
     return { read: leftOf('read'), write: leftOf('write') }
   }
@@ -201,7 +193,6 @@ export class RowAccess {
     const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
     checkValue(schemas.value, copy, 'value', problem)
     const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
-    this.checkUpgraded('the value', json)
     return rowRecord.encode({ version: this.#options.definition.version, json })
   }
 
@@ -215,31 +206,17 @@ export class RowAccess {
     }
   }
 
-  /** Throws a `RangeError` if a member of the cluster may be unable to read so large a value. */
-  checkUpgraded(what: string, json: string): void {
-    const error = this.#options.isUpgrading ? checkOldSize(what, json) : undefined
-    if (error !== undefined) throw new RangeError(error)
-  }
-
   /** Throws a `RangeError` once the handler has touched too much. */
   charge(access: Access, key: KeyText, value: Pick<Bytes, 'length'> | undefined, rows = 1): void {
     const used = this.#used[access]
     const limit = ROW_LIMITS[access]
     used.rows += rows
     used.bytes += key.length + (value?.length ?? 0)
-    const maxBytes = this.#maxBytes(access)
-    if (used.rows <= limit.rows && used.bytes <= maxBytes) return
-    const bytes =
-      maxBytes < limit.bytes ? `${maxBytes} bytes ${UNTIL_FINALIZED}, or` : `${maxBytes} bytes;`
+    if (used.rows <= limit.rows && used.bytes <= limit.bytes) return
     this.excess = new RangeError(
-      `a handler may ${access} at most ${limit.rows} rows and ${bytes} do the rest in another call, or from a timer`,
+      `a handler may ${access} at most ${limit.rows} rows and ${limit.bytes} bytes; do the rest in another call, or from a timer`,
     )
     throw this.excess
-  }
-
-  #maxBytes(access: Access): number {
-    const isOld = access === 'write' && this.#options.isUpgrading
-    return isOld ? SMALL_WRITE_BYTES : ROW_LIMITS[access].bytes
   }
 }
 

@@ -3,11 +3,11 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
-import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { countsRow, headerRow } from '../../../core/durable/keys.ts'
-import { checkOldSize, DURABLE_LIMITS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
+import { DURABLE_LIMITS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
 import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
   RegionDescriptor,
@@ -194,11 +194,8 @@ class HostActor implements Actor<HostProtocol> {
   }
 
   #storable(result: AttemptResult): AttemptResult {
-    if (result.type === 'threw' && !this.#services.hasClusterVersion(VERSION_0_4))
-      return { ...result, causes: undefined }
-    if (result.type !== 'returned' || this.#services.hasClusterVersion(VERSION_0_3)) return result
-    const message = checkOldSize('the output', result.reply)
-    return message === undefined ? result : { type: 'invalid-output', message }
+    const isOld = result.type === 'threw' && !this.#services.hasClusterVersion(VERSION_0_4)
+    return isOld ? { ...result, causes: undefined } : result
   }
 
   #handOver(): number {

@@ -3,7 +3,7 @@
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
-import { VERSION_0_3, VERSION_0_4 } from '../../../base/versions.ts'
+import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Broadcast } from '../../../core/durable/attachments.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { ChunkLog } from '../../../core/durable/chunk-log.ts'
@@ -161,8 +161,7 @@ export class HostEnvironment implements Environment, Authorizer {
   }
 
   get trace(): string | undefined {
-    const { trace } = this.reports
-    return trace && this.hasClusterVersion(VERSION_0_3) ? trace : undefined
+    return this.reports.trace
   }
 
   /** Those of the actor whose job is running. */
@@ -197,12 +196,11 @@ export class HostEnvironment implements Environment, Authorizer {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const isUpgrading = !this.hasClusterVersion(VERSION_0_3)
     const isBefore0_4 = !this.hasClusterVersion(VERSION_0_4)
     const report = this.reports.begin(invocation)
     const { notes } = report
     const { recoveredMs, limits } = this
-    const versions = { isUpgrading, isBefore0_4, deployment: this.#code.deployment?.() }
+    const versions = { isBefore0_4, deployment: this.#code.deployment?.() }
     const { lacksWorker } = this.#claims
     const pauses = this.#code.pauses?.()
     const services = { nowMs, random, recoveredMs, limits, notes, lacksWorker, pauses, ...versions }
@@ -330,7 +328,7 @@ export class HostEnvironment implements Environment, Authorizer {
 
   historyOf(kind: string): KeptHistory | undefined {
     const history = this.#code.kinds.get(kind)?.history ?? this.limits.keepsHistory
-    if (!history || !this.hasClusterVersion(VERSION_0_3)) return undefined
+    if (!history) return undefined
     return history === true ? HISTORY_DEFAULTS : { ...HISTORY_DEFAULTS, ...history }
   }
 
@@ -386,9 +384,7 @@ export class HostEnvironment implements Environment, Authorizer {
     // A run cannot see its dead letters, and would look healthy.
     if (suspension !== undefined)
       return { missing: suspension, isFailure: definition?.role === 'workflow' }
-    const canStream =
-      effect.chunk !== undefined && !needsWorker && this.hasClusterVersion(VERSION_0_3)
-    const chunks = canStream ? new ChunkLog() : undefined
+    const chunks = effect.chunk !== undefined && !needsWorker ? new ChunkLog() : undefined
     const isTimed = this.historyOf(kind) !== undefined
     const claim = this.#claims.claim(
       { effect, actor, task, saved, chunks, isTimed },

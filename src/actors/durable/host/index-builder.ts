@@ -5,7 +5,6 @@
  */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { Batch, RowWrites } from '../../../core/durable/batch.ts'
 import { checkStoredIam } from '../../../core/durable/iam.ts'
 import { type IndexState, type RegionEnd, stateForHost } from '../../../core/durable/index-state.ts'
@@ -74,10 +73,10 @@ export class IndexBuilder {
   #hasLogged = false
 
   constructor(options: IndexBuilderOptions) {
-    const { context, region, environment, code, header, indexState: stored } = options
+    const { context, region, code, header, indexState: stored } = options
     this.#options = options
-    this.#wanted = [...code.kinds.values()].flatMap((each) => Object.values(indexesOf(each).ids))
-    const wanted = environment.hasClusterVersion(VERSION_0_3) ? this.#wanted : []
+    const wanted = [...code.kinds.values()].flatMap((each) => Object.values(indexesOf(each).ids))
+    this.#wanted = wanted
     // Without its kind's code, the host can only delete an actor, which deletes its entries.
     const isKept = (id: string) => !code.kinds.has(kindOf(id)) || wanted.includes(id)
     this.#state = stateForHost(stored, this.#end, { wanted, isKept, isFirst: header === undefined })
@@ -119,7 +118,6 @@ export class IndexBuilder {
 
   #build(kind: string): void {
     const { region, environment } = this.#options
-    if (!environment.hasClusterVersion(VERSION_0_3)) return void this.#timer.start(RETRY_MS)
     const range = listRange(kind, '')
     scanPages(this.#options, {
       from: [range.from, region.from].sort()[1] as KeyText,

@@ -7,7 +7,6 @@
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
 import { type RoutedCall, unknownKind } from '../../../core/durable/iam.ts'
 import { actorRow, describesRegion } from '../../../core/durable/keys.ts'
 import { checkSplitKey, splitKeyOf } from '../../../core/durable/namespace.ts'
@@ -29,7 +28,7 @@ import type {
   CoprocessedRegion,
   Coprocessor,
 } from '../../flaredb/region/coprocessor.ts'
-import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import {
   type HostProtocol,
   hostActor,
@@ -226,15 +225,12 @@ class RegionLink implements AttachedCoprocessor {
       this.#deliver(request, caller)
       return
     }
-    const message = hasClusterVersion(this.#deps, VERSION_0_3)
-      ? ({ kind: 'deliver-with-clock', epoch, deliveries, clock: this.#region.clock() } as const)
-      : ({ kind: 'deliver-messages', epoch, deliveries } as const)
+    const clock = this.#region.clock()
+    const message = { kind: 'deliver-with-clock', epoch, deliveries, clock } as const
     context.ask(hostedRegion.ref(node, `${region}`), message, ASK_OPTIONS, (result) => {
       if (!result.ok) return caller.rejectNow(errorOf(result))
-      const { value } = result
-      const reply = 'cursors' in value ? value : { cursors: value, clock: undefined }
-      this.#region.follow(reply.clock)
-      caller.replyNow(reply.cursors)
+      this.#region.follow(result.value.clock)
+      caller.replyNow(result.value.cursors)
     })
   }
 

@@ -5,7 +5,6 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
 import {
   beginForcing,
   type ForceOrder,
@@ -20,7 +19,6 @@ import {
 } from '../../../core/flaredb/placement/recovery.ts'
 import type { NamespaceId, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { formatKey } from '../../../storage/record.ts'
-import { hasClusterVersion } from '../../options.ts'
 import { regionActor } from '../region/protocol.ts'
 import {
   type DriverCaller,
@@ -134,9 +132,8 @@ export class Recovery {
     context.log.warn({ lost, recreate }, 'region recovery started')
   }
 
-  #recoveredMs(): number | undefined {
-    const { deps, context } = this.#state
-    return hasClusterVersion(deps, VERSION_0_3) ? Math.floor(context.wallMs) : undefined
+  #recoveredMs(): number {
+    return Math.floor(this.#state.context.wallMs)
   }
 
   #force(orders: readonly ForceOrder[], done: (problem?: string) => void): void {

@@ -178,7 +178,6 @@ class RegionActor implements Actor<RegionProtocol> {
       const peer = new Peer(
         { context, options, self, recovered, state, diskStats, cacheBudget, scanSlots, leases },
         coprocessor,
-        nodeDeps,
       )
       this.#run(peer)
       if (campaign !== undefined) peer.replica.raftPeer[campaign]()

@@ -3,7 +3,6 @@
  * messages, applied entries, ticks and leader changes on to them.
  */
 
-import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
@@ -17,7 +16,6 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import { hasClusterVersion, type NodeActorDeps } from '../../options.ts'
 import type { StateMachine } from '../../raft-peer/state-machine.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
 import { Admission } from './admission.ts'
@@ -68,7 +66,6 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   eventual: EventualReplica | undefined
   /** An accepted order, for which the actor must stop this peer. */
   forced: { readonly order: Force; readonly caller: Caller<void> } | undefined
-  readonly #nodeDeps: NodeActorDeps
   readonly #admission: Admission
   readonly #commands: Commands
   readonly #reads: Reads
@@ -85,12 +82,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   #removal: 'removed' | 'dropped' | undefined
   #leaderReported = false
 
-  constructor(
-    options: Omit<ReplicaOptions, 'machine' | 'snapshots'>,
-    coprocessor: Coprocessor,
-    nodeDeps: NodeActorDeps,
-  ) {
-    this.#nodeDeps = nodeDeps
+  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>, coprocessor: Coprocessor) {
     const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
     const own = replica.descriptor.namespace === RESERVED_NAMESPACE.id ? coprocessor : undefined
     const leadership = new Leadership(replica)
@@ -131,8 +123,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     this.handlers = { ...added, ...this.#createHandlers() }
   }
 
-  get checkedRows(): number | undefined {
-    return hasClusterVersion(this.#nodeDeps, VERSION_0_3) ? this.#consistency.rowsRead : undefined
+  get checkedRows(): number {
+    return this.#consistency.rowsRead
   }
 
   /** Undefined as long as the children of a split still depend on this peer to start them. */

@@ -14,7 +14,7 @@ export interface StatusSources {
   readonly merges: Merges
   readonly modeChange: ModeChange
   readonly eventual: EventualReplica | undefined
-  readonly checkedRows: number | undefined
+  readonly checkedRows: number
 }
 
 export function regionStatus(sources: StatusSources): RegionStatus {

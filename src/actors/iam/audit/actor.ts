@@ -5,7 +5,6 @@
  */
 
 import { createSigner } from '../../../base/crypto.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
 import { type AuditRecord, RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,
@@ -15,12 +14,7 @@ import {
   type Handlers,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import {
-  type AuditOptions,
-  hasClusterVersion,
-  type NodeActorDeps,
-  type NodeActorOptions,
-} from '../../options.ts'
+import type { AuditOptions, NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { AuditChain } from './chain.ts'
 import { ChangeRetention } from './change-retention.ts'
 import { Checkpointer } from './checkpointer.ts'
@@ -89,7 +83,6 @@ class AuditLog implements Actor<AuditProtocol> {
     this.#checkpointer = new Checkpointer(context, signer, options, nodeDeps, retry)
     this.#countersigner = new Countersigner(context, signer, options, {
       retention: new ChangeRetention(context, this.#chain, audit),
-      mayTrim: () => hasClusterVersion(nodeDeps, VERSION_0_3),
       hasSpace: this.#hasSpace,
       onTampered: (seq) => this.#reportTampering(seq),
     })

@@ -35,7 +35,6 @@ const PAGE_RECORDS = 100
 
 interface CountersignerDeps {
   readonly retention: ChangeRetention
-  mayTrim(): boolean
   hasSpace(): boolean
   /** Receives the first change that fails verification, at most once per generation. */
   onTampered(seq: number): void
@@ -55,8 +54,8 @@ export class Countersigner {
   /** Undefined if this node is not a member of the system group. */
   readonly #system: SystemClient | undefined
   #signed: ChainHead
-  #verified: ChainHead
-  #retains = false
+  /** Each start reads the whole chain, because retention needs its size. */
+  #verified: ChainHead = ADMIN_GENESIS
   #busy = false
   #tampered = false
 
@@ -74,7 +73,6 @@ export class Countersigner {
       : undefined
     const stored = context.read(COUNTERSIGNATURE_KEY)
     this.#signed = stored === undefined ? ADMIN_GENESIS : readCountersignature(stored).checkpoint
-    this.#verified = this.#signed
   }
 
   get signedSeq(): number {
@@ -85,11 +83,6 @@ export class Countersigner {
   poll(): void {
     const system = this.#system
     if (system === undefined || this.#busy || this.#tampered || !this.#deps.hasSpace()) return
-    if (!this.#retains && this.#deps.mayTrim()) {
-      // Retention needs the size of the whole chain.
-      this.#retains = true
-      this.#verified = ADMIN_GENESIS
-    }
     this.#busy = true
     const links = rangeOf(adminKey(this.#verified.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
     system.read([rangeOf(HEAD_KEY), rangeOf(ADMIN_START_KEY), links], (ranges, hasMore) => {
@@ -120,7 +113,7 @@ export class Countersigner {
     }
     this.#verified = last
     if (headRow !== undefined && last.seq > this.#signed.seq) this.#sign(last, headRow.modRevision)
-    if (this.#retains) this.#deps.retention.add(start.seq, changes)
+    this.#deps.retention.add(start.seq, changes)
     return true
   }
 

@@ -11,6 +11,7 @@ import type {
   Requests,
   ServiceProblem,
 } from '../../../core/durable/operations.ts'
+import { member } from '../../../core/durable/tasks.ts'
 import type { CallAnswer, EventPage, VerifiedUser } from '../../../core/durable/types.ts'
 import type { Answer, Attached, Sink } from '../contracts.ts'
 import type { Problem } from '../http/problems.ts'
@@ -74,8 +75,6 @@ const ATTACHMENTS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect
 
 /** Subscribers at the same position get the same page. */
 const renderedPages = new WeakMap<EventPage, string>()
-
-const member = (name: string, json: string): string => json && `,"${name}":${json}`
 
 export const isAttachMessage = (message: ClientMessage): message is AttachMessage =>
   ATTACHMENTS.includes(message.type)
