@@ -83,7 +83,7 @@ export const DURABLE = [
   mutant(
     'actor-acknowledgement-leased',
     'a message does not leave its outbox at a lower timestamp than it was received',
-    edit('actors/durable/host/region-link.ts', 'this.#region.follow(reply.clock)', ''),
+    edit('actors/durable/host/region-link.ts', 'this.#region.follow(result.value.clock)', ''),
   ),
   mutant(
     'actor-rows-split',

@@ -42,8 +42,8 @@ export interface Origin {
   readonly run: string
   readonly unread: Readonly<Record<string, number>> | undefined
   readonly repeats?: ResultOptions['repeats']
-  /** From when its timeout counts. */
-  readonly startMs: number
+  /** What is left of its timeout. */
+  readonly timeoutMs: number | undefined
   /** With this run, and the places of the step's branch. Undefined for a run of Plasma 0.3.0. */
   readonly lineage: Lineage | undefined
 }
@@ -84,13 +84,16 @@ export const extendLineage = (
   run: ActorId,
   places: readonly string[],
 ): Lineage => ({
-  ancestors: [...(lineage?.ancestors ?? []), hashOfActor(run)].slice(-MAX_LINEAGE),
+  ancestors: [...(lineage?.ancestors ?? []).slice(-MAX_LINEAGE), hashOfActor(run)],
   places: [...(lineage?.places ?? []), ...places].slice(-MAX_LINEAGE),
 })
 
+/** Removes what `childKey` has added. */
+export const withoutSuffix = (key: string): string => key.replace(/~[0-9a-z]+$/, '')
+
 /** It begins like its parent's, so that it has the same tenant or project. */
 export function childKey(parent: ActorId, journal: string, step: string): string {
-  const stem = parent.key.replace(/~[0-9a-z]+$/, '')
+  const stem = withoutSuffix(parent.key)
   const { read } = new TextEncoder().encodeInto(stem, new Uint8Array(MAX_STEM_BYTES))
   return `${stem.slice(0, read)}~${hashOf([parent.kind, parent.key, journal, step])}`
 }
@@ -162,9 +165,10 @@ export function requestCommand(
   const { actor, key, method } = call
   // It changes nothing, so a cancellation need not wait for it.
   const isResult = isWorkflow(actor) && method === 'result'
-  const begin: Command['begin'] = (context, { data, repeats, startMs, lineage, key: id }) => {
+  const begin: Command['begin'] = (context, origin) => {
+    const { data, repeats, lineage, key: id } = origin
     if (isResult) refuseCycle(lineage, { kind: actor.kind, key })
-    const timeout = timeoutMs !== undefined && { timeoutMs: startMs + timeoutMs - context.nowMs }
+    const timeout = origin.timeoutMs !== undefined && { timeoutMs: origin.timeoutMs }
     const options = { onResult: ON_REPLY, data, repeats, ...timeout }
     return { task: invoke(context.request(actor, key, options), named(call, id)) }
   }

@@ -246,7 +246,7 @@ class Driver {
 
   #begin(step: OpenStep): void {
     const { id, command } = step as Required<OpenStep>
-    const { type, target, input } = command
+    const { type, target, input, timeoutMs } = command
     const atMs = this.#context.nowMs
     this.#execution.verifyNew(step)
     const begun = this.#beginWork(step)
@@ -258,6 +258,7 @@ class Driver {
       atMs,
       type,
       target,
+      timeoutMs,
       ...recordInput(input),
       ...marks,
     } as const
@@ -273,7 +274,9 @@ class Driver {
     const { id: run, journal, isLegacy, unread, tries } = this.#state
     const { lineage, isCompensating } = this.#execution
     const { self, nowMs, deployment } = this.#context
-    const purpose = isCompensating ? 'undo' : 'step'
+    const purpose = this.#execution.purposeOf(command)
+    const { timeoutMs } = step.start ?? command
+    const elapsedMs = isCompensating ? 0 : nowMs - (step.start?.atMs ?? nowMs)
     try {
       return command.begin(this.#context, {
         data: tries
@@ -283,7 +286,7 @@ class Driver {
         run,
         unread,
         repeats,
-        startMs: isCompensating ? nowMs : (step.start?.atMs ?? nowMs),
+        timeoutMs: timeoutMs && timeoutMs - elapsedMs,
         get lineage() {
           return isLegacy ? undefined : extendLineage(lineage, self, waiter?.places ?? [])
         },

@@ -1,7 +1,7 @@
 /** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
 
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
-import type { Origin } from './commands.ts'
+import type { Command, Origin } from './commands.ts'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
 import {
@@ -14,7 +14,7 @@ import {
 } from './journal.ts'
 import { PastSteps } from './past-steps.ts'
 import type { Settings } from './settings.ts'
-import type { RunRows, RunState } from './state.ts'
+import type { Purpose, RunRows, RunState } from './state.ts'
 import { StepError } from './step-error.ts'
 import { type OpenStep, StepTable } from './step-table.ts'
 import { isSetAside, Replacements, TryFilter } from './tries.ts'
@@ -41,6 +41,8 @@ export class Execution {
   readonly #key: string
   readonly #identity: Identity
   readonly #scheduler: Scheduler
+  /** The runs to which it has sent a start. */
+  readonly #started = new Set<string>()
   #filter: TryFilter | undefined
   #past: PastSteps | undefined
   #root: Fiber | undefined
@@ -117,6 +119,12 @@ export class Execution {
     this.#scheduler.halt(error)
   }
 
+  purposeOf({ type, target = '' }: Command): Purpose {
+    const isOwn = type === 'result' && this.#started.has(target.replace(/\.result$/, ''))
+    if (isOwn) return 'own-run'
+    return this.isCompensating ? 'undo' : 'step'
+  }
+
   /** What the step's idempotency key follows from. */
   keyOf(step: string): Pick<Origin, 'key' | 'hasOldKey'> {
     const replacements = this.#filter?.replacements
@@ -165,15 +173,28 @@ export class Execution {
     const entry = this.#filter ? this.#filter.pass(recorded) : recorded
     if (this.failure !== undefined || entry === undefined) return
     this.#log = log
-    try {
-      this.#dispatch(entry)
-    } catch (error) {
-      // One of the user's schemas has thrown.
-      this.#scheduler.halt(error)
-    }
-    this.#scheduler.run()
+    this.#runAfter(() => this.#dispatch(entry))
+    if (recorded.entry === 'start' && recorded !== entry) this.#onReplaced(recorded)
+    while (this.#runAfter(() => this.steps.deliverKept()));
     this.#log = undefined
     if (this.#identity.forced !== undefined) this.steps.abandonUnclaimed()
+  }
+
+  /** Runs the code that `work` has resumed. */
+  #runAfter<T>(work: () => T): T | undefined {
+    try {
+      return work()
+    } catch (error) {
+      // One of the user's schemas has thrown.
+      return void this.#scheduler.halt(error)
+    } finally {
+      this.#scheduler.run()
+    }
+  }
+
+  #onReplaced(start: Start): void {
+    const hasKey = start.type === 'run' || start.type === 'child'
+    if (hasKey && this.keyOf(start.id).hasOldKey) this.steps.expectAgain(start)
   }
 
   #dispatch(entry: Entry): void {
@@ -195,6 +216,8 @@ export class Execution {
 
   #onStart(start: Start): void {
     const isKept = this.#filter?.hasSetAside === true && this.#filter.tries !== this.#identity.tries
+    const [, run] = (start.type === 'send' && /^(.*)\.start(With)?$/s.exec(`${start.target}`)) || []
+    if (run !== undefined) this.#started.add(run)
     if (isSetAside(start.id)) this.steps.onReplaced(start)
     else this.steps.onStart(start, isKept)
   }

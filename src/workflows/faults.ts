@@ -134,6 +134,6 @@ export class Faults {
   #dueMsOf(fault: TaskFault): number {
     const step = this.#stepOf(fault)
     if (step === undefined || !isIdle(fault) || this.#execution.isCompensating) return Infinity
-    return step.start.atMs + (step.command.timeoutMs ?? Infinity)
+    return step.start.atMs + (step.start.timeoutMs ?? Infinity)
   }
 }

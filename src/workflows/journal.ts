@@ -54,6 +54,7 @@ export interface Start extends RecordedInput {
   /** That task has a large input. */
   readonly isLarge?: boolean
   readonly dueMs?: number
+  readonly timeoutMs?: number | undefined
   /** It is within `onFailure`, which may have named the steps that it undoes. */
   readonly isCompensation?: true
   readonly undoes?: readonly string[] | undefined

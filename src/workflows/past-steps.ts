@@ -14,6 +14,10 @@ export interface PastStep
   /** It has failed or was cancelled, and no attempt of it can be in progress. */
   isRefused?: boolean
   isSupplied?: boolean | undefined
+  /** It has begun after the run was cancelled, so it is protected. */
+  readonly followsCancellation?: true
+  /** Its receiver was asked to end it. */
+  isWithdrawn?: true
   /** The position at which it has given back its place at a limiter. */
   stopOrder?: number
 }
@@ -24,6 +28,7 @@ export class PastSteps {
   readonly #steps = new Map<string, PastStep>()
   readonly #orders = new Map<string, number>()
   #position = 0
+  #isCancelled = false
 
   constructor(replacements: Replacements) {
     this.#filter = new TryFilter(replacements)
@@ -54,6 +59,7 @@ export class PastSteps {
     if (recorded.entry === 'start' && !this.#orders.has(recorded.id))
       this.#orders.set(recorded.id, position)
     const entry = this.#filter.pass(recorded)
+    this.#isCancelled ||= entry?.entry === 'cancel'
     if (entry === undefined || !('id' in entry) || isSetAside(entry.id)) return
     const step = this.#steps.get(entry.id)
     if (entry.entry === 'start') {
@@ -68,19 +74,21 @@ export class PastSteps {
         status: 'running',
         ...(task && { task }),
         ...marks,
+        ...(this.#isCancelled && { followsCancellation: true }),
       })
     } else if (entry.entry === 'end' && step?.status === 'running')
-      Object.assign(step, outcomeOf(entry))
+      Object.assign(step, outcomeOf(entry, step))
+    else if (entry.entry === 'withdraw' && step !== undefined) step.isWithdrawn = true
     else if (entry.entry === 'stop' && step?.status === 'running') step.status = 'cancelled'
     else if (entry.entry === 'stop' && step !== undefined) step.stopOrder = position
   }
 }
 
-function outcomeOf({
-  error,
-  isSupplied,
-}: End): Pick<PastStep, 'status' | 'isRefused' | 'isSupplied'> {
+function outcomeOf(
+  { error, isSupplied }: End,
+  { isWithdrawn }: PastStep,
+): Pick<PastStep, 'status' | 'isRefused' | 'isSupplied'> {
   if (error === undefined) return { status: 'completed', isSupplied }
-  const isCancelled = error.reason === 'withdrawn' || error.code === 'cancelled'
+  const isCancelled = error.reason === 'withdrawn' || (isWithdrawn && error.code === 'cancelled')
   return { status: isCancelled ? 'cancelled' : 'failed', isRefused: !error.isUndetermined }
 }

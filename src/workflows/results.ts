@@ -48,7 +48,7 @@ function onResult(
   judge: (result: StepResult) => Verdict,
 ): void {
   const { id: task, data, retries = 0, key } = result
-  const [journal, id, , deployment, tries = 0] = data
+  const [journal, id, purpose, deployment, tries = 0] = data
   const isStopped = !result.ok && result.error.reason === 'cancelled'
   if (journal !== state.journal || !isLive(state) || isStopped) return
   if (tries < (state.tries ?? 0) && Replacements.read(state, context)?.has(id, tries)) return
@@ -56,8 +56,9 @@ function onResult(
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
   if (newRetries > 0) state.retries = (state.retries ?? 0) + newRetries
-  // The message that would have started that run has met the same bug.
-  const isConsequence = earlier !== undefined && !result.ok && result.error.code === 'not-started'
+  // The message that would have started that run has met a bug too.
+  const mayBeDue = earlier !== undefined || purpose === 'own-run'
+  const isConsequence = mayBeDue && !result.ok && result.error.code === 'not-started'
   const verdict = isConsequence ? { fault: result.error } : judge(result)
   if ('fault' in verdict) {
     const { fault: error } = verdict

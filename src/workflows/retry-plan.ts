@@ -50,9 +50,12 @@ export function planRetry(
   if (isIdle && run.status === 'completed')
     throw new ApplicationError('no-step', 'the run has completed; choose the step to go on from')
   const declared = declaredUndone(all, run.status !== 'parked' && run.forced === undefined)
-  if (options.undone === undefined) refuseDoubts(all, run, declared.doubtful)
   const isUndone = (step: PastStep) => named.has(step) || declared.steps.has(step)
   const isLater = laterSteps(roots, options.from)
+  const failures = all.filter(
+    (step) => step.status === 'failed' && (step.id === run.error?.step || isLater(step)),
+  )
+  if (options.undone === undefined) refuseDoubts(all, failures, declared.doubtful)
   const isReplaced = (step: PastStep) =>
     step.isCompensation ||
     step.status === 'cancelled' ||
@@ -101,15 +104,16 @@ function laterSteps(roots: readonly PastStep[], from: string | undefined) {
   }
 }
 
-/** Only the code or the operator can tell what was undone, and a guess could charge twice. */
+/** What follows a failure or a cancellation may be in a `catch`. Only the operator can tell, and a guess could charge twice. */
 function refuseDoubts(
   all: readonly PastStep[],
-  run: Run,
+  failures: readonly PastStep[],
   compensations: readonly PastStep[],
 ): void {
   const own = all.filter((step) => isWork(step) && !step.isCompensation)
-  const failure = all.filter(({ id, status }) => id === run.error?.step && status === 'failed')
-  const unclear = [...own.filter(orderedWith(failure, 1)), ...compensations]
+  const followsFailure = orderedWith(failures, 1)
+  const reactions = own.filter((step) => step.followsCancellation || followsFailure(step))
+  const unclear = [...reactions, ...compensations]
   if (unclear.length === 0) return
   const choices = `name those that no longer stand with "undone", or none; the run has ${namesOf(own)}`
   throw new ApplicationError(

@@ -49,12 +49,13 @@ export function startChild(
   request: Start,
   owner: Owner,
 ): void {
-  const old = state.owner?.run === owner.run ? state.owner : undefined
+  const isOwn = state.owner?.run === owner.run && nameOf(state.owner) === nameOf(owner)
+  const old = isOwn ? state.owner : undefined
   const isOfEarlierRound = old !== undefined && old.journal !== owner.journal
   // A forced recovery can make the parent begin its step again.
   const isOfSameStep = !isOfEarlierRound && old?.step === owner.step
   // The parent's retry has given the step a new key.
-  const isRenewed = isOfSameStep && state.origin !== hashOf(request.id)
+  const isRenewed = isOfSameStep && state.origin !== originOf(request, context)
   if (isRenewed && isLive(state)) throw new Error(`${nameOf(context.self)} has yet to end its run`)
   if (state.status === 'none' || isRenewed || (isOfEarlierRound && !isLive(state)))
     beginRun(workflow, state, context, request)
@@ -72,9 +73,13 @@ export function startChild(
   state.owner = owner
 }
 
+/** Several keys may be started with one name, as by a schedule. */
+const originOf = ({ id }: Start, { self }: RunContext): string | undefined =>
+  id === undefined ? undefined : hashOf([nameOf(self), id])
+
 function beginRun(workflow: Settings, state: RunState, context: RunContext, request: Start): void {
   const { given, input, lineage } = request
-  const origin = request.id === undefined ? undefined : hashOf(request.id)
+  const origin = originOf(request, context)
   // It must differ from the run that it replaces.
   const journal =
     origin && origin === state.origin ? hashOf([origin, state.id]) : (origin ?? newId(context))

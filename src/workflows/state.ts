@@ -146,18 +146,22 @@ export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
 
 export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 
+/** `undo`: it is a compensation. `own-run`: it waits for a run to which this one has sent a start. */
+const PURPOSES = ['step', 'undo', 'own-run'] as const
+export type Purpose = (typeof PURPOSES)[number]
+
 /** What comes back with the result of a step. Plasma 0.3.0 has only the first two parts. */
 export const ticket = z.tuple([
   z.string(),
   z.string(),
-  z.enum(['step', 'undo']).optional(),
+  z.enum(PURPOSES).optional(),
   z.int().optional(),
   z.int().optional(),
 ])
 export type Ticket = [
   journal: string,
   step: string,
-  purpose?: 'step' | 'undo' | undefined,
+  purpose?: Purpose | undefined,
   deployment?: number | undefined,
   tries?: number | undefined,
 ]

@@ -4,7 +4,7 @@
  */
 
 import type { ResultError } from 'plasma-cluster/actors'
-import type { Command } from './commands.ts'
+import { type Command, withoutSuffix } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
 import { findDifference, omitMembers } from './inputs.ts'
 import { type End, isWork, STEP_TYPES, type Start } from './journal.ts'
@@ -26,6 +26,7 @@ export interface OpenStep {
   waiter?: Fiber | undefined
   start?: Start
   end?: End
+  endOrder?: number
   isStopped?: boolean
   /** An earlier try has begun it after a step that is replaced, so the code may now have it elsewhere. */
   isKept?: boolean
@@ -50,6 +51,10 @@ export class StepTable {
   readonly #unclaimed = new Set<OpenStep>()
   /** Likewise those of earlier tries, which the code may reach later, or never. */
   readonly #kept = new Set<OpenStep>()
+  /** The kept steps that the code has reached. They get their ends in the journal's order, from the last on. */
+  readonly #reached: OpenStep[] = []
+  /** By ID, the replaced steps that keep their keys, until the code asks for them. */
+  readonly #owed = new Map<string, Start>()
   /** The code's steps that the journal has stopped. */
   readonly #stranded = new Set<OpenStep>()
   /** The IDs of the `changed` steps that the run has passed without them. */
@@ -80,10 +85,12 @@ export class StepTable {
     const step = this.#open.get(id) ?? this.#add(id)
     step.command = command
     step.waiter = fiber
-    if (STEP_TYPES[command.type].waits) {
+    const { waits } = STEP_TYPES[command.type]
+    // A message can be held up too, by a bug or a full outbox.
+    if (waits || (command.type === 'send' && !this.#scheduler.isLegacy))
       fiber.onCancel = () => this.#interrupt(step, fiber)
-      this.names.add(step, command.type === 'sleep')
-    }
+    if (waits) this.names.add(step, command.type === 'sleep')
+    this.#owed.delete(id)
     if (this.#unclaimed.delete(step) || this.#kept.delete(step)) this.#match(step)
     else this.todo.add(step)
     return step
@@ -111,6 +118,18 @@ export class StepTable {
   /** The run must stop such a step if it is still in progress. */
   onReplaced(start: Start): void {
     this.abandon(Object.assign(this.#add(start.id), { start }))
+  }
+
+  /** Notes a replaced step, under its own ID, whose work must not get another key. */
+  expectAgain(start: Start): void {
+    if (!this.#open.has(start.id)) this.#owed.set(start.id, start)
+  }
+
+  /** Call it when all fibers wait. Returns false if none waits for a kept step that has ended. */
+  deliverKept(): boolean {
+    const step = this.#reached.pop()
+    if (step?.waiter && step.end) this.#deliver(step, step.end)
+    return step !== undefined
   }
 
   /** Whether the step has begun with this task, and the code waits for it or is yet to reach it. */
@@ -153,6 +172,7 @@ export class StepTable {
     const step = this.#open.get(end.id)
     if (step?.start === undefined || step.end !== undefined || step.isStopped) return
     step.end = end
+    step.endOrder = ++this.#order
     if (step.waiter !== undefined) this.#deliver(step, end)
     else if (this.todo.has(step)) this.abandon(step)
   }
@@ -189,13 +209,17 @@ export class StepTable {
     this.mismatch(`the code ${code} where the run has step "${passed.id}"`)
   }
 
-  /** Halts the run if a kept step that the code has not reached has done the same work. */
+  /** Halts the run if a step of an earlier try, which the code has not reached, has done the same work. */
   verifyNotRenamed({ id, command }: OpenStep): void {
     if (command === undefined || !isWork(command)) return
-    for (const { start } of this.#kept) {
-      if (start?.type !== command.type || start.target !== command.target) continue
+    for (const start of [...Array.from(this.#kept, ({ start }) => start), ...this.#owed.values()]) {
+      if (start?.type !== command.type || receiverOf(start) !== receiverOf(command)) continue
       if (this.#differenceOf(start, command.input) !== undefined) continue
-      this.#requireEdit(start.id, `step "${id}" would repeat step "${start.id}"`, 'keep its name')
+      this.#requireEdit(
+        start.id,
+        `step "${id}" would repeat step "${start.id}"`,
+        'keep its name and its branch',
+      )
     }
   }
 
@@ -235,8 +259,9 @@ export class StepTable {
     const advice = step.isKept ? 'retry with it as "undone" to do it again' : undefined
     if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`, advice)
     if (step.isStopped) this.#stranded.add(step)
-    if (step.end !== undefined) this.#deliver(step, step.end)
-    else this.waits.add(start)
+    if (step.end === undefined) this.waits.add(start)
+    else if (step.isKept) insertByEnd(this.#reached, step)
+    else this.#deliver(step, step.end)
   }
 
   #differenceOf(start: Start, input: unknown): string | undefined {
@@ -310,6 +335,17 @@ export class StepTable {
   }
 }
 
+/** Keeps them in descending order. */
+function insertByEnd(steps: OpenStep[], step: OpenStep): void {
+  let [low, high] = [0, steps.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (Number(steps[middle]?.endOrder) > Number(step.endOrder)) low = middle + 1
+    else high = middle
+  }
+  steps.splice(low, 0, step)
+}
+
 function errorOf({ id, isCancelled }: OpenStep, waiter: Fiber, error: ResultError): StepError {
   const hasObeyed = isCancelled && (error.reason === 'withdrawn' || error.code === 'cancelled')
   return hasObeyed ? waiter.interrupt(id, error.isUndetermined) : new StepError(id, error)
@@ -321,6 +357,10 @@ const holdsPlace = ({ start, end }: OpenStep): boolean =>
 
 const isFinished = (step: OpenStep): boolean =>
   step.isStopped === true || (step.end !== undefined && !holdsPlace(step))
+
+/** The key that a child is given depends on its step's name. */
+const receiverOf = ({ type, target }: Pick<Start, 'type' | 'target'>) =>
+  type === 'child' ? target && withoutSuffix(target) : target
 
 const describe = ({ type, target }: Pick<Start, 'type' | 'target'>): string =>
   type === 'race' ? `won by ${target}` : `${type}(${target ?? ''})`

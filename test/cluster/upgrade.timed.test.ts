@@ -206,6 +206,8 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     await load.connected.checkOrder(0)
     await load.check()
   }
+  const rows = await actorRows(client)
+  for (const key of ['done', 'forced', 'unstarted']) assert.ok(rows.includes(`brief/${key}`), key)
   cluster.program = old
   await assert.rejects(cluster.join(), /incompatible version|install a newer release/)
   for (const i of [1, 2]) await cluster.kill(i)

@@ -285,3 +285,20 @@ it('a cancellation before the start makes no actor, and drops no early signal', 
       assert.equal(await run.result(), 'early')
     },
   ))
+
+it('a message that a bug has held up is not sent after a cancellation', () => {
+  let text: unknown = 1
+  const code: Code = (flow) => flow.send('tell', diary, 'a').note(text as string)
+  return play(
+    code,
+    async ({ run, sleep, notes }) => {
+      await run.start()
+      await run.cancel()
+      text = 'fixed'
+      await run.resume()
+      await sleep(MINUTE)
+      assert.deepEqual([(await run.status()).status, await notes()], ['cancelled', ''])
+    },
+    { mayPark: true },
+  )
+})

@@ -10,7 +10,12 @@ import {
   z,
 } from 'plasma-cluster/actors'
 import type { FakeContext } from 'plasma-cluster/sim'
-import { defineLimiter, type RunStatus, type StepError } from 'plasma-cluster/workflows'
+import {
+  defineLimiter,
+  defineWorkflow,
+  type RunStatus,
+  type StepError,
+} from 'plasma-cluster/workflows'
 import { DurableWorld } from '../support/durable-world.ts'
 import { type Code, errorOf, MINUTE, note, play, threw, work, workflowOf } from './support.ts'
 
@@ -401,4 +406,51 @@ it('each deployment repeats an effect with an invalid output once, also one that
   code.running = 3
   await world.cluster.world.advance(10 * MINUTE)
   assert.deepEqual(attempts, [1, 2, 3])
+})
+
+it('a request keeps the timeout with which it has begun, also while it is parked', () => {
+  const { seen, tax, options } = outage()
+  let timeoutMs = 60 * MINUTE
+  const code: Code = (flow) => errorOf(flow.request('rate', tax, 'a', { timeoutMs }).rate())
+  return play(
+    code,
+    async ({ run, sleep }) => {
+      timeoutMs = 60 * MINUTE
+      seen.isDown = true
+      await run.start()
+      await sleep(MINUTE)
+      timeoutMs = 1000
+      await run.resume()
+      await sleep(50 * MINUTE)
+      assert.equal((await run.status()).status, 'parked')
+      await sleep(15 * MINUTE)
+      assert.equal((await run.status()).value, 'rate timeout')
+    },
+    options,
+  )
+})
+
+it('a run parks while the start that it has sent to another is not applied', () => {
+  const fragile = z.void().refine(() => {
+    if (++checks > 1) throw new Error('a bug of the receiver')
+    return true
+  })
+  let checks = 0
+  const other = defineWorkflow({ kind: 'other', input: fragile, *run() {} })
+  const code: Code = function* (flow) {
+    flow.onFailure(note(flow, 'undone'))
+    assert.equal(yield* errorOf(flow.result('stranger', other, 'c')), 'stranger not-started')
+    yield* flow.send('start', other, 'b').start()
+    yield* flow.result('wait', other, 'b')
+  }
+  return play(
+    code,
+    async ({ run, sleep, notes }) => {
+      await run.start()
+      await sleep(10 * MINUTE)
+      const { status, error } = await run.status()
+      assert.deepEqual([status, error?.step, await notes()], ['parked', 'wait', ''])
+    },
+    { others: [other], mayPark: true, allow: ['dead-letters'] },
+  )
 })

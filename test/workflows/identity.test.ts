@@ -9,7 +9,7 @@ import {
   handler,
   z,
 } from 'plasma-cluster/actors'
-import { defineLimiter, type Workflow } from 'plasma-cluster/workflows'
+import { defineLimiter, defineWorkflow, type Workflow } from 'plasma-cluster/workflows'
 import { type Code, DAY, errorOf, MINUTE, note, play, threw, workflowOf } from './support.ts'
 
 describe('a key', () => {
@@ -263,4 +263,23 @@ describe('a cycle parks the run that would close it', () => {
       ),
     )
   }
+})
+
+it('runs of two keys that are started with one name have two IDs, and do not share a child', () => {
+  const named = defineWorkflow({ kind: 'named', input: z.void(), *run() {} })
+  const code: Code = (flow) => errorOf(flow.child('export', named, 'shared'))
+  return play(
+    code,
+    async ({ cluster, job }) => {
+      const [ids, results] = [new Set<string>(), [] as unknown[]]
+      for (const key of ['ada', 'bob']) {
+        const run = cluster.workflow(job, key)
+        await run.startWith({ id: 'midnight' })
+        results.push(await run.result())
+        ids.add((await run.status()).id)
+      }
+      assert.deepEqual([ids.size, results], [2, [undefined, 'export already-started']])
+    },
+    { others: [named] },
+  )
 })

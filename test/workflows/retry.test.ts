@@ -25,6 +25,7 @@ function playWith(
     if (calls.at(-1)?.join() !== `${name},${idempotencyKey}` || faults[name] !== 'bug')
       calls.push([name, idempotencyKey])
     if (faults[name] === 'refuse') throw new ApplicationError('refused')
+    if (faults[name] === 'cancel') throw new ApplicationError('cancelled')
     if (faults[name] === 'dearer') return 100
     if (faults[name]) throw new Error('a bug')
     return name.length
@@ -402,5 +403,108 @@ it('a start with the same idempotency key or ID gives the same keys, also after 
     const { id } = await run.status()
     await run.startWith({ id: 'named', reuse: 'always' })
     assert.notEqual((await run.status()).id, id)
+  })
+})
+
+it('does not guess what a catch has undone after a cancellation, or before an error of its own', async () => {
+  const codeOf = (wait: Code): Code =>
+    function* (flow) {
+      yield* call(flow, 'charge')
+      try {
+        yield* wait(flow, undefined)
+      } catch {
+        yield* flow.uninterruptible(call(flow, 'refund'))
+        throw new ApplicationError('given-up')
+      }
+    }
+  const doubt = /"refund" may have undone/
+  await playWith(
+    codeOf((flow) => flow.sleep(DAY)),
+    {},
+    async ({ run, retry, sleep }) => {
+      await run.cancel()
+      await sleep(MINUTE)
+      await assert.rejects(retry(), doubt)
+    },
+  )
+  await playWith(
+    codeOf((flow) => call(flow, 'ship')),
+    { ship: 'refuse' },
+    async ({ retry }) => {
+      for (const from of ['ship', 'charge']) await assert.rejects(retry({ from }), doubt)
+    },
+  )
+})
+
+it('a refusal with the code cancelled is no cancellation, and is not done again', () => {
+  const faults: Record<string, string> = { card: 'cancel', ship: 'refuse' }
+  function* code(flow: Flow) {
+    yield* flow.allSettled('pay', [call(flow, 'card')])
+    yield* call(flow, 'invoice')
+    yield* call(flow, 'ship')
+  }
+  return playWith(code, faults, async ({ retry }) =>
+    assert.deepEqual(shown(await retry()), ['ship failed same']),
+  )
+})
+
+it('a step that would lose its key by moving parks the run', () => {
+  let isMoved = false
+  const code: Code = (flow) =>
+    isMoved
+      ? flow.race('hurry', { paid: flow.run('charge', work, { value: 'charge' }) })
+      : flow.run('charge', work, { value: 'charge' })
+  return playWith(code, { charge: 'bug' }, async ({ run, retry, keys }) => {
+    isMoved = true
+    await retry()
+    const { error } = await run.status()
+    assert.match(`${error?.message}`, /"hurry\/paid\/charge" would repeat step "charge"/)
+    assert.equal(keys(), 'charge:a')
+  })
+})
+
+it('a child that was renamed since the first try parks the run', () => {
+  let name = 'old'
+  const child = defineWorkflow({
+    kind: 'child',
+    input: z.void(),
+    effects: [pay],
+    *run(_, flow) {
+      yield* call(flow, 'inner')
+    },
+  })
+  function* code(flow: Flow) {
+    yield* call(flow, 'charge')
+    yield* flow.child(name, child)
+    yield* call(flow, 'ship')
+  }
+  const steps: Parameters<typeof playWith>[2] = async ({ run, retry, keys }) => {
+    name = 'new'
+    await retry({ undone: ['charge'] })
+    assert.match(`${(await run.status()).error?.message}`, /"new" would repeat step "old"/)
+    assert.equal(keys(), 'charge:a inner:a ship:a charge:b')
+  }
+  return playWith(code, { ship: 'refuse' }, steps, [child])
+})
+
+it('kept results come in the order of the first try, so a race has the same winner', () => {
+  const faults: Record<string, string> = { ship: 'refuse' }
+  function* code(flow: Flow) {
+    yield* call(flow, 'charge')
+    const slow = flow.uninterruptible(flow.sleep('long', MINUTE))
+    const { winner } = yield* flow.race('first', { slow, fast: flow.sleep(1000) })
+    const order: number[] = []
+    const branches = [3, 1, 2].map(function* (seconds) {
+      yield* flow.sleep('wait', 1000 * seconds)
+      order.push(seconds)
+    })
+    yield* flow.all('each', branches)
+    yield* call(flow, 'ship')
+    return [winner, ...order]
+  }
+  return playWith(code, faults, async ({ run, retry }) => {
+    delete faults.ship
+    await retry({ undone: ['charge'] })
+    assert.deepEqual(await run.result(), ['fast', 1, 2, 3])
   })
 })

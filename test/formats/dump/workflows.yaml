@@ -37,6 +37,7 @@
     start.onStop: present
     start.target: present
     start.task: present
+    start.timeoutMs: present
     start.type: present
     start.undoes: present
     stop.atMs: present

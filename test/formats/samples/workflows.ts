@@ -42,7 +42,7 @@ const ENTRIES: EntryNames = {
   input: { ...value, atMs: 0, lineage: 0 },
   start: {
     ...{ ...step, type: 0, target: 0, given: 0, digest: 0, input: 0, task: 0, isLarge: 0 },
-    ...{ dueMs: 0, isCompensation: 0, undoes: 0, onStop: 0 },
+    ...{ dueMs: 0, timeoutMs: 0, isCompensation: 0, undoes: 0, onStop: 0 },
   },
   end: { ...step, ...value, error: 0, waiter: 0, isSupplied: 0 },
   stop: step,
