@@ -54,30 +54,34 @@ const stepCursor = z
 const holders = z.array(z.object({ kind: z.string(), key: z.string() }))
 
 /** JSON drops a member that is undefined, so its schema must get that. */
-const withMembers = <Shape extends z.ZodRawShape>(shape: Shape) => {
-  const absent = Object.fromEntries(Object.keys(shape).map((name) => [name, undefined]))
-  const fill = (given: unknown) => (typeof given === 'object' ? { ...absent, ...given } : given)
-  return z.preprocess(fill, z.strictObject(shape))
+const withMember = (name: string, schema: z.ZodType) => {
+  const isObject = (given: unknown) =>
+    typeof given === 'object' && !(Symbol.iterator in Object(given))
+  return z.preprocess(
+    (given) => (isObject(given) ? { [name]: undefined, ...Object(given) } : given),
+    schema,
+  )
 }
 
 function startOptions({ input, signals }: Settings): z.ZodType {
   const each = [...signals].map(([name, signal]) =>
-    withMembers({ name: z.literal(name), value: signal.input }),
+    z.strictObject({ name: z.literal(name), value: signal.input }),
   )
   const reuse = z.enum(['never', 'unless-completed', 'always']).optional()
   const names = [...signals.keys()].join(', ') || 'none'
-  const error = `it must be { name, value } with a valid value; the signals are: ${names}`
-  return withMembers({
-    input,
-    reuse,
-    id: z.string().min(1).max(1000).optional(),
-    signal: z.union(each, { error }).optional(),
-  })
+  const error = `it must be { name, value }; the signals are: ${names}`
+  // A plain union would check a large input once for each signal.
+  const signal = z.discriminatedUnion('name', each as [(typeof each)[number]], { error })
+  const id = z.string().min(1).max(1000).optional()
+  return withMember(
+    'input',
+    z.strictObject({ input, reuse, id, signal: withMember('value', signal).optional() }),
+  )
 }
 
 export function handlersOf(workflow: Settings): Record<string, never> {
   const { input } = workflow
-  const child = withMembers({
+  const child = z.strictObject({
     input,
     id: z.string(),
     hasOldKey: z.boolean().optional(),
@@ -100,7 +104,7 @@ export function handlersOf(workflow: Settings): Record<string, never> {
     steps: query(stepCursor, bound(steps)),
     result: handler(z.void(), result),
     [RETRY_RUN]: handler(retryOptions, bound(onRetry)),
-    [START_CHILD]: internalHandler(child, bound(onStartChild)),
+    [START_CHILD]: internalHandler(withMember('input', child), bound(onStartChild)),
     [CANCEL_CHILD]: internalHandler(z.int(), bound(ifStarted(onCancelChild))),
     [LEGACY_CHILD]: internalHandler(input, bound(onLegacyChild)),
     [HELD_BY]: internalHandler(holders, noteHolders),

@@ -76,9 +76,9 @@ export function finish(
   const end = storeOutcome(state, outcome, context)
   state.endedMs = context.nowMs
   Object.assign(context.memory, { value: undefined, bytes: 0 })
-  if (outcome.status === 'completed' || !workflow.authorize) context.emit('ended', end)
+  if (outcome.status === 'completed') context.emit('ended', end)
   else {
-    // End users may subscribe too.
+    // End users may subscribe too, if only after a later deployment.
     context.emit('ended', { ...outcome, error: errorForUser(state, context.self) } as RunOutcome)
     logConcealed(state, context)
   }

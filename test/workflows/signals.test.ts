@@ -321,4 +321,27 @@ describe('an end user', () => {
       await own.cancel()
       await assert.rejects(own.startWith({ input: 'a', reuse: 'always' }), denied)
     }))
+
+  it('costs the check of one signal only, and finds no exception in the event of any workflow', () => {
+    let checks = 0
+    const counted = z.any().refine(() => ++checks > 0)
+    const open = defineWorkflow({
+      kind: 'open',
+      input: z.void(),
+      signals: { a: counted, b: counted, c: counted },
+      effects: [work],
+      *run(_, flow) {
+        yield* flow.run('check', work, {})
+      },
+    })
+    assert.ok(open.handlers.startWith.input.safeParse({ signal: { name: 'c', value: 1 } }).success)
+    assert.equal(checks, 1)
+    const effects = { work: () => Promise.reject(new Error('db-7')) }
+    return scenario({ actors: [open], effects }, async ({ cluster }) => {
+      await cluster.workflow(open, 'a').start()
+      const { value } = await cluster.subscribe(open, 'a', { after: 0 }).next()
+      assert.match(JSON.stringify(value), /"failed".*an unexpected error/)
+      assert.doesNotMatch(JSON.stringify(value), /db-7/)
+    })
+  })
 })

@@ -76,7 +76,7 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly deployment: number
   /** Whether work of this kind waits for the effect, and no worker runs it. It can be a few seconds out of date. */
   lacksWorker(effect: Effect, options?: QueueOption): boolean
-  /** Whether an operator has paused the effect, or its queue. */
+  /** Whether an operator has paused the effect, or its queue. A watch learns of neither until its actor changes. */
   isPaused(effect: Effect, options?: QueueOption): boolean
   /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
   nextTime(repeat: Repeat, afterMs: number): number | undefined

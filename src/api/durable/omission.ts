@@ -1,9 +1,16 @@
 /** Hides from operators the members that a kind names in `history.omit`. */
 
+import { parseJson } from '../../base/json.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
+import type { HistoryEntry } from '../../core/durable/history-entry.ts'
+import { HISTORY } from '../../core/durable/reserved-names.ts'
 import { savedRows } from '../../core/durable/saved.ts'
 import type { ActorSnapshot } from '../../core/durable/types.ts'
 import { hide, hideText, OMITTED } from '../../formats/omitted.ts'
+import { describeEntry } from './pages.ts'
+
+/** The members of an entry and of its actions that have users' values. */
+const VALUES = ['input', 'reply', 'before', 'after', 'data']
 
 interface Page {
   readonly rows: readonly { readonly key: unknown; readonly value: unknown }[]
@@ -19,6 +26,8 @@ export function withoutOmitted(
   if (names.length === 0) return snapshot
   const hideRow = (key: unknown, value: unknown): unknown => {
     if (role === 'workflow' && collection === 'journal') return hideLines(`${value}`, names)
+    if (collection === HISTORY)
+      return describeEntry(hideEntry(parseJson(JSON.stringify(value)), names))
     const isNamed = collection === savedRows.name && names.includes(Object(key)[1])
     return isNamed ? OMITTED : hide(value, names)
   }
@@ -38,6 +47,26 @@ export function withoutOmitted(
     })),
     ...(page && { page: hidePage(JSON.parse(page)) }),
   }
+}
+
+/** The entry may be older than the `omit`. */
+function hideEntry(value: unknown, names: readonly string[]): HistoryEntry {
+  const entry = value as HistoryEntry
+  if (entry.type === 'attempt') {
+    const error = entry.error && hideText(entry.error, names)
+    return { ...entry, error, causes: hide(entry.causes, names) as typeof entry.causes }
+  }
+  const hideIn = <Part extends object>(part: Part): Part => {
+    const { path = '', name, handler } = Object(part)
+    const isNamed = [name, handler, ...path.split(/[.[\]']/)].some((each) => names.includes(each))
+    const members = Object.entries(part).map(([member, each]) => {
+      if (!VALUES.includes(member)) return [member, each]
+      return [member, isNamed ? OMITTED : hide(each, names)]
+    })
+    return Object.fromEntries(members)
+  }
+  const error = entry.error && { ...entry.error, message: hideText(entry.error.message, names) }
+  return { ...hideIn(entry), ...(error && { error }), actions: entry.actions.map(hideIn) }
 }
 
 /** A part of a JSON text can lack the name that its values have. */

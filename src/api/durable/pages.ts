@@ -134,10 +134,12 @@ function idOf(key: RowKey = 0): number {
   throw new TypeError('an ID is a positive integer')
 }
 
+export const describeEntry = (entry: HistoryEntry): unknown =>
+  markBytes({ ...entry, heading: headingOf(entry), notes: notesOf(entry) })
+
 const showEntry: Selection['show'] = (row) => {
   const entry = parseJson(historyRecord.decode(row.value)) as HistoryEntry
-  const value = markBytes({ ...entry, heading: headingOf(entry), notes: notesOf(entry) })
-  return { key: numberOf(keyText(row.key)), value, version: 0 }
+  return { key: numberOf(keyText(row.key)), value: describeEntry(entry), version: 0 }
 }
 
 function showTask({ input, data, trace: _, ...task }: Task): ShownRow {

@@ -43,10 +43,11 @@ const NO_ID: Rejected = {
   text: 'the input must be the ID of a dead letter',
 }
 
+/** Its client has given it up, or has missed a refusal. No further attempt could succeed. */
 const PASSED: Rejected = {
   type: 'rejected',
-  code: 'unavailable',
-  text: 'the call has arrived after a later one of its client, and was not applied',
+  code: 'invalid',
+  text: 'an earlier attempt of the call was refused or given up, and later calls have passed it',
 }
 
 type CallEnvironment = Environment & Authorizer
@@ -159,8 +160,7 @@ function withdraw(
   if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
   if (outcome.type === 'deferred')
     return { record: withdrawWait(before, wait, environment), outcome: WAIT_WITHDRAWN }
-  const denial = hasRun(outcome) ? checkCaller(before, call, environment) : undefined
-  return { record: before, outcome: denial ?? outcome }
+  return { record: before, outcome: checkCaller(before, call, environment) ?? outcome }
 }
 
 function checkCaller(record: ActorRecord, call: RoutedCall, authorizer: Authorizer) {
@@ -258,7 +258,9 @@ function repair(before: ActorRecord, call: Invocation, environment: Environment)
   if (rows.hasMissed) return { record: before, outcome: MISSED }
   const outcome = { type: 'returned', reply: `${taken !== undefined}` } as const
   if (taken === undefined) return { record: before, outcome }
-  const task = { ...taken.task, attempts: 0, failed: undefined, worker: undefined, dueMs: nowMs }
+  // An effect has lacked code, not attempts, and their numbers order its saved values and chunks.
+  const attempts = taken.task.type === 'effect' ? taken.task.attempts : 0
+  const task = { ...taken.task, attempts, worker: undefined, dueMs: nowMs }
   const record =
     call.handler === DISCARD
       ? forgetLater(taken.record, task.id, environment)

@@ -308,13 +308,10 @@ function giveUpEffect(
   if (!hasWaitedForCode(dueMs, environment)) return 'postponed'
   if (isFailure) return runTask(before, actor, task, unavailableOutcome(error), environment)
   let record = removeTask(before, rows, task)
-  if (!isFormer(before, task.id)) {
-    record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
-    environment.observe(
-      { ...actor, handler, input, source: 'result', caller: {} },
-      { type: 'dead' },
-    )
-  }
+  // A deleted actor keeps no dead letter.
+  const type = isFormer(before, task.id) ? 'dropped' : 'dead'
+  if (type === 'dead') record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
+  environment.observe({ ...actor, handler, input, source: 'result', caller: {} }, { type })
   environment.keepRows()
   return record
 }

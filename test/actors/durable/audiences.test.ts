@@ -452,3 +452,28 @@ test('a user without time left loses its watches and what is new, but keeps the 
     '3 ended overloaded',
   ])
 })
+
+test('a user who was removed broadcasts nothing while its check is due, even if it leaves at once', () => {
+  for (const [guests, leaves, expected] of [
+    [[], false, 0],
+    [[], true, 0],
+    [['bob', 'eve'], false, 1],
+  ] as const) {
+    const host = withGuest([requestOf('connect', 'ada'), requestOf('connect', 'bob')])
+    host.call('share', guests)
+    host.runBatch()
+    host.broadcast(2, 'cursor', '{"at":1}')
+    if (leaves) host.detach(2)
+    assert.equal(host.settle().filter((line) => line.includes('"at"')).length, expected)
+  }
+})
+
+test('a new host keeps the stored connection of a user who has no time left, but takes no new one', () => {
+  const old = new AudienceHost()
+  old.join(requestOf('connect', 'ada'))
+  const host = new AudienceHost()
+  for (const [row, value] of old.stored) host.stored.set(row, value)
+  host.environment.usage.addTime(requestOf('connect', 'ada'), 1e9)
+  for (const id of [1, 2]) host.attach(id, requestOf('connect', 'ada'))
+  assert.deepEqual(host.settle().sort(), ['1 value "1-1"', '2 ended overloaded'])
+})

@@ -63,6 +63,9 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
     onConnect(_, __, { self }) {
       if (self.key === 'hostile') fail()
     },
+    onDisconnect(_, __, { self }) {
+      if (self.key === 'slow') spend(100)
+    },
     handlers: {
       lock: handler(z.any(), (state) => void Object.assign(state, { isLocked: true })),
       unlock: handler(z.any(), (state) => void delete state.isLocked),
@@ -139,7 +142,7 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
     name = '',
     input = '',
   ) {
-    const client = { got: [] as string[], broadcast(_name: string, _data: string) {} }
+    const client = { got: [] as string[], broadcast(_name: string, _data: string) {}, close() {} }
     const request = { actor: { kind: 'room', key }, type, name, input, user: userOf(user) }
     router.attach(
       request,
@@ -466,4 +469,20 @@ test('authorize is not asked again after changes of what it has not read', async
   for (const number of ['1', '2']) await call(undefined, 'a/say', number)
   await advance()
   assert.equal(seen.authorizations, 0)
+})
+
+test('the time of onDisconnect counts for its user', async () => {
+  const { call, attach, advance } = await createWorld({ durable: { userMsPerSecond: 10 } })
+  const connection = attach('eve', 'slow', 'connect')
+  await advance()
+  connection.close()
+  await advance()
+  assert.equal(codeOf(await call('eve', 'a/count')), 'overloaded')
+})
+
+test('a withdrawal tells a user nothing about an actor that does not admit it', async () => {
+  const { world, call, newCall } = await createWorld()
+  await call(undefined, 'a/lock')
+  const withdrawal = { ...(await newCall('eve', 'a/echo', '1')), withdraws: '.1' }
+  assert.equal(codeOf(textOf(await world.send(withdrawal))), 'denied')
 })

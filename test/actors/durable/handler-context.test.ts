@@ -454,3 +454,13 @@ test('suspended code is not run', () => {
     'unavailable: not eve',
   )
 })
+
+test('a repeated effect has the key of its result, or else that of its options', () => {
+  for (const key of ['of the result', undefined]) {
+    const { run, active } = openActor()
+    const rows = { actor: active.row, get: (key: string) => active.rows.get(key), set() {} }
+    active.record = { ...active.record, lastSequence: 1 }
+    returned(run((c) => c.run(work, '', { ...WORKED, repeats: { id: 1, key }, key: 'given' })))
+    assert.equal(readTask(active.record, rows, 1)?.key, key ?? 'given')
+  }
+})

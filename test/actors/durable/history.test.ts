@@ -14,6 +14,8 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
+import { withoutOmitted } from '../../../src/api/durable/omission.ts'
+import type { ActorSnapshot } from '../../../src/core/durable/types.ts'
 import { DurableWorld, type DurableWorldOptions, unwrap } from '../../support/durable-world.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: each test has a handler of its own
@@ -337,4 +339,21 @@ test('huge and odd values make a small entry', async () => {
   const [{ heading: _, notes, ...entry } = assert.fail()] = await entries()
   assert.ok(JSON.stringify(entry).length < 32_000)
   assert.equal(notes.filter((note) => note === 'and more').length, 2)
+})
+
+test('an inspection also hides what was recorded before the kind omitted it', async () => {
+  const { act, entries } = setUp()
+  const value = { card: { number: 'SECRET' }, shown: 1 }
+  await act((state, { emit }) => {
+    Object.assign(state, structuredClone(value))
+    emit('sealed', 'SECRET')
+    return value
+  }, value)
+  await act((state) => void Object.assign(state.card, { number: 'SECRET2' }))
+  const page = JSON.stringify({ rows: (await entries()).map((value) => ({ value })) })
+  const snapshot = { state: '{}', failures: [], page } as Partial<ActorSnapshot> as ActorSnapshot
+  const details = { omit: ['card', 'sealed'], timeIndexes: [], effects: {} }
+  const shown = `${withoutOmitted(snapshot, '$history', { details }).page}`
+  assert.doesNotMatch(shown, /SECRET/)
+  assert.match(shown, /shown: none → 1/)
 })

@@ -25,6 +25,7 @@ import {
 } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
+import type { PauseTarget } from '../../../src/core/durable/pauses.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -652,4 +653,35 @@ test('a delivery that is sent again while it waits shares its job', () => {
   region.faults = {}
   context.advance()
   assert.deepEqual(answers.at(-1), [[1]])
+})
+
+test('a hand-over answers the commit in flight and begins no other, but waits only for a second', () => {
+  for (const isStuck of [false, true]) {
+    const { context, region, handlers, ask, open, call } = setUp()
+    const handOver = () => ask((caller) => handlers['hand-over']({ kind: 'hand-over' }, caller))
+    open()
+    region.faults = { commit: 'held' }
+    const [first, second] = [call('k/a'), call('k/b')]
+    assert.deepEqual(handOver(), [1])
+    if (!isStuck) region.faults = {}
+    context.advance(isStuck ? 1000 : 1)
+    assert.deepEqual(handOver(), [0])
+    if (!isStuck) assert.deepEqual([first, second], [returned('1'), [NOT_READY]])
+  }
+})
+
+test('an attempt that was claimed before a pause does not begin after it', () => {
+  const pauses: PauseTarget[] = []
+  const { context, region, handlers, tokens, open, call } = setUp({ pauses: () => pauses })
+  open()
+  region.faults = { commit: 'held' }
+  call('k/a', 'buy')
+  pauses.push({ scope: 'effect', name: 'pay' })
+  region.faults = {}
+  context.advance(30_000)
+  assert.equal(tokens.length, 0)
+  pauses.pop()
+  handlers['pauses-changed']({ kind: 'pauses-changed' }, context.self)
+  context.advance(1000)
+  assert.equal(tokens.length, 1)
 })

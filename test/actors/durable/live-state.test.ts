@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { z } from 'zod'
 import { LiveState } from '../../../src/actors/durable/code/live-state.ts'
+import { parseWith } from '../../../src/actors/durable/code/prototypes.ts'
 import { checkValue } from '../../../src/actors/durable/code/state.ts'
 import { parseInput } from '../../../src/actors/durable/code/values.ts'
 import { strictJson } from '../../../src/base/json.ts'
@@ -30,6 +31,11 @@ const STEPS: readonly Step[] = [
   (state) => state.items.reverse(),
   (state, n) => state.items.splice(n, 1),
   (state, n) => Object.assign(state.items, { length: Math.abs(n) }),
+  (state, n) => {
+    assert.throws(() => Object.assign(state.items, { length: -1 }), RangeError)
+    state.items[0].n = n
+  },
+  (state, n) => Object.assign(state.range, { length: n }),
   (state, n) => delete state.items[n],
   (state, n) => Object.assign(state.items[0], { n }),
   (state, _, name) => state.items.at(-1).tags.push(name),
@@ -185,12 +191,15 @@ test('that holds at any depth, however the handler reaches an object', () => {
 test('a schema checks and keeps members of any name', () => {
   const counts = z.record(z.string(), z.int())
   for (const name of [...INHERITED, '\\u005f_proto__']) {
-    const text = `{"${name}":1,"__proto____":2}`
+    const text = `{"${name}":1,"__protp__":2}`
     assert.deepEqual(parseInput('add', counts, text), { value: JSON.parse(text) })
     assert.ok('error' in parseInput('add', counts, `{"${name}":"one"}`), name)
     const stored = JSON.parse(`{"${name}":"one"}`)
     assert.throws(() => checkValue(counts, stored, 'state', ''), /expected number/)
   }
+  const short = z.record(z.string().regex(/^[a-z_]{9}$/), z.int())
+  const taken = [...'opqrstuvwxyz'].map((letter) => `"__prot${letter}__":1`)
+  checkValue(short, JSON.parse(`{${taken}}`), 'state', '')
   const names = counts.transform(Object.keys)
   assert.deepEqual(parseInput('add', names, '{"__proto__":1}'), { value: ['__proto__'] })
 })
@@ -216,4 +225,24 @@ test("a handler's own objects cannot change what all objects inherit", async () 
     assert.equal(String(Object.assign({}, { toString: () => 'own' })), 'own')`
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(code)}`))
   assert.deepEqual(await once(worker, 'exit'), [0])
+})
+
+test('an object takes the key length', () => {
+  const live = new LiveState({}, '{}')
+  Object.assign(live.begin(false) as object, { length: 1 })
+  live.endWrites()
+  live.check(z.record(z.string(), z.int()), '')
+  assert.equal(live.text, '{"length":1}')
+})
+
+test('a schema can remove the cycles of a value, and each object is read only a few times', () => {
+  let reads = 0
+  const order = {
+    id: 1,
+    get lines(): object[] {
+      assert.ok(++reads < 100)
+      return [{ order }, { order }]
+    },
+  }
+  assert.deepEqual(parseWith(z.object({ id: z.int() }), order).data, { id: 1 })
 })

@@ -61,3 +61,19 @@ test('beyond the quota, a query can pass a call, but not make a record for that'
   }
   assert.deepEqual([await passing('tally/a'), await passing('tally/b')], [true, 'no-space'])
 })
+
+test('a refused call that is sent again after later ones gets a final error', async () => {
+  const world = createWorld()
+  const [refused, next] = [
+    await world.newCall('tally/a', 'add', 1),
+    await world.newCall('tally/a', 'add'),
+  ]
+  const first = { ...refused, order: { ...refused.id, earlier: [] } }
+  const earlier = [{ handler: 'add', sequence: refused.id.sequence, isGivenUp: false }]
+  const codes = []
+  for (const call of [first, { ...next, order: { ...next.id, earlier } }, first]) {
+    const outcome = await world.send(call)
+    codes.push(outcome.ok || outcome.problem.code)
+  }
+  assert.deepEqual(codes, ['invalid', true, 'invalid'])
+})

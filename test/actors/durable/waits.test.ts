@@ -31,6 +31,9 @@ function setUp(durable: Partial<DurableLimits> = {}) {
       open: handler(z.int().default(0), ({ waiting }, length, { reply }) =>
         waiting.map((each) => reply(each, 'in'.padEnd(length))),
       ),
+      fail: handler(z.void(), ({ waiting }, _, { reply }) =>
+        waiting.map((each) => reply(each, new SyntaxError('db-7'))),
+      ),
       lock: handler(z.void(), (state) => {
         state.isLocked = true
       }),
@@ -200,4 +203,18 @@ test('a query that takes longer than its router waits for an attempt runs once',
   assert.equal(await world.call('turnstile/a', 'slow'), 1)
   await advance(5000)
   assert.deepEqual([runs.slow, await world.call('turnstile/a', 'slow')], [1, 2])
+})
+
+test('an exception that is passed to a reply reaches a principal, but a user only as an ID', async () => {
+  const { world, turnstile, advance, knock } = setUp()
+  const browser = await browserOf(world, [turnstile], 'ada')
+  const error = browser.call('turnstile', 'a', 'knock').catch(({ message }) => message)
+  const { call, wait } = await knock('ops')
+  await advance(1000)
+  await world.call('turnstile/a', 'fail')
+  assert.match(
+    `${await world.cluster.resolve(error)}`,
+    /^an unexpected error has occurred \(ID \w+\)$/,
+  )
+  assert.match(JSON.stringify(await world.send({ ...call, withdraws: wait })), /db-7/)
 })

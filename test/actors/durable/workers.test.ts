@@ -141,6 +141,7 @@ function setUp({ nodes = 1, timeoutMs = 60_000, attempts = 2 } = {}) {
   const moveToNodes = () => (code.album = defineAlbum({ ...here, name: 'resize' }))
   return {
     world,
+    code,
     advance,
     poll,
     take,
@@ -509,4 +510,24 @@ test('when the quota is full, a worker can renew its lease, and cannot save', as
   assert.match(await report(attempt, 'save', '1', { name: 'page' }), /^no-space/)
   await world.setQuota(0)
   assert.equal(await savedCount(), 0)
+})
+
+test('an effect that is replayed after its code was missing goes on with its saved values', async () => {
+  const { world, code, take, report, start, advance } = setUp()
+  const [id] = await start('a', 'one')
+  const first = await take()
+  await report(first, 'save', '"old"', { name: 'n', number: 5 })
+  await report(first, 'fail', '{"message":"x"}')
+  const { album } = code
+  code.album = {
+    ...album,
+    handlers: { ...album.handlers, done: album.handlers.delete },
+  } as typeof album
+  await world.restartAll()
+  await advance(90_000)
+  code.album = album
+  await world.restartAll()
+  assert.equal(await world.call('album/a', '$replay', id), true)
+  const { attempt, saved } = await take()
+  assert.deepEqual([attempt, saved], [2, [{ name: 'n', value: 'old' }]])
 })

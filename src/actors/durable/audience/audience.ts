@@ -54,8 +54,12 @@ export interface OutgoingBroadcast {
   readonly except?: string | undefined
 }
 
-/** `step` is the actor's when it was sent. */
-type HeldBroadcast = OutgoingBroadcast & { readonly step: number }
+interface HeldBroadcast extends OutgoingBroadcast {
+  /** The actor's when it was sent. */
+  readonly step: number
+  /** It was sent under a grant that awaits a check. */
+  readonly unchecked?: { readonly sender: Member; readonly name: string } | undefined
+}
 
 /** What has happened since the round before. */
 class Round {
@@ -182,8 +186,9 @@ export class Audience {
   }
 
   /** Sends a client's broadcast. */
-  relay(broadcast: OutgoingBroadcast): void {
-    this.#hold([{ ...broadcast, step: this.#changes.step }])
+  relay(sender: Member, name: string, data: string): void {
+    const unchecked = this.#changes.holds(sender.grant) ? undefined : { sender, name }
+    this.#hold([{ data, except: sender.id, step: this.#changes.step, unchecked }])
   }
 
   publish(view: StreamView): void {
@@ -334,7 +339,8 @@ export class Audience {
 
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
     let byOutlet: Map<Outlet<Member>, Member[]> | undefined
-    for (const { data, to, except, step } of broadcasts) {
+    for (const { data, to, except, step, unchecked } of broadcasts) {
+      if (unchecked && !this.#maySend(unchecked.sender, unchecked.name)) continue
       if (to !== undefined) {
         const member = this.#members.get(to)
         if (member && this.#isAdmitted(member, 'connect') && member.since <= step)
@@ -347,6 +353,11 @@ export class Audience {
         outlet.offer(receivers, { type: 'broadcast', data })
       }
     }
+  }
+
+  #maySend(member: Member, name: string): boolean {
+    const isGranted = member.grant?.broadcasts.includes(name) === true
+    return isGranted && this.has(member) && this.#isAdmitted(member, 'connect')
   }
 
   #admitted(type: Member['request']['type']): Member[] {

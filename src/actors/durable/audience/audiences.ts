@@ -12,6 +12,7 @@ import {
   broadcastText,
 } from '../../../core/durable/attachments.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
+import { readConnection } from '../../../core/durable/connections.ts'
 import { denied } from '../../../core/durable/end-users.ts'
 import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome, WaitChange } from '../../../core/durable/outcomes.ts'
@@ -19,7 +20,7 @@ import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Applied } from '../../../core/durable/run.ts'
 import { applyQueue, type ChunkReport } from '../../../core/durable/run-tasks.ts'
 import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
+import type { ActorId, VerifiedUser } from '../../../core/durable/types.ts'
 import { withdrawWait } from '../../../core/durable/withdrawals.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
@@ -116,9 +117,9 @@ export class Audiences implements AudienceHooks {
   }
 
   /** Ends a stored connection, unless it is attached by then. */
-  disconnect(row: KeyText, id: string): void {
+  disconnect(row: KeyText, id: string, user?: VerifiedUser): void {
     const { environment } = this.#options
-    this.#remove(row, (record) =>
+    this.#remove(row, user, (record) =>
       this.has(id) ? record : applyDisconnect(record, id, environment),
     )
   }
@@ -179,15 +180,20 @@ export class Audiences implements AudienceHooks {
 
   #withdraw(row: KeyText, id: string): void {
     const { environment } = this.#options
-    this.#remove(row, (record) => {
+    this.#remove(row, undefined, (record) => {
       const after = this.waits.isFollowed(row, id) ? record : withdrawWait(record, id, environment)
       if (after !== record) environment.mark('durable.wait-abandoned')
       return after
     })
   }
 
-  /** Removes a row, and runs the task that this leaves. After a failure the task runs later, since that may need space. */
-  #remove(row: KeyText, remove: (record: ActorRecord) => ActorRecord, hasFailed = false): void {
+  /** Removes a row, and runs the task that this leaves, at the user's expense. After a failure the task runs later, since that may need space. */
+  #remove(
+    row: KeyText,
+    user: VerifiedUser | undefined,
+    remove: (record: ActorRecord) => ActorRecord,
+    hasFailed = false,
+  ): void {
     const { environment, submit } = this.#options
     if (this.#isClosed) return
     submit({
@@ -197,12 +203,10 @@ export class Audiences implements AudienceHooks {
         const before = actor.record
         batch.setRecord(actor, remove(before))
         if (hasFailed || actor.record === before) return
-        batch.setRecord(
-          actor,
-          applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment),
-        )
+        const runTask = () => applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment)
+        batch.setRecord(actor, environment.usage.charge({ user, input: '' }, runTask))
       },
-      done: (error) => error && this.#services.retry(() => this.#remove(row, remove, true)),
+      done: (error) => error && this.#services.retry(() => this.#remove(row, user, remove, true)),
     })
   }
 
@@ -247,7 +251,10 @@ export class Audiences implements AudienceHooks {
     const run: Job['run'] = (batch, actor) => {
       if (!isAttached()) return
       this.#audienceFor(member).expect(member)
-      outcome = environment.usage.run(member.request, () => {
+      // A new host must not drop a connection for lack of time.
+      const isStored = readConnection(actor.record, environment.rows, member.id) !== undefined
+      if (environment.rows.hasMissed) return
+      outcome = environment.usage[isStored ? 'charge' : 'run'](member.request, () => {
         const applied = applyConnect(actor.record, member.id, member.request, environment)
         batch.setRecord(actor, applied.record)
         return applied.outcome
@@ -286,7 +293,7 @@ export class Audiences implements AudienceHooks {
       return
     }
     const from = { connection: id, user: request.user?.id, principal: request.principal }
-    this.#audienceOf(member)?.relay({ data: broadcastText(name, checked, from), except: id })
+    this.#audienceOf(member)?.relay(member, name, broadcastText(name, checked, from))
   }
 
   #end(member: Member, outcome: CallOutcome): void {
@@ -306,7 +313,7 @@ export class Audiences implements AudienceHooks {
       audience.close()
       this.#audiences.delete(row)
     }
-    if (request.type === 'connect') this.disconnect(row, id)
+    if (request.type === 'connect') this.disconnect(row, id, request.user)
     if (request.type === 'wait') this.waits.leave(member)
   }
 

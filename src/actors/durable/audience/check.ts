@@ -72,7 +72,7 @@ export function checkMember(
   const { usage } = services.environment
   const { request } = member
   const check = () => judge(member, grant, actor, services)
-  const isKept = request.type !== 'watch' && member.grant !== undefined
+  const isKept = request.type === 'connect' || (request.type !== 'watch' && !!member.grant)
   const verdict = isKept ? usage.charge(request, check) : usage.run(request, check)
   return 'code' in verdict ? { outcome: verdict } : verdict
 }

@@ -128,6 +128,8 @@ export interface HandlerServices {
   /** Gets the name of a line of the backlog. */
   lacksWorker?(line: string): boolean
   readonly pauses?: readonly PauseTarget[] | undefined
+  /** Logs an exception, and returns what an end user may know of it. */
+  conceal?(error: string): string
   /** Without it, the handler's log is discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
@@ -348,7 +350,7 @@ export class HandlerContext
     if (effect.queue !== undefined && this.#services.isBefore0_4)
       throw new TypeError(`${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}`)
     const queue = this.#chosenQueue(effect, options?.queue)
-    const key = this.#keyOf(options?.repeats ?? options)
+    const key = this.#keyOf(options?.repeats?.key ?? options?.key)
     const task = { ...this.#newTask(options, effect), ...(queue && { queue }), ...(key && { key }) }
     const name = queueOf({ ...task, type: 'effect' })
     const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
@@ -455,7 +457,7 @@ export class HandlerContext
   }
 
   /** A node of Plasma 0.3.0 could not read it. */
-  #keyOf({ key }: KeyOption = {}): string | undefined {
+  #keyOf(key: string | undefined): string | undefined {
     if (key === undefined) return undefined
     if (typeof key !== 'string' || key === '' || !key.isWellFormed())
       throw new TypeError("an effect's key must be a non-empty string of valid Unicode")
@@ -492,15 +494,20 @@ export class HandlerContext
     return requesterOf(this.#active.row, id)
   }
 
-  #replyToClient(requester: Requester, result: CallResult): boolean {
+  #replyToClient(requester: Requester, given: CallResult): boolean {
     const id = waitOf(requester)
     if (!isWaitId(id) || requester.key !== requesterOf(this.#active.row, id).key)
       throw new TypeError('only the actor that a client has called can reply to it')
-    const waiter = this.#rows.takeOwn(waitRows, encodeRowKey(id))
-    if (waiter === undefined) return false
+    const json = this.#rows.takeOwn(waitRows, encodeRowKey(id))
+    if (json === undefined) return false
+    const waiter: Waiter = JSON.parse(json)
+    const isHidden = waiter.user !== undefined && given.type === 'threw' && given.code === undefined
+    const result = isHidden
+      ? { ...given, name: 'Error', message: this.#services.conceal?.(given.message) ?? '' }
+      : given
     const length = STORED_REPLY_BYTES + resultBytes(result)
     this.#rows.charge('write', keyRow(this.#active.row, id), { length })
-    this.#waits.push({ id, hasEnded: true, reply: { ...(JSON.parse(waiter) as Waiter), result } })
+    this.#waits.push({ id, hasEnded: true, reply: { ...waiter, result } })
     return true
   }
 

@@ -57,8 +57,8 @@ class Tracker implements ProxyHandler<Members> {
       return isArrayMember(target, key) ? Reflect.get(target, key) : undefined
     const value = target[key]
     if (this.#run.phase === 'checking' || typeof value !== 'object' || value === null) return value
-    // What the handler has stored is its own, or a proxy already.
-    if (this.before.has(key)) return value
+    // What the handler has stored is its own, or a proxy already. A write that has failed has stored nothing.
+    if (this.before.has(key) && this.before.get(key) !== value) return value
     if (value instanceof Uint8Array) return this.#copyBytes(key, value)
     this.#children ??= new Map()
     const child = this.#children.get(key) ?? new Tracker(this.#run, value as Members, this, key)
@@ -274,9 +274,9 @@ export class LiveState {
       if (!before.has(key)) this.#copyWrites(child, pathOf(key), depth + 1)
     }
     // An array that has grown must not have holes.
-    for (let i = Number(before.get('length')); isArray && i < target.length; i++) {
-      if (!before.has(`${i}`)) strictJson([undefined], path)
-    }
+    if (isArray)
+      for (let i = Number(before.get('length')); i < target.length; i++)
+        if (!before.has(`${i}`)) strictJson([undefined], path)
     for (const key of before.keys()) {
       if (isArray && key === 'length') continue
       const isItem = isArray && `${Number(key) >>> 0}` === key && Number(key) < target.length

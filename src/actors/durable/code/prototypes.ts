@@ -49,20 +49,27 @@ export function dropPrototypes<T>(value: T, depth = 0): T {
 /** Applies a schema. zod silently drops a member named `__proto__`, so that one passes under another name. */
 export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
   if (!hasProto(value, 0)) return schema.safeParse(value)
-  const longest = stringifyJson(value)
-    .match(/__proto_+/g)
-    ?.sort()
-    .at(-1)
-  const alias = `${longest}__`
+  const alias = aliasFor(stringifyJson(value))
   const parsed = schema.safeParse(renamed(value, PROTO, alias))
   return parsed.success ? { ...parsed, data: renamed(parsed.data, alias, PROTO) } : parsed
 }
 
-function hasProto(value: unknown, depth: number): boolean {
+/** A name that the text lacks. It has the same length and kinds of characters, so a schema of keys judges it alike. */
+function aliasFor(text: string): string {
+  const taken = new Set(text.match(/(?<=__)[a-z]{5}(?=__)/g))
+  for (let n = Number.parseInt('proto', 36); ; n++) {
+    const word = n.toString(36)
+    if (/^[a-z]+$/.test(word) && !taken.has(word)) return `__${word}__`
+  }
+}
+
+/** An effect's output may have cycles, which its schema removes. Most values are too shallow to need `seen`. */
+function hasProto(value: unknown, depth: number, seen?: Set<unknown>): boolean {
   if (typeof value !== 'object' || value === null || depth > MAX_DEPTH) return false
   if (Object.hasOwn(value, PROTO)) return true
-  if (!Array.isArray(value) && !isPlainObject(value)) return false
-  return Object.values(value).some((member) => hasProto(member, depth + 1))
+  if ((!Array.isArray(value) && !isPlainObject(value)) || seen?.has(value)) return false
+  const visited = depth < 2 ? undefined : (seen ?? new Set()).add(value)
+  return Object.values(value).some((member) => hasProto(member, depth + 1, visited))
 }
 
 function renamed(value: unknown, from: string, to: string): unknown {

@@ -185,6 +185,13 @@ export class EffectRunner {
   }
 
   start(claim: Claim): void {
+    // A pause that has come during the commit may have been confirmed. The lease then runs out.
+    if (isPaused(this.#pauses?.(), claim.effect.name, claim.effect.queue))
+      this.release(claim.effect)
+    else this.#begin(claim)
+  }
+
+  #begin(claim: Claim): void {
     const context = this.#context
     const token = ++this.#lastToken
     const { trace } = claim.task

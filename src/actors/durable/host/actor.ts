@@ -44,6 +44,8 @@ import { WorkMeter } from './work-meter.ts'
 const UPGRADE_POLL_MS = 2000
 const RETRY_MS = 50
 const OLD_POLL_MS = 250
+/** A region without a quorum must not hold up the others. */
+const DRAIN_MS = 1000
 /** Between the timeouts of a region and a host, so that the more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
 /** After these errors, the region opens a new host if it needs one. */
@@ -78,6 +80,7 @@ class HostActor implements Actor<HostProtocol> {
   readonly #date = new DateVerification()
   readonly #regions = new Map<RegionId, Opening>()
   #hasHandedOver = false
+  #drainUntilMs: number | undefined
 
   readonly handlers: Handlers<HostProtocol> = {
     open: ({ descriptor, token }, caller) => {
@@ -203,6 +206,10 @@ class HostActor implements Actor<HostProtocol> {
     const deployer = deployerActor.ref(this.#context.self.node, '')
     effects.retire()
     if (effects.unstarted > 0) return effects.unstarted
+    // The callers of a commit in flight would have to ask again, and the actor may not keep all their replies.
+    this.#drainUntilMs ??= this.#context.nowMs + DRAIN_MS
+    const committing = [...this.#regions.values()].filter(({ host }) => host?.drain()).length
+    if (committing > 0 && this.#context.nowMs < this.#drainUntilMs) return committing
     this.#hasHandedOver = true
     for (const region of [...this.#regions.keys()]) this.#close(region)
     effects.reportThrough((report) => this.#context.sendNow(deployer, { kind: 'report', report }))

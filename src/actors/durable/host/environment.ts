@@ -203,7 +203,9 @@ export class HostEnvironment implements Environment, Authorizer {
     const versions = { isBefore0_4, deployment: this.#code.deployment?.() }
     const { lacksWorker } = this.#claims
     const pauses = this.#code.pauses?.()
-    const services = { nowMs, random, recoveredMs, limits, notes, lacksWorker, pauses, ...versions }
+    const conceal = (error: string) => concealed(this.errors.conceal(invocation, { error }))
+    const lookups = { lacksWorker, pauses, conceal }
+    const services = { nowMs, random, recoveredMs, limits, notes, ...lookups, ...versions }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs

@@ -97,6 +97,7 @@ export class Executor implements Runnable {
   #copiedFloorMs = 0
   /** `loaded`: the jobs get a turn before the next load. */
   #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
+  #isDraining = false
 
   constructor(options: ExecutorOptions) {
     this.#options = options
@@ -109,7 +110,14 @@ export class Executor implements Runnable {
   }
 
   get next(): ActiveActor | undefined {
-    return this.#phase === 'idle' || this.#phase === 'loaded' ? this.#ready.first : undefined
+    const mayRun = this.#phase === 'idle' || this.#phase === 'loaded'
+    return mayRun && !this.#isDraining ? this.#ready.first : undefined
+  }
+
+  /** Begins no further batch. Returns whether one is still being committed. */
+  drain(): boolean {
+    this.#isDraining = true
+    return this.#phase === 'committing'
   }
 
   /** Busy actors may fill only half of the thread's queue, so the others still get in. */

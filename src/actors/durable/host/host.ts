@@ -228,6 +228,11 @@ export class Host {
   }
 
   /** Fails the pending requests. The context must be closed too. */
+  /** See `Executor.drain`. */
+  drain(): boolean {
+    return this.#executor.drain()
+  }
+
   close(): void {
     this.#audiences.close()
     this.leases.close()
