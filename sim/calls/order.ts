@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { collection, defineDurableActor, handler, query, z } from '../../src/actors/index.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
-import { ActorError } from '../../src/client/actors/error.ts'
+import type { ActorError } from '../../src/client/actors/error.ts'
 import { retrying } from '../user/retrying.ts'
-import { FAULT_ERRORS } from '../user/tasks.ts'
+import { isFault } from '../user/tasks.ts'
 import type { SimulatedRandom } from '../user/types.ts'
 
 export const NOTEBOOKS = ['a', 'b'] as const
@@ -99,7 +99,7 @@ export class Writer {
       if (name === 'read') this.#views.set(number, reply as number[])
       else this.#isApplied.set(number, true)
     } catch (error) {
-      if (!(error instanceof ActorError && FAULT_ERRORS.includes(error.code))) throw error
+      if (!isFault(error)) throw error
       this.failures++
       if (error.code !== 'undetermined') this.#isApplied.set(number, false)
       else if (repeats && name !== 'read') await this.#repeat(number, error)

@@ -2,9 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { defineDurableActor, handler, z } from '../../src/actors/index.ts'
-import { ActorError } from '../../src/client/actors/error.ts'
 import { retrying } from '../user/retrying.ts'
-import { FAULT_ERRORS } from '../user/tasks.ts'
+import { isFault } from '../user/tasks.ts'
 import type { CheckContext, WorkloadContext } from '../user/types.ts'
 
 export const GATES = ['north', 'south'] as const
@@ -92,9 +91,6 @@ export interface Waits {
 }
 
 type Context = WorkloadContext<Waits>
-
-const isFault = (error: unknown): boolean =>
-  error instanceof ActorError && FAULT_ERRORS.includes(error.code)
 
 const unlessFault = (error: unknown): void => {
   if (!isFault(error)) throw error

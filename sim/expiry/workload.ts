@@ -3,11 +3,11 @@
  * before that expires, while it does, and afterwards.
  */
 
-import { ActorError } from '../../src/client/actors/error.ts'
+import type { ActorError } from '../../src/client/actors/error.ts'
 import { composeTs } from '../../src/core/flaredb/region/timestamps.ts'
 import type { EXPIRY_STAGES } from '../engine/marks.ts'
 import { retrying } from '../user/retrying.ts'
-import { FAULT_ERRORS } from '../user/tasks.ts'
+import { isFault } from '../user/tasks.ts'
 import type { WorkloadContext } from '../user/types.ts'
 import type { Order, Receipt } from './actors.ts'
 import { LIFETIMES_MS, type Sighting, SLACK_MS, type Subject } from './checkers/lifetimes.ts'
@@ -164,7 +164,7 @@ class Visit {
       if (receipt) this.#plan.onSeen(subject, foundMs === receipt.atMs ? 'before' : 'after')
       return true
     } catch (error) {
-      if (!(error instanceof ActorError && FAULT_ERRORS.includes(error.code))) throw error
+      if (!isFault(error)) throw error
       return false
     }
   }

@@ -1,7 +1,7 @@
 /** What one simulated client and its browsers are doing: their think times, pauses and crashes, and the history of their calls. */
 
 import { parseJson, strictJson } from '../../src/base/json.ts'
-import { ActorError } from '../../src/client/actors/error.ts'
+import type { ActorError } from '../../src/client/actors/error.ts'
 import type { ActorEvent } from '../../src/client/actors/types.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import { show } from '../../src/formats/history.ts'
@@ -12,7 +12,7 @@ import type { Operation, Operations } from './operations.ts'
 import { nameOf } from './states.ts'
 import { childId } from './story/journal.ts'
 import { showJson } from './story/values.ts'
-import { FAULT_ERRORS } from './tasks.ts'
+import { FAULT_ERRORS, isFault } from './tasks.ts'
 
 export interface RecordedCall {
   readonly client: string
@@ -168,7 +168,7 @@ export class ClientState {
   handOut<T>(outcome: Promise<T>): Promise<T> {
     const promise = Awaited.of(outcome)
     outcome.catch((error: unknown) => {
-      if (error instanceof ActorError && FAULT_ERRORS.includes(error.code)) return
+      if (isFault(error)) return
       this.#failures.push({ promise, error })
     })
     return promise
@@ -308,11 +308,11 @@ export class ClientState {
       journal.add(() => {
         const cause = open.origin.latest ?? invoke
         const { outcome } = call
-        const isFault = !outcome?.ok && FAULT_ERRORS.includes(outcome?.code ?? '')
+        const isLost = !outcome?.ok && FAULT_ERRORS.includes(outcome?.code ?? '')
         const text = outcome?.ok ? show(outcome.value) : `the error ${outcome?.code}`
-        const why = outcome?.ok || isFault || cause !== invoke ? '' : `: ${outcome?.message}`
+        const why = outcome?.ok || isLost || cause !== invoke ? '' : `: ${outcome?.message}`
         // The run of the handler shows its result.
-        const isMinor = cause !== invoke && !isFault && pause === undefined && retryOf === undefined
+        const isMinor = cause !== invoke && !isLost && pause === undefined && retryOf === undefined
         const detail = `${text} from ${handler} on ${actor}${user}${why}`
         return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
       })

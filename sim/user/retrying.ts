@@ -2,7 +2,7 @@
 
 import { ActorError } from '../../src/client/actors/error.ts'
 import { isTransient } from '../../src/core/durable/operations.ts'
-import { FAULT_ERRORS } from './tasks.ts'
+import { isFault } from './tasks.ts'
 
 /**
  * Makes a call until it has a definite result, which it returns or throws. The call is applied once: an
@@ -21,7 +21,7 @@ export async function retrying<T>(call: () => Promise<T>): Promise<T> {
     try {
       return await attempt()
     } catch (error) {
-      if (!(error instanceof ActorError && FAULT_ERRORS.includes(error.code))) throw error
+      if (!isFault(error)) throw error
       if (error.code !== 'undetermined') continue
       // Another attempt would fail in the same way.
       if (error.cause instanceof ActorError && !isTransient(error.cause)) throw error.cause

@@ -10,6 +10,9 @@ import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 /** The codes with which faults make calls fail. */
 export const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
 
+export const isFault = (error: unknown): error is ActorError =>
+  error instanceof ActorError && FAULT_ERRORS.includes(error.code)
+
 /** One of the user's functions. */
 export interface UserStep {
   /** The name of its violations. */
@@ -88,10 +91,9 @@ export class Tasks {
   reportThrown(step: UserStep, error: unknown): void {
     if (error instanceof NonDeterministicCall) return
     const place = placeOf(error)
-    const hint =
-      error instanceof ActorError && FAULT_ERRORS.includes(error.code)
-        ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
-        : ''
+    const hint = isFault(error)
+      ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
+      : ''
     this.report(
       place === undefined ? step : { ...step, invariant: `${step.invariant} (${place})` },
       withUserFrames(`threw ${describeThrown(error)}${hint}`, error),

@@ -6,10 +6,37 @@ import { bundleActors } from '../../../src/cli/deploy/bundle.ts'
 import type { PlasmaClient } from '../../../src/client/connect.ts'
 import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
 import { makeDirectory } from '../../../src/node/os/directories.ts'
+import { DEADLINE_MS } from './loads.ts'
+
+/** The text of an exception, which no end user may see. */
+export const SECRET = 'db-7.internal'
+
+const EFFECTS = `
+import { declareEffect, z } from 'plasma-cluster/actors'
+
+export const charge = declareEffect({
+  name: 'charge', queue: 'payments', input: z.int(), output: z.int(), chunk: z.int(), retry: { backoffMs: 100 },
+})
+`
+
+/** Every first attempt fails after it has saved. The process ends with its parent. */
+const WORKER = `
+import { implement, serve } from 'plasma-cluster/worker'
+import { charge } from './effects.js'
+
+process.stdin.on('end', () => process.exit()).resume()
+await serve({}, implement(charge, async (id, { attempt, once, publish }) => {
+  const receipt = await once('receipt', async () => id + 1)
+  publish(receipt)
+  if (attempt === 1) throw new Error('the provider is busy')
+  return receipt
+}))
+`
 
 const sourceOf = (release: number): string => `
-import { defineDurableActor, defineEffect, handler, query, z } from 'plasma-cluster/actors'
+import { ApplicationError, defineDurableActor, defineEffect, handler, query, z } from 'plasma-cluster/actors'
 import { defineWorkflow } from 'plasma-cluster/workflows'
+import { charge } from './effects.js'
 
 const state = z.object({
   count: z.int().default(0), ids: z.array(z.int()).default([]), openEffects: z.int().default(0),
@@ -50,6 +77,46 @@ export const job = defineWorkflow({
   },
 })
 
+export const stock = defineDurableActor({
+  kind: 'stock',
+  state: z.object({ delivered: z.int().default(0), reserved: z.int().default(0), shipped: z.int().default(0) }),
+  handlers: {
+    read,
+    deliver: handler(z.int(), (state, total) => { state.delivered = total }),
+    reserve: handler(z.int(), (state, count) => { state.reserved += count }),
+    ship: handler(z.void(), (state) => {
+      if (state.shipped === state.delivered) throw new ApplicationError('sold-out')
+      state.shipped++
+    }),
+  },
+})
+export const order = defineWorkflow({
+  kind: 'order', input: z.int(), effects: [charge], keepMs: ${DEADLINE_MS},
+  *run(id, flow) {
+    const [name] = flow.key.split(':')
+    yield* flow.request('reserve', stock, name).reserve(1)
+    flow.onFailure(flow.request('release', stock, name).reserve(-1), { undoes: 'reserve' })
+    const receipt = yield* flow.run('charge', charge, id)
+    yield* flow.request('ship', stock, name).ship()
+    return receipt
+  },
+})
+
+export const wall = defineDurableActor({
+  kind: 'wall',
+  state: z.object({ last: z.int().default(0) }),
+  broadcasts: { note: z.string() },
+  clientBroadcasts: ['note'],
+  authorize: ({ user, key }) => key === user.id || key === 'public',
+  handlers: {
+    read,
+    post: handler(z.int(), (state, number) => { state.last = number }),
+    echo: handler(z.array(z.string()), (_, texts) => texts),
+    slow: query(z.void(), ({ last }) => new Array(300_000).fill(last).join().length),
+    fail: handler(z.void(), () => { throw new Error('${SECRET}') }),
+  },
+})
+
 export const room = defineDurableActor({
   kind: 'room',
   state: z.object({ open: z.int().default(0) }),
@@ -73,12 +140,19 @@ export const item = defineDurableActor({
 })
 `
 
-/** Each release is different code. */
-export async function deployActors(client: PlasmaClient, directory: string, release: number) {
+/** Writes the files that no release changes. Safe to repeat. */
+export function writeProject(directory: string): void {
   // A bundle contains the library of workflows, so the package must be installed beside the file.
   const link = join(directory, 'node_modules', 'plasma-cluster')
   makeDirectory(dirname(link))
   if (!existsSync(link)) symlinkSync(PACKAGE_ROOT, link)
+  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(directory, 'effects.js'), EFFECTS)
+  writeFileSync(join(directory, 'worker.js'), WORKER)
+}
+
+/** Each release is different code. */
+export async function deployActors(client: PlasmaClient, directory: string, release: number) {
   const file = join(directory, 'actors.js')
   writeFileSync(file, sourceOf(release))
   const { nodes } = await client.deployments.deploy(await bundleActors(file), {})

@@ -1,5 +1,5 @@
 /**
- * The workflows, connections and searches of a soak test. Their calls are retried until the faults have passed, so
+ * The workflows, retries, connections and searches of a soak test. Their calls are retried until the faults have passed, so
  * each load knows what the cluster must contain.
  */
 
@@ -28,7 +28,7 @@ export interface Load {
   close?(): void
 }
 
-function expect(what: string, actual: unknown, expected: unknown): void {
+export function expect(what: string, actual: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(actual, expected))
     throw new Error(`${what} is ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`)
 }
@@ -76,6 +76,34 @@ export function jobs(client: PlasmaClient, name: string): Load {
     steps += 3
   }
   return { invariant: 'actors.workflows', periodUs: 6_000_000, step, finish }
+}
+
+/** Each order is charged by a worker, fails for lack of stock, and is retried after a delivery. */
+export function orders(client: PlasmaClient, name: string): Load {
+  const { actors } = client
+  let count = 0
+  const awaitEnd = (key: string, expected: object) =>
+    retryFor(DEADLINE_MS, async () => {
+      const { status, value, error } = await actors.workflow('order', key).status()
+      expect(`the end of order ${key}`, { status, value, code: error?.code }, expected)
+    })
+  async function finish(): Promise<void> {
+    const expected = { delivered: count, reserved: count, shipped: count }
+    expect(`the stock of ${name}`, await actors.call('stock', name, 'read'), expected)
+  }
+  async function step(): Promise<void> {
+    const key = `${name}:${++count}`
+    await call(client, 'order', key, 'start', count)
+    await awaitEnd(key, { status: 'failed', value: undefined, code: 'sold-out' })
+    await call(client, 'stock', name, 'deliver', count)
+    await retryFor(DEADLINE_MS, async () => {
+      const { status } = await actors.workflow('order', key).status()
+      if (status === 'failed') await actors.retry('order', key)
+    })
+    await awaitEnd(key, { status: 'completed', value: count + 1, code: undefined })
+    await finish()
+  }
+  return { invariant: 'actors.retries', periodUs: 4_000_000, step, finish }
 }
 
 /** Browsers join a room, each on its own socket, and the oldest leaves. */

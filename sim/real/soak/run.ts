@@ -9,16 +9,19 @@ import { makeDirectory } from '../../../src/node/os/directories.ts'
 import type { Output } from '../../commands/output.ts'
 import { EXIT } from '../../engine/report.ts'
 import { History } from '../history.ts'
+import { type Issuer, startIssuer } from '../issuer.ts'
 import { type Playing, runReal, SERVE_TIMEOUT_MS } from '../run.ts'
 import { Workload } from '../workload.ts'
-import { deployActors } from './actors.ts'
+import { deployActors, writeProject } from './actors.ts'
 import { backUp, compact, crashActors, expireLease, killActors } from './chores.ts'
 import { Journal } from './journals.ts'
 import { formatLevel } from './level.ts'
-import { DEADLINE_MS, items, jobs, type Load, room } from './loads.ts'
+import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
 import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
 import { LASTING_NODE, soakSchedule } from './schedule.ts'
+import { attackers, honestUser, type Ports } from './users.ts'
+import { Workers } from './workers.ts'
 
 const SAMPLES = 240
 const MIN_SAMPLE_US = 2_000_000
@@ -47,19 +50,40 @@ export async function runSoak(
   makeDirectory(out)
   rmSync(log, { force: true })
   output.message(`${schedule.name}: drawing ${join(out, 'soak.svg')}`)
+  const issuer = await startIssuer()
+  const urls = new Map<string, string>()
+  const site = { out, issuer, ports: () => [...urls.values()] }
   const code = await runReal(schedule, output, {
-    sets: [`debug.retentionSeconds=${retentionSecondsOf(durationUs)}`],
-    onLine: (node, line) => appendFileSync(log, `${node} ${line}\n`),
-    setUp: (cluster) => deployActors(cluster.node('n1').client, cluster.local.directory, 0),
-    play: (playing) => play(playing, durationUs, out, output),
-  })
+    sets: [
+      `debug.retentionSeconds=${retentionSecondsOf(durationUs)}`,
+      'users.port=0',
+      ...issuer.sets,
+    ],
+    onLine(node, line) {
+      appendFileSync(log, `${node} ${line}\n`)
+      if (line.includes('"msg":"ready"')) urls.set(node, `http://${JSON.parse(line).users}`)
+    },
+    setUp(cluster) {
+      writeProject(cluster.local.directory)
+      return deployActors(cluster.node('n1').client, cluster.local.directory, 0)
+    },
+    play: (playing) => play(playing, durationUs, site, output),
+  }).finally(issuer.close)
   if (code === EXIT.pass) rmSync(log)
   else output.message(`the nodes' logs are in ${log}`)
   return code
 }
 
+interface Site {
+  /** The directory of the picture. */
+  readonly out: string
+  readonly issuer: Issuer
+  readonly ports: Ports
+}
+
 /** The schedule's own clients use FlareDB. This adds the rest. */
-async function play(playing: Playing, durationUs: number, out: string, output: Output) {
+async function play(playing: Playing, durationUs: number, site: Site, output: Output) {
+  const { out, issuer, ports } = site
   const { schedule, cluster, clock, history, injector, goesOn } = playing
   const { directory } = cluster.local
   const endpoints = cluster.members.map(({ local }) => local.endpoint)
@@ -75,11 +99,14 @@ async function play(playing: Playing, durationUs: number, out: string, output: O
     ...Array.from({ length: JOBS }, (_, i) => jobs(patient, `job-${i}`)),
     ...['a', 'b'].map((key) => room(endpoints, key)),
     items(patient),
+    ...['a', 'b'].map((name) => orders(patient, name)),
+    attackers(ports, issuer),
+    honestUser(ports, issuer),
   ]
-  // A new actor process would hide a leak too, so the lasting node keeps its own once levels count.
-  const spared = () => (clock.nowUs < durationUs / 3 ? undefined : LASTING_NODE)
-  // Before its last kill, or the idle process that a deployment leaves would expire later, and lower the level.
-  const isEarly = (): boolean => clock.nowUs < durationUs / 4
+  const workers = new Workers(directory, endpoints)
+  // A new actor process hides a leak, so the lasting node gets one only in the first part of each third.
+  const isEarly = (): boolean => clock.nowUs % (durationUs / 3) < durationUs / 9
+  const spared = () => (isEarly() ? undefined : LASTING_NODE)
   let releases = 0
   const earlyChores = {
     deploy: () => deployActors(client, directory, ++releases),
@@ -90,6 +117,7 @@ async function play(playing: Playing, durationUs: number, out: string, output: O
     compact: () => compact(client),
     backup: () => backUp(client, directory, history),
     'lease-expiry': () => expireLease(client),
+    'kill-worker': () => workers.replace(),
     ...(process.platform === 'linux' && {
       'kill-actors': () => killActors(cluster, spared()),
     }),
@@ -148,6 +176,7 @@ async function play(playing: Playing, durationUs: number, out: string, output: O
   // In a short run, every attempt of a chore may have met a fault. Without one, it must work.
   for (const [kind, chore] of Object.entries(chores))
     if (!injector.faults.has(kind)) await injector.perform(kind, chore)
+  workers.close()
   output.message('deleting all actors, and waiting until their remains are collected')
   await awaitEmpty(patient, 1000 * retentionSecondsOf(durationUs)).catch(({ message }: Error) =>
     fail('actors.remains', message),

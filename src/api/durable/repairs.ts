@@ -10,7 +10,13 @@ import type { IndexEntry, SearchPage } from '../../core/durable/indexes.ts'
 import { abbreviate } from '../../core/durable/limits.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
-import { DEAD_LETTERS, DELETE, REPLAY, RETRY } from '../../core/durable/reserved-names.ts'
+import {
+  DEAD_LETTERS,
+  DELETE,
+  REPLAY,
+  RETRY,
+  RUN_HANDLERS,
+} from '../../core/durable/reserved-names.ts'
 import type {
   ActorOutcome,
   ActorPage,
@@ -24,18 +30,6 @@ import { SharedSession } from './shared-session.ts'
 
 const PAGE_KEYS = 1000
 const PLAN_POLL_MS = 200
-/** A workflow's other handlers are its signals. */
-const RUN_HANDLERS = [
-  'start',
-  'startWith',
-  'cancel',
-  'resume',
-  'status',
-  'view',
-  'steps',
-  'result',
-  RETRY,
-]
 const CALLER = { requestBytes: 0, isClosed: false }
 
 /** An `ApplicationError` tells that another attempt would not help. */
@@ -62,7 +56,10 @@ export class RoutedRepairs implements Repairs {
     if (definition === undefined) return `there is no actor kind ${kind}`
     if (definition.role !== 'workflow' && action !== 'delete' && action !== 'replay')
       return `${kind} is not a workflow`
-    if (action === 'signal' && (RUN_HANDLERS.includes(signal) || !isCallable(definition, signal)))
+    if (
+      action === 'signal' &&
+      (signal === RETRY || RUN_HANDLERS.includes(signal) || !isCallable(definition, signal))
+    )
       return `${kind} has no signal ${abbreviate(signal, 100)}`
     if (Object.keys(where).length === 0 && keys === undefined && action !== 'replay')
       return 'a job needs "where" or "keys"'

@@ -8,11 +8,10 @@ import {
   type LoadedKind,
   type SearchOptions,
 } from '../../client/index.ts'
+import { RUN_STATUSES } from '../../core/durable/counts.ts'
 import { jsonOrText } from '../../formats/actors.ts'
 import { NodeError } from '../../node/error.ts'
 import type { Session } from './session.ts'
-
-export const STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled']
 
 const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
 const ISO_DATE = /^\d{4}-\d\d-\d\d/
@@ -30,7 +29,7 @@ export const withWhereFlag = (command: Command): Command =>
 
 export const withSelectionFlags = (command: Command): Command =>
   withWhereFlag(command)
-    .addOption(new Option('--status <status>', 'only such runs').choices(STATUSES))
+    .addOption(new Option('--status <status>', 'only such runs').choices(RUN_STATUSES))
     .option('--step <name>', 'only runs that are in this step')
     .option('--error <text>', 'only runs whose line in "plasma workflow errors" begins with this')
 

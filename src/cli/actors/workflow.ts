@@ -5,6 +5,8 @@ import { type Command, Option } from 'commander'
 import { stringifyJson } from '../../base/json.ts'
 import { journalOf } from '../../client/actors/workflow-run.ts'
 import { ActorError, type LoadedKind } from '../../client/index.ts'
+import { RUN_STATUSES } from '../../core/durable/counts.ts'
+import { RUN_HANDLERS } from '../../core/durable/reserved-names.ts'
 import { show, showCauses, showDuration } from '../../formats/history.ts'
 import { hide } from '../../formats/omitted.ts'
 import { NodeError } from '../../node/error.ts'
@@ -13,14 +15,7 @@ import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
 import { notePauses } from './effect.ts'
 import { printPlan, retryOptionsOf, withRetryFlags } from './retry.ts'
-import {
-  conditionsOf,
-  kindOf,
-  STATUSES,
-  searchFor,
-  withSelectionFlags,
-  workflowsOf,
-} from './selection.ts'
+import { conditionsOf, kindOf, searchFor, withSelectionFlags, workflowsOf } from './selection.ts'
 import {
   printReply,
   printTable,
@@ -32,8 +27,6 @@ import {
   withActors,
 } from './session.ts'
 
-/** A workflow's other handlers are its signals. */
-const HANDLERS = ['start', 'startWith', 'cancel', 'resume', 'status', 'view', 'steps', 'result']
 const REUSE = ['never', 'unless-completed', 'always']
 /** The types of steps that wait for one. */
 const OTHER_ACTORS = ['request', 'child', 'result', 'limit']
@@ -84,7 +77,7 @@ export function defineCommand(workflow: Command): void {
 /** Throws if the kind is not a workflow. */
 async function signalsOf(session: Session, kind: string): Promise<string[]> {
   const [found] = await workflowsOf(session, kind)
-  return found?.handlers.filter((name) => !HANDLERS.includes(name)) ?? []
+  return found?.handlers.filter((name) => !RUN_HANDLERS.includes(name)) ?? []
 }
 
 /** Without the members that its workflow omits. */
@@ -111,7 +104,7 @@ async function change(
   // The call has taken place, even if the caller may not read the status.
   const run = await statusOf(session, await kindOf(session, kind), key).catch(() => undefined)
   // A signal may have a reply of its own. Without one, it returns false only after the end.
-  const isSignal = !HANDLERS.includes(handler) || session.options.signal !== undefined
+  const isSignal = !RUN_HANDLERS.includes(handler) || session.options.signal !== undefined
   const applied = reply !== false || (isSignal && run?.status === 'running')
   const answer = applied && reply !== true ? reply : undefined
   const text = `${applied ? 'ok' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
@@ -319,7 +312,7 @@ async function* runsOf(session: Session, kinds: readonly LoadedKind[]) {
 
 async function countRuns(session: Session, kinds: readonly LoadedKind[]) {
   const { actors, out, options } = session
-  const statuses = options.status ? [options.status] : STATUSES
+  const statuses = options.status ? [options.status] : RUN_STATUSES
   const rows: string[][] = []
   for (const loaded of kinds) {
     const { kind } = loaded

@@ -6,6 +6,17 @@ export const DISCARD = '$discard'
 export const DELETE = '$delete'
 /** Likewise every workflow. */
 export const RETRY = '$retry'
+/** The other handlers that a workflow lists are its signals. */
+export const RUN_HANDLERS = [
+  'start',
+  'startWith',
+  'cancel',
+  'resume',
+  'status',
+  'view',
+  'steps',
+  'result',
+]
 
 /** The kind of the jobs that act on many actors. The nodes have it built in, and the names of its effects begin with this. */
 export const BULK = 'plasma-bulk'

@@ -64,14 +64,12 @@ test('beyond the quota, a query can pass a call, but not make a record for that'
 
 test('a refused call that is sent again after later ones gets a final error', async () => {
   const world = createWorld()
-  const [refused, next] = [
-    await world.newCall('tally/a', 'add', 1),
-    await world.newCall('tally/a', 'add'),
-  ]
+  const refused = await world.newCall('tally/a', 'add', 1)
   const first = { ...refused, order: { ...refused.id, earlier: [] } }
-  const earlier = [{ handler: 'add', sequence: refused.id.sequence, isGivenUp: false }]
+  const id = { ...refused.id, sequence: 2 }
+  const earlier = [{ handler: 'add', sequence: 1, isGivenUp: false }]
   const codes = []
-  for (const call of [first, { ...next, order: { ...next.id, earlier } }, first]) {
+  for (const call of [first, { ...refused, input: '', id, order: { ...id, earlier } }, first]) {
     const outcome = await world.send(call)
     codes.push(outcome.ok || outcome.problem.code)
   }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startIssuer } from '../../../bench/issuer.ts'
+import { startIssuer } from '../../../sim/real/issuer.ts'
 import { Catalog } from '../../../src/api/durable/catalog.ts'
 import { usersPortGate } from '../../../src/api/gate/users-port-gate.ts'
 import { fetchJson } from '../../../src/api/iam/tokens/guarded-fetch.ts'

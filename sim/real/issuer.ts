@@ -5,8 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-const AUDIENCE = 'bench'
-/** No row is so long that it renews a token. */
+const AUDIENCE = 'plasma'
 const TOKEN_SECONDS = 3600
 
 export interface Issuer {
