@@ -59,7 +59,13 @@ export interface Pending {
   begun?: Begun
 }
 
-const AT_ONCE = ['send', 'unread', 'random', 'race', 'reply']
+/** The end of a step in an earlier try. */
+interface KeptEnd {
+  readonly order: number
+  outcome(): Outcome
+}
+
+const AT_ONCE = ['unread', 'random', 'race', 'reply']
 const BARE = ['run', 'request', 'send', 'sleep', 'child']
 
 export class Round {
@@ -76,10 +82,11 @@ export class Round {
   /** Set instead at a checkpoint. */
   carried: unknown[] | undefined
   readonly #ready: (() => void)[] = []
+  readonly #keptEnds = new Map<Pending, KeptEnd>()
   readonly #compensations: Extract<Node, { type: 'onFailure' }>[] = []
   #undoes: readonly string[] = []
-  /** Marks a step as begun if an earlier try has begun it, and returns its outcome if it has one. */
-  recall: (step: Pending) => Outcome | undefined = () => undefined
+  /** Marks a step as begun if an earlier try has begun it, and returns its end if it has one. */
+  recall: (step: Pending) => KeptEnd | undefined = () => undefined
   #isCompensating = false
   #seen = 0
 
@@ -104,13 +111,16 @@ export class Round {
     this.#drain()
   }
 
-  /** Branches run one at a time, in the order in which they became ready. */
+  /** Branches run one at a time, in the order in which they became ready. Then the earliest kept end is given out. */
   #drain(): void {
     for (let next = this.#ready.shift(); next; next = this.#ready.shift()) next()
+    const [first] = [...this.#keptEnds].sort(([, a], [, b]) => a.order - b.order)
+    if (first !== undefined) this.end(first[0], first[1].outcome())
   }
 
   #finish(step: Pending, outcome: Outcome): void {
     this.pending.delete(step)
+    this.#keptEnds.delete(step)
     step.branch.onCancel = undefined
     this.#ready.push(() => step.resume(outcome))
   }
@@ -145,7 +155,7 @@ export class Round {
     const step: Pending = { node, type, name, seen: this.#seen, branch, ...marks, resume }
     this.pending.add(step)
     const kept = this.recall(step)
-    if (kept !== undefined) return this.#finish(step, kept)
+    if (kept !== undefined) this.#keptEnds.set(step, kept)
     if (AT_ONCE.includes(type)) return
     branch.onCancel = () => {
       const mustLearn = (type === 'request' || type === 'child') && step.begun && !branch.isBare

@@ -11,6 +11,8 @@ export interface Past extends Begun {
   readonly order: number
   end?: End
   stopOrder?: number
+  /** Its receiver was asked to end it. */
+  isWithdrawn?: boolean
 }
 
 const WORK = ['run', 'request', 'send', 'child']
@@ -18,10 +20,11 @@ const WORK = ['run', 'request', 'send', 'child']
 const isWork = ({ step }: Past): boolean => WORK.includes(step.type)
 const isCompensation = ({ step }: Past): boolean => step.isCompensation
 
-export function statusOf({ end, stopOrder }: Past) {
+export function statusOf({ end, stopOrder, isWithdrawn }: Past) {
   if (end === undefined) return stopOrder === undefined ? 'running' : 'cancelled'
   if (end.error === undefined) return 'completed'
-  return end.error.reason === 'withdrawn' || end.error.code === 'cancelled' ? 'cancelled' : 'failed'
+  const { reason, code } = end.error
+  return reason === 'withdrawn' || (isWithdrawn && code === 'cancelled') ? 'cancelled' : 'failed'
 }
 
 export function outcomeOf(

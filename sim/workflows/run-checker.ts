@@ -142,6 +142,7 @@ export class RunChecker {
     }
     if (entry.entry === 'start') this.#onStart(entry)
     else if (entry.entry === 'end' && !this.isForced) this.#onEnd(entry)
+    else if (entry.entry === 'withdraw' && past) past.isWithdrawn = true
     else if (entry.entry === 'stop' && past) past.stopOrder = this.#position
     else if (entry.entry === 'cancel') {
       assert.ok(this.isCancelled, 'it is cancelled without a request')
@@ -290,7 +291,10 @@ export class RunChecker {
       this.#kept.delete(past)
       this.#world.mark('kept-later')
       step.begun = past
-      return past.end && (ended.has(past) || !isReplaying) ? outcomeOf(past.end, step) : undefined
+      const { end } = past
+      if (end === undefined || (isReplaying && !ended.has(past))) return undefined
+      const order = this.#events.findIndex((event) => Object(event).ended === past)
+      return { order, outcome: () => outcomeOf(end, step) }
     }
     let isReplaying = true
     for (const event of this.#events) {
