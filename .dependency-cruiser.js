@@ -77,6 +77,7 @@ const LAYERS = {
   'src/cli': [
     'src/base',
     'src/local',
+    'src/core/durable/reserved-names.ts',
     'src/core/iam',
     'src/formats/actors.ts',
     'src/formats/backup',

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Issuer, startIssuer } from '../sim/real/issuer.ts'
 import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
 import { LocalCluster } from '../src/local/cluster.ts'
+import { type Issuer, startIssuer } from '../src/local/issuer.ts'
 import { nodeArguments } from '../src/local/process.ts'
 import { PACKAGE_ROOT } from '../src/node/config/own-files.ts'
 import { GrpcClient } from './clients/grpc-client.ts'

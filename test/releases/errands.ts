@@ -10,14 +10,14 @@ export * from './stages.ts'
 /** Recorded data is opened years later. */
 const YEARS_MS = 3650 * 86_400_000
 
-export const carry = declareEffect({
+const carry = declareEffect({
   name: 'carry',
   queue: 'errands',
   input: z.int(),
   output: z.int(),
 })
 
-export const broken = defineEffect({
+const broken = defineEffect({
   name: 'broken',
   input: z.void(),
   output: z.int(),

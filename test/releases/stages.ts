@@ -15,7 +15,7 @@ import { ledger } from './actors.ts'
 export * from './workflows.ts'
 
 /** Notes each attempt's key, and fails until the file exists. */
-export const knock = defineEffect({
+const knock = defineEffect({
   name: 'knock',
   input: z.string(),
   output: z.null(),

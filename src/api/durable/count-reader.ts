@@ -1,9 +1,10 @@
 /** Adds up the counts of all regions. See `core/durable/counts.ts`. */
 
 import { keyText } from '../../base/bytes.ts'
-import { addCounts, type Counts, decodeCounts, RUN_STATUSES } from '../../core/durable/counts.ts'
+import { addCounts, type Counts, decodeCounts } from '../../core/durable/counts.ts'
 import { partsOf, type SearchPage } from '../../core/durable/indexes.ts'
 import { countsRow } from '../../core/durable/keys.ts'
+import { RUN_STATUSES } from '../../core/durable/reserved-names.ts'
 import type { Search } from '../../core/durable/search.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import { andThen, type Done, success } from '../flaredb/router/outcome.ts'

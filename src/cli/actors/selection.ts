@@ -8,7 +8,7 @@ import {
   type LoadedKind,
   type SearchOptions,
 } from '../../client/index.ts'
-import { RUN_STATUSES } from '../../core/durable/counts.ts'
+import { RUN_STATUSES } from '../../core/durable/reserved-names.ts'
 import { jsonOrText } from '../../formats/actors.ts'
 import { NodeError } from '../../node/error.ts'
 import type { Session } from './session.ts'

@@ -8,10 +8,10 @@ import { recordCodec } from '../../base/record-codec.ts'
 import { count, int, list, pair, struct, text } from '../../base/schema.ts'
 import { encodeValue } from './indexes.ts'
 import type { ActorRecord } from './record.ts'
+import { RUN_STATUSES } from './reserved-names.ts'
 import { BLOCKED, parseQueueName } from './tasks.ts'
 
 export const STATUS_INDEX = 'status'
-export const RUN_STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled'] as const
 
 /** The names have the forms `KIND/status/STATUS`, `KIND/dead-letters` and `KIND/backlog/HANDLER`. None is 0. */
 export type Counts = Map<string, number>

@@ -17,6 +17,7 @@ export const RUN_HANDLERS = [
   'steps',
   'result',
 ]
+export const RUN_STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled'] as const
 
 /** The kind of the jobs that act on many actors. The nodes have it built in, and the names of its effects begin with this. */
 export const BULK = 'plasma-bulk'

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startIssuer } from '../../../sim/real/issuer.ts'
 import { Catalog } from '../../../src/api/durable/catalog.ts'
 import { usersPortGate } from '../../../src/api/gate/users-port-gate.ts'
 import { fetchJson } from '../../../src/api/iam/tokens/guarded-fetch.ts'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import { success } from '../../../src/core/iam/outcome.ts'
+import { startIssuer } from '../../../src/local/issuer.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import { Code } from '../../../src/rpc/grpc/status.ts'
 import { SYSTEM_CLOCK } from '../../../src/runtime/threads/system.ts'

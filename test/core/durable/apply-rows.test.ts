@@ -221,7 +221,16 @@ test('an operator replays or discards a dead letter by its ID', () => {
     ['true', 'true', 'false'].map(reply),
   )
   assert.deepEqual([actor.tasks().length, actor.deadLetters(), actor.invoked], [1, [], []])
-  assertHas(actor.tasks()[0], { id: 1, attempts: 0, failed: undefined, dueMs: NOW })
+  assertHas(actor.tasks()[0], { id: 1, ...failed, dueMs: NOW })
+})
+
+test('a message that is replayed gets all its attempts again', () => {
+  const actor = new Actor()
+  const task = taskOf(1, { type: 'message', attempts: 3 })
+  actor.record = addDeadLetter(actor.record, actor.rows, task)
+  actor.keepRows()
+  actor.call(1, { handler: REPLAY, input: '1' })
+  assertHas(actor.tasks()[0], { id: 1, attempts: 0 })
 })
 
 test('an operator learns whether there was anything to delete, and later calls postpone the eviction', () => {

@@ -226,10 +226,7 @@ test('an effect without code becomes a dead letter after 30 s, or is dropped if 
     actor.nowMs++
     assert.equal(actor.advance(), undefined)
     assert.deepEqual([actor.tasks(), actor.deadLetters().map(({ error }) => error)], [[], errors])
-    assert.deepEqual(
-      actor.observed,
-      errors.map(() => 'dead'),
-    )
+    assert.deepEqual(actor.observed, [errors.length > 0 ? 'dead' : 'dropped'])
   }
 })
 

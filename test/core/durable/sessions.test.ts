@@ -28,17 +28,13 @@ test('no order of attempts runs a call twice, returns the wrong result or exceed
       for (const [session, sequence, ackedBelow] of attempts) {
         const key = keyOf(session, sequence, ackedBelow)
         const name = `${session}.${sequence}`
+        if (table.sessions.length > 3) table = evictAll(table)
         const known = lookUpResult(table, key)
         if (known === 'expired') continue
         assert.deepEqual(known, applied.has(name) ? resultOf(name) : 'new')
         if (known !== 'new') continue
         applied.add(name)
-        table = addResult(
-          table.sessions.length > 3 ? evictAll(table) : table,
-          key,
-          resultOf(name),
-          limits,
-        )
+        table = addResult(table, key, resultOf(name), limits)
         assert.deepEqual(lookUpResult(table, key), resultOf(name))
         assert.ok(sumBytes(table.sessions.flatMap(({ results }) => results)) <= limits.sessionBytes)
       }

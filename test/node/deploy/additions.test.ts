@@ -26,7 +26,9 @@ test('names the same additions as a node of Plasma 0.3.0', () => {
   })
   const converted = defineDurableActor({ ...base, results: {} })
   assert.deepEqual(
-    [order, note, { ...trip, isWorkflow: true }, streaming, converted].map((each) => additionInKind(each)),
+    [order, note, { ...trip, isWorkflow: true }, streaming, converted].map((each) =>
+      additionInKind(each),
+    ),
     [
       undefined,
       'the option onConnect of note',

@@ -21,6 +21,7 @@ import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
+import { confirmedOf } from '../../../src/core/membership/roster-cache.ts'
 import { withClusterVersion } from '../../../src/core/membership/upgrade.ts'
 import { createIdentity } from '../../../src/net/swarm/node-identity.ts'
 import { openPeerCache } from '../../../src/net/swarm/peers-file.ts'
@@ -228,7 +229,7 @@ describe('the roster cache', () => {
     const { admission } = open(data)
     const storedVersions = () => {
       const { diskVersion, cluster } = readIdentity(data)
-      return [diskVersion, cluster?.roster.clusterVersion]
+      return [diskVersion, cluster && confirmedOf(cluster).clusterVersion]
     }
     admission.linkUp({ name: 'n2', key: 'key', start: 'start', address: '' }, 0)
     admission.update(withClusterVersion(roster, VERSIONS.max), 0, 'n2')
