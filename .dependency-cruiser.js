@@ -329,7 +329,13 @@ export default {
       select(CLIENT_ONLY),
       select(
         ['src'],
-        ['src/client', 'src/actors/index.ts', 'src/workflows/index.ts', 'src/worker/index.ts'],
+        [
+          'src/client',
+          'src/actors/index.ts',
+          'src/workflows/index.ts',
+          'src/worker/index.ts',
+          'src/local/issuer.ts',
+        ],
       ),
     ),
     // An import by the package's name is not `local`.
