@@ -6,6 +6,7 @@
 import logUpdate from 'log-update'
 import colors from 'picocolors'
 import type { ConfiguredNode } from '../node-configs.ts'
+import { escapeText } from '../output.ts'
 import { fetchStatus, targetOf } from './client.ts'
 import { chainfireLine, chainfireOf, type NodeStatus, nodesTable } from './tables.ts'
 
@@ -22,6 +23,7 @@ interface LogRecord {
   readonly state?: string
   readonly reason?: string
   readonly code?: number
+  readonly text?: string
 }
 
 const WARN = 40
@@ -31,7 +33,7 @@ const ERROR = 50
  * Formats a log record as a short line. Returns undefined for records that the node table makes
  * redundant.
  */
-function formatLogLine(line: string): string | undefined {
+export function formatLogLine(line: string): string | undefined {
   const record = parse(line)
   if (record === undefined) return line === '' ? undefined : line
   const summary = summarize(record)
@@ -59,6 +61,9 @@ function summarize({ level, msg, ...record }: LogRecord): string | undefined {
       return `${record.member} was removed`
     case 'membership step taken':
       return undefined
+    case 'actor output':
+    case 'actor log':
+      return escapeText(`${record.text}`)
     case 'ended':
       return `exited with code ${record.code}`
     default:

@@ -3,6 +3,7 @@
 import { added, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { failure, type Outcome, success } from '../iam/outcome.ts'
 import type { KindAccess } from './iam.ts'
+import { inferRole } from './inferred-role.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
 import { pausesSchema } from './pauses.ts'
 import type { QueuedEffect } from './queues.ts'
@@ -150,7 +151,10 @@ export function addDeployment(record: Deployments, next: NewDeployment): Outcome
   return success({ ...record, history, highest: [...highest.values()] })
 }
 
-function checkReadable({ kind, version, iam }: KindAccess, highest: Highest): string | undefined {
+function checkReadable(code: KindAccess, highest: Highest): string | undefined {
+  const { kind, version, iam, role = inferRole(code) } = code
+  if (version < highest.oldestVersion && role === 'workflow')
+    return `${kind} has runs in the format of a later release; bundle this code again with that release`
   if (version < highest.oldestVersion) {
     return (
       `${kind} has version ${version} in this code, and could not read what version ${highest.version} has stored; ` +

@@ -55,6 +55,14 @@ test('a version below the highest needs reverse migrations for the whole gap', (
   assert.deepEqual(newerBundles(record, [kind(3)]), [])
 })
 
+test("a workflow's version is that of its library, so it gets other advice", () => {
+  const record = deploy(NO_DEPLOYMENTS, 'a', [kind(2)])
+  assert.throws(
+    () => deploy(record, 'b', [kind(1, 1, { role: 'workflow' })]),
+    /bundle this code again/,
+  )
+})
+
 test('a kind is removed only on request, and its version and iam option are remembered', () => {
   const iam = { read: 'shop:order:get', actions: {} }
   const first = deploy(NO_DEPLOYMENTS, 'a', [kind(2, 2, { iam })])

@@ -27,10 +27,19 @@ export const startJob = (action, kind, options) =>
     options,
   )
 
+/** Those that have ended do not change. @type {Map<string, Job>} */
+const ended = new Map()
+
+/** @param {string} id @returns {Promise<Job>} */
+async function jobOf(id) {
+  const job = ended.get(id) ?? { id, ...(await call(id, 'status')) }
+  if (job.endedMs) ended.set(id, job)
+  return job
+}
+
 /** @returns {Promise<Job[]>} */
 async function readJobs() {
   const { keys } = await get(['kinds', KIND, 'actors'])
-  const jobOf = async (/** @type {string} */ id) => ({ id, ...(await call(id, 'status')) })
   const unlessDenied = (/** @type {unknown} */ error) =>
     codeOf(error) === 'denied' ? [] : Promise.reject(error)
   const jobs = keys
