@@ -13,7 +13,7 @@ import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { bankAccount } from '../support/bank-actors.ts'
-import { Child, runProgram } from '../support/child.ts'
+import { AS_TERMINAL, Child, runProgram } from '../support/child.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
@@ -26,7 +26,6 @@ import { machine } from '../support/project-actors.ts'
 const ACTORS = ['bank', 'project', 'inbox', 'parked'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
-const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
 const OWNERS = ['ada', 'bob', 'cy', 'di']
 
 /** An input as a value, as JSON text or as both, and the reason if it is rejected. */

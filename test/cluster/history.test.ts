@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
-import { runProgram } from '../support/child.ts'
+import { AS_TERMINAL, runProgram } from '../support/child.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
@@ -13,7 +13,6 @@ import { delivery, order, review } from '../support/order-actors.ts'
 import { PLASMA } from '../support/program.ts'
 
 const ACTORS = join(import.meta.dirname, '../support/order-actors.ts')
-const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
 const CUSTOMERS = { a1: 'ada', b1: 'bob', a2: 'ada', b2: 'ada' }
 
 const keysOf = (entries: readonly { key: string }[]) => entries.map(({ key }) => key).join()

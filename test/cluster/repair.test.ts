@@ -8,8 +8,10 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { AS_TERMINAL, runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { PLASMA } from '../support/program.ts'
 import { becomes, CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
 
 const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? 200)
@@ -199,6 +201,9 @@ test('jobs finish every order once, and outlast their client and a node', async 
     plan.steps.map(({ id, key }: Record<string, string>) => `${id} ${key}`),
     ['deposit new', 'charge same'],
   )
+  const argv = [...AS_TERMINAL, PLASMA, 'workflow', 'retry', 'order', 'o-5', '--dry-run']
+  const env = { ...cluster.environment, PLASMA_TOKEN: apiKey }
+  assert.match((await runProgram(process.execPath, argv, { env })).stdout, /^deposit +run /m)
   await assert.rejects(plasma('bulk', 'retry', '--status', 'failed'), /confirm with --yes/)
   const [{ count }, { job }] = await plasma(
     'bulk',

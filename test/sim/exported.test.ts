@@ -31,6 +31,7 @@ import {
   type Task,
 } from '../../src/core/durable/record.ts'
 import { addDeadLetter, addTask, NEW_TASK, type TaskRows } from '../../src/core/durable/tasks.ts'
+import { waitRows } from '../../src/core/durable/waits.ts'
 import { ExportWriter } from '../../src/formats/actor-export.ts'
 import { sentAt } from '../support/send-clock.ts'
 
@@ -54,6 +55,7 @@ const definition = {
   state,
   collections: { tags: collection(z.string()) },
   timers: { expire: (purse: State) => void purse.notes.push('expired') },
+  onWithdraw: (purse: State) => void purse.notes.push('withdrawn'),
   onDisconnect: (purse: State) => void purse.notes.push('left'),
   handlers: {
     add: handler(z.int(), (purse: State, coins) => (purse.coins += coins)),
@@ -273,4 +275,14 @@ it('names what is wrong with a file', async () => {
   for (const [options, message] of cases)
     await assert.rejects(simulate({ actors, workload, ...options }), { name: 'TypeError', message })
   await scenario({ actors, from: edited((text) => text.replaceAll('\n', '\r\n')) }, () => {})
+})
+
+it('withdraws the waits of clients', async () => {
+  const from = exportOf({
+    a: (record, rows) => waitRows.add(record, rows, encodeRowKey('.1'), '{"owner":"x"}'),
+  })
+  await scenario({ actors, from }, async ({ sleep, states }) => {
+    await sleep(0)
+    assert.deepEqual(states(purse).get('a')?.notes, ['withdrawn'])
+  })
 })

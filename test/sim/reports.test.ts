@@ -101,3 +101,13 @@ it('prints a few lines of progress while it takes long', async (t) => {
   assert.equal(lines.length, 4)
   assert.equal(lines[3], 'simulating payroll: 49 of 60 runs, about 12 s left\n')
 })
+
+it('tells why a call was refused before it reached a handler', async () => {
+  const run = simulate({
+    ...base,
+    async workload({ cluster }) {
+      await cluster.call('employee', 'a', 'pay', 'much').catch(() => assert.fail('refused'))
+    },
+  })
+  await assert.rejects(run, /the error invalid from pay on employee\/a: .*expected (int|number)/)
+})

@@ -208,3 +208,11 @@ it('a simulation fails if a workload hides that it calls a handler wrongly', asy
 it('a sometimes condition must hold also if there is one seed', async () => {
   await assert.rejects(run({ seeds: 1, sometimes: { never: () => false } }), /held in none of 1/)
 })
+
+it('awaits a workload that sleeps for long outside an operation', async () => {
+  const workload: Steps = async ({ sleep }) => {
+    await sleep(10 * 60_000)
+    assert.fail('awake')
+  }
+  await assert.rejects(run({ workload }), /awake/)
+})

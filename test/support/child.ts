@@ -55,3 +55,6 @@ export async function runProgram(
   const [code] = await once(child, 'close')
   return { code, stdout, stderr }
 }
+
+/** Arguments of Node that make a program take its output for a terminal. */
+export const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']

@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApplicationError, defineDurableActor, query, z } from 'plasma-cluster/actors'
+import { ApplicationError, defineDurableActor, defineEffect, query, z } from 'plasma-cluster/actors'
 import { scenario } from 'plasma-cluster/sim'
+import { defineWorkflow } from 'plasma-cluster/workflows'
+import { DurableWorld } from '../support/durable-world.ts'
 import { type Code, DAY, diary, MINUTE, note, work, workflowOf } from './support.ts'
 
 const SECRET = 'db-7.internal'
@@ -90,6 +92,28 @@ test('so is that of a step, in the status, the result and the event', () => {
       assert.doesNotMatch(JSON.stringify(seen), /db-7|charge/)
     }
   })
+})
+
+const broken = defineEffect({
+  ...{ name: 'broken', input: z.void(), output: z.void(), retry: { attempts: 1 } },
+  run: () => Promise.reject(new Error(SECRET)),
+})
+
+test("the node's log has the exception that has failed a run", async () => {
+  const lines: object[] = []
+  const job = defineWorkflow({
+    ...{ kind: 'job', input: z.void(), effects: [broken] },
+    *run(_, flow) {
+      yield* flow.run('charge', broken, undefined)
+    },
+  })
+  const world = new DurableWorld({
+    ...{ nodes: 1, actors: [job] },
+    telemetry: { userLog: { level: 'info', write: (_, written) => lines.push(...written) } },
+  })
+  await world.call('job/a', 'start')
+  await world.cluster.world.advance(MINUTE)
+  assert.match(JSON.stringify(lines), /an unexpected exception.*errorId.*db-7/)
 })
 
 test('a deliberate failure is shown', () => {

@@ -180,3 +180,8 @@ it('is not created by a call that only resumes it', async () => {
     assert.deepEqual([...states(often).keys()], ['paused'])
   })
 })
+
+it('has the iam option that it is given', () => {
+  const iam = { read: 'shop:report:get', actions: { set: 'shop:report:set' } }
+  assert.equal(scheduleOf({ iam }).iam?.read, iam.read)
+})

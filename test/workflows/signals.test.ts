@@ -173,6 +173,15 @@ describe('a signal', () => {
       /parcel\/a has completed, and has left unread: 2 of the signal note/,
     ))
 
+  it('that comes with the start of a run without steps fails a simulation', () =>
+    assert.rejects(
+      play(
+        function* () {},
+        ({ run }) => run.startWith({ signal: { name: 'go', value: 1 } }),
+      ),
+      /has left unread: 1 of the signal go/,
+    ))
+
   it('is refused once 64 MiB are unread', () =>
     play(
       (flow) => flow.signal('other'),

@@ -559,6 +559,12 @@ test('actors that wait for a place are not written, and take their turns in orde
     [gauge('plasma_actor_backlog'), gauge('plasma_actor_backlog_age_seconds')],
     [0, 0],
   )
+  // A new host counts them although it commits nothing.
+  const pauses = (): PauseTarget[] => [{ scope: 'effect', name: 'pay' }]
+  const idle = setUp({ limits, durableActors, after: first.region, pauses })
+  idle.open()
+  idle.context.advance(6000)
+  assert.ok(idle.context.metrics['plasma_actor_backlog{effect="pay",shard="2"}']?.at(-1))
 
   const started: string[] = []
   const tokens: number[] = []
@@ -655,7 +661,7 @@ test('a delivery that is sent again while it waits shares its job', () => {
   assert.deepEqual(answers.at(-1), [[1]])
 })
 
-test('a hand-over answers the commit in flight and begins no other, but waits only for a second', () => {
+test('a hand-over answers the commit in flight and begins no other, but waits only for 500 ms', () => {
   for (const isStuck of [false, true]) {
     const { context, region, handlers, ask, open, call } = setUp()
     const handOver = () => ask((caller) => handlers['hand-over']({ kind: 'hand-over' }, caller))
@@ -664,7 +670,7 @@ test('a hand-over answers the commit in flight and begins no other, but waits on
     const [first, second] = [call('k/a'), call('k/b')]
     assert.deepEqual(handOver(), [1])
     if (!isStuck) region.faults = {}
-    context.advance(isStuck ? 1000 : 1)
+    context.advance(isStuck ? 500 : 1)
     assert.deepEqual(handOver(), [0])
     if (!isStuck) assert.deepEqual([first, second], [returned('1'), [NOT_READY]])
   }

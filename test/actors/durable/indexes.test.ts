@@ -16,6 +16,8 @@ import {
   type ReadonlyCollection,
   z,
 } from '../../../src/actors/index.ts'
+import { IndexReader } from '../../../src/api/durable/index-reader.ts'
+import { errorOutcome } from '../../../src/api/flaredb/router/outcome.ts'
 import type { IndexEntry, SearchOptions, SearchPage } from '../../../src/core/durable/indexes.ts'
 import { SPLIT_ROW_MS } from '../../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
@@ -307,6 +309,15 @@ test('a search says that an index is being built while the hosts have other code
   assert.match(inspect(await page('city')), /unavailable.*city of user is being built/s)
   await deploy(define({ city }))
   assert.equal(await keys('city'), 'obyanz')
+})
+
+test('a search whose reads fail does not blame the index', async (t) => {
+  const { page, fill } = setUp(define({ city }))
+  await fill()
+  t.mock.method(IndexReader.prototype, 'read', (done: Parameters<IndexReader['read']>[0]) =>
+    done(errorOutcome('unavailable', 'no quorum')),
+  )
+  assert.match(inspect(await page('city')), /no quorum/)
 })
 
 test('an index can read rows that are not in memory, and is built without an actor that fails', async () => {

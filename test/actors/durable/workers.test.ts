@@ -531,3 +531,13 @@ test('an effect that is replayed after its code was missing goes on with its sav
   const { attempt, saved } = await take()
   assert.deepEqual([attempt, saved], [2, [{ name: 'n', value: 'old' }]])
 })
+
+test("the history has the duration of a worker's attempt", async () => {
+  const { world, take, report, start, advance } = setUp()
+  await start('a', 'one')
+  const attempt = await take()
+  await advance(2000)
+  await report(attempt, 'complete', '""')
+  const entry = (await world.history('album/a')).find(({ type }) => type === 'attempt')
+  assert.equal(Math.floor(Number(entry?.durationMs) / 1000), 2)
+})

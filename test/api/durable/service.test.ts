@@ -5,14 +5,23 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Client, credentials } from '@grpc/grpc-js'
 import type { Gate } from '../../../src/api/access/gate.ts'
-import type { Answer } from '../../../src/api/durable/contracts.ts'
+import { type RequiredAccess, SYSTEM_RESOURCE } from '../../../src/api/access/rule.ts'
+import type { ActorRouter, Answer } from '../../../src/api/durable/contracts.ts'
 import { BATCH_PATH, CallBatch } from '../../../src/api/durable/grpc/call-batch.ts'
 import type { ActorPort } from '../../../src/api/durable/port.ts'
+import { actorRules } from '../../../src/api/durable/rules.ts'
+import { ActorService } from '../../../src/api/durable/service.ts'
+import { SessionSigner } from '../../../src/api/durable/session-signer.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
+import { NOOP_METER } from '../../../src/base/ports.ts'
+import { GrpcTransport } from '../../../src/client/actors/grpc-transport.ts'
+import type { Endpoints } from '../../../src/client/endpoints.ts'
+import { CallFailed } from '../../../src/client/failure.ts'
 import { connect } from '../../../src/client/index.ts'
 import { PasswordLogin } from '../../../src/client/password-login.ts'
 import type { CallAnswer } from '../../../src/core/durable/types.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../../src/formats/actors.ts'
+import { GrpcServer } from '../../../src/rpc/grpc/server.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
 import {
@@ -281,4 +290,60 @@ it('without FlareDB, a call to a durable actor says how to enable it', async () 
     client.close()
     await server.close()
   }
+})
+
+it('a job with a malformed key, or for a kind with the iam option, needs the right on the system', () => {
+  const vm = { kind: 'vm', version: 1, handlers: {}, iam: { read: 'a:b:get', actions: {} } }
+  const [[, rule] = assert.fail()] = [...actorRules(new Map([['vm', vm]]))].filter(([name]) =>
+    name.endsWith('/Call'),
+  )
+  for (const key of ['malformed', 'x/cancel/vm']) {
+    const request = { kind: 'plasma-bulk', key, handler: 'start' }
+    const resources = Array.from(
+      Reflect.apply(rule as () => [], undefined, [request]) as RequiredAccess[],
+      ({ resource }) => resource,
+    )
+    assert.deepEqual(resources, [SYSTEM_RESOURCE], key)
+  }
+})
+
+it('a node that is out of memory is overloaded, and one that is away is unavailable', async () => {
+  for (const [code, expected] of [
+    [Code.RESOURCE_EXHAUSTED, 'overloaded'],
+    [Code.UNAVAILABLE, 'unavailable'],
+  ] as const) {
+    const endpoints: Pick<Endpoints, 'attempt'> = {
+      attempt: () => Promise.reject(new CallFailed('n1', code, 'no', 'not-done')),
+    }
+    const outcome = await new GrpcTransport(endpoints as Endpoints).request('listKinds', {}, 1000)
+    assert.equal(outcome.ok || outcome.problem.code, expected)
+  }
+})
+
+it("continues the trace of a principal's call, but not of an end user's", () => {
+  const trusted: boolean[] = []
+  const router: Pick<ActorRouter, 'within' | 'openSession'> = {
+    within: () => router as ActorRouter,
+    openSession() {},
+  }
+  const service = new ActorService({
+    router: router as ActorRouter,
+    sessions: new SessionSigner(['secret']),
+    kinds: () => new Map(),
+    meter: NOOP_METER,
+    tracer: { accept: (_name, _parent, isTrusted) => void trusted.push(isTrusted), start() {} },
+  })
+  for (const identity of [{ principal: 'user:ada' }, { user: { id: 'eve', claims: '{}' } }]) {
+    const origin = { identity, timeoutMs: 1000, requestBytes: 0, isClosed: false }
+    service.request('call', { kind: 'k', key: 'a', handler: 'h', input: '' }, origin, () => {})
+  }
+  assert.deepEqual(trusted, [true, false])
+})
+
+it('identifies the client of an HTTP request before its body is read', async (t) => {
+  const identify = t.mock.method(GrpcServer.prototype, 'identify')
+  const server = await startServer()
+  t.after(() => server.close())
+  await fetch(`http://${server.endpoint}/v1/actors/account/a/remind`, { method: 'POST' })
+  assert.equal(identify.mock.callCount(), 1)
 })

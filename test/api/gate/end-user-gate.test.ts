@@ -330,3 +330,9 @@ test('the running calls of a user, and of all, take bounded memory', async (t) =
   for (const end of ends) end(0)
   assert.equal(typeof account.beginCall(MIB), 'function')
 })
+
+test('only the refusal of a token with invalid claims names the audience', async (t) => {
+  const { admit } = await setUp(t)
+  assert.match(await admit(first.token('eve', { aud: 'other' })), /its aud must contain app/)
+  assert.doesNotMatch(await admit(first.token('eve', { exp: 1 })), /its aud/)
+})

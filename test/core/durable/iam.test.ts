@@ -8,6 +8,7 @@ import {
   type KindAccess,
   parseProjectKey,
   permissionOf,
+  permissionOfAttachment,
   STEPS,
 } from '../../../src/core/durable/iam.ts'
 import { NEW_RECORD } from '../../../src/core/durable/record.ts'
@@ -87,4 +88,12 @@ test("the permission to inspect runs only a workflow's query for its steps", () 
   ]
   const names = [workflow, ...others].map((each) => handlerOf(each, STEPS))
   assert.deepEqual([...names, handlerOf(workflow, 'other')], ['steps', STEPS, STEPS, 'other'])
+})
+
+test("a watch and a wait need their handler's permission, and other attachments that for reading", () => {
+  const types = ['watch', 'wait', 'subscribe', 'stream', 'connect']
+  assert.deepEqual(
+    types.map((type) => permissionOfAttachment(guarded, { type, name: 'start' })),
+    ['a:b:start vm', 'a:b:start vm', 'a:b:get vm', 'a:b:get vm', 'a:b:get vm'],
+  )
 })

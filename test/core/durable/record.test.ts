@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { connectionRows } from '../../../src/core/durable/connections.ts'
+import { MAX_NAME_LENGTH } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
@@ -8,6 +10,7 @@ import {
   recordBytes,
   snapshotOf,
 } from '../../../src/core/durable/record.ts'
+import { isAttended, waitRows } from '../../../src/core/durable/waits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { sentAt } from '../../support/send-clock.ts'
 import { OTHER } from './test-host.ts'
@@ -22,6 +25,14 @@ test('every part that can grow counts towards the size of a record', () => {
     [{ outbox }, 1128],
     [{ collections: [{ name: 'c', id: 1, count: 9 }] }, 128],
     [{ queues: [{ name: '', count: 9, firstMs: 0, firstId: 0, wakeMs: 0 }] }, 128],
+    [
+      {
+        queues: [
+          { name: 'q'.repeat(MAX_NAME_LENGTH + 5), count: 9, firstMs: 0, firstId: 0, wakeMs: 0 },
+        ],
+      },
+      133,
+    ],
     [{ sweepFrom: 'abc' }, 6],
     [{ failures: [failure] }, 256 + 3000 + 1500],
     [{ indexed: { signature: '', entries: ['abc'] } }, 38],
@@ -52,4 +63,17 @@ test('an actor exists while it has a state or work, and is also shown for a fail
   )
   const snapshot = snapshotOf({ ...NEW_RECORD, tasks: 1, timers: [{ ...timer, trace: 'trace' }] })
   assert.deepEqual([snapshot?.state, snapshot?.timers], ['{}', [timer]])
+})
+
+test('an actor is attended while it has a connection, a wait or both', () => {
+  const [connection, wait] = [connectionRows, waitRows].map(({ name }, i) => ({
+    name,
+    id: i + 1,
+    count: 1,
+  }))
+  const sets = [[], [connection], [wait], [connection, wait]] as ActorRecord['collections'][]
+  assert.deepEqual(
+    sets.map((collections) => isAttended({ ...NEW_RECORD, collections })),
+    [false, true, true, true],
+  )
 })

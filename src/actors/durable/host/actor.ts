@@ -44,8 +44,8 @@ import { WorkMeter } from './work-meter.ts'
 const UPGRADE_POLL_MS = 2000
 const RETRY_MS = 50
 const OLD_POLL_MS = 250
-/** A region without a quorum must not hold up the others. */
-const DRAIN_MS = 1000
+/** A region without a quorum must not hold up the others until the process is retired by force. */
+const DRAIN_MS = 500
 /** Between the timeouts of a region and a host, so that the more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
 /** After these errors, the region opens a new host if it needs one. */
