@@ -209,9 +209,10 @@ it('a sometimes condition must hold also if there is one seed', async () => {
   await assert.rejects(run({ seeds: 1, sometimes: { never: () => false } }), /held in none of 1/)
 })
 
-it('awaits a workload that sleeps for long outside an operation', async () => {
-  const workload: Steps = async ({ sleep }) => {
-    await sleep(10 * 60_000)
+it('awaits a subscriber that sleeps for long outside an operation', async () => {
+  const workload: Steps = async ({ cluster, sleep }) => {
+    void cluster.subscribe(bell, 'a').next()
+    await sleep(DAY_MS)
     assert.fail('awake')
   }
   await assert.rejects(run({ workload }), /awake/)

@@ -264,7 +264,6 @@ export class Host {
     this.leases.onIndexed()
     this.#backlog.start()
     this.#builder.step()
-    this.#census.schedule()
   }
 
   #serve<Result>(request: RequestOptions<Result>): void {
