@@ -56,12 +56,15 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
   }
 
   /**
+   * A new leader may be behind the one that had this peer created. Its snapshot could cover another
+   * region's rows, or be followed by a merge whose source has left this store.
+   *
    * The rows of a sealed merge source may already belong to its target. It accepts only a snapshot
    * with a newer version, which proves that the merge was rolled back.
    */
   accepts({ epoch }: RegionDescriptor): boolean {
     const { mergeTarget, descriptor } = this.#owner.replica.state
-    return mergeTarget === undefined || epoch.version > descriptor.epoch.version
+    return epoch.version >= descriptor.epoch.version + (mergeTarget === undefined ? 0 : 1)
   }
 
   rangesOf(descriptor: RegionDescriptor): readonly KeyRange[] {

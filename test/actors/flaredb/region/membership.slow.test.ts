@@ -7,7 +7,9 @@ import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import { stagingRange } from '../../../../src/actors/raft-peer/snapshot-install.ts'
 import { type NodeName, nodeName, peerId } from '../../../../src/base/ids.ts'
+import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { FIRST, RegionCluster, rejectionOf, rowsOf } from '../../../support/region-cluster.ts'
+import { bytes } from '../../../support/requests.ts'
 
 const [n3, n4] = [nodeName('n3'), nodeName('n4')]
 const NEW_PEER = peerId(13)
@@ -67,6 +69,27 @@ test('a new learner is created on its store and initialized by a snapshot', asyn
   )
   assert.deepEqual(first, second)
   assert.equal(await rowsOn(cluster, n4), await rowsOn(cluster, cluster.names[0] as NodeName))
+})
+
+test('a new peer takes no snapshot from before the split after which it was created', async () => {
+  const cluster = await regionOnThreeNodes()
+  const whole = cluster.descriptorOf(FIRST, await cluster.waitForServing())
+  const { peer, store, incarnation } = add
+  // As from a leader that had applied the split, and whose successor has not.
+  const descriptor = {
+    ...whole,
+    from: bytes('k5'),
+    epoch: { version: whole.epoch.version + 1, confVer: whole.epoch.confVer + 1 },
+    peers: [...whole.peers, { peer, store, incarnation, role: 'learner' } as const],
+  }
+  await cluster.ask(n4, storeActor.ref(n4, n4), { kind: 'create-peer', descriptor, peer })
+  assert.equal(await cluster.sendStep(add), undefined)
+  await cluster.world.advance(5000)
+  assert.equal(await rowsOn(cluster, n4), 0)
+
+  const children = [{ region: regionId(2), peers: [20, 21, 22, 23].map(peerId) }]
+  assert.equal(await cluster.sendStep({ type: 'split', keys: [bytes('k5')], children }), undefined)
+  await cluster.until(() => cluster.marks.get('raft.snapshot-installed') === 2, 'both are there')
 })
 
 test('a voter is replaced by joint consensus, and its tombstone prevents its recreation', async () => {
