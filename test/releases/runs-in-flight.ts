@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { PlasmaClient } from '../../src/client/index.ts'
 import { ledger } from './actors.ts'
 import { settles } from './services.ts'
-import { brief, door, helper, stage } from './stages.ts'
+import { brief, helper, latch, stage } from './stages.ts'
 
 /** What each way waits for. The holder must have its place before the waiter asks. */
 const WAITS = {
@@ -48,7 +48,7 @@ export class RunsInFlight {
     const group = this.#group
     assert.equal((await this.#run(client, 'waiter').status()).status, 'running')
     writeFileSync(this.#file, '')
-    await client.actor(door, group).open()
+    await client.actor(latch, group).open()
     for (const key of [group, `child-${group}`]) await client.workflow(helper, key).go(null)
     for (const way of SIGNALLED) await this.#run(client, way).go(null)
     await this.#run(client, 'checkpoint').go(null)

@@ -28,8 +28,8 @@ const knock = defineEffect({
 })
 
 /** Replies only once it is opened. */
-export const door = defineDurableActor({
-  kind: 'door',
+export const latch = defineDurableActor({
+  kind: 'latch',
   state: z.object({ waiting: z.array(z.custom<Requester>()).default([]) }),
   handlers: {
     pass: handler(z.void(), (state, _, context) => void state.waiting.push(context.defer())),
@@ -62,7 +62,7 @@ const enter = (flow: StageFlow, name: string) =>
 
 const WAYS: Record<string, (flow: StageFlow, input: Input) => Step<unknown>> = {
   effect: (flow, { file }) => flow.run('wait', knock, file),
-  request: (flow, { group }) => flow.request('wait', door, group).pass(),
+  request: (flow, { group }) => flow.request('wait', latch, group).pass(),
   signal: (flow) => flow.signal('go'),
   sleep: (flow) => flow.sleep('wait', 45_000),
   child: (flow) => flow.child('wait', helper, flow.key, null),
@@ -121,6 +121,6 @@ export const brief = defineWorkflow({
       'brief',
       flow.request('enter', ledger, 'stages').enter(flow.key),
     )
-    if (waits) yield* flow.request('wait', door, 'never').pass()
+    if (waits) yield* flow.request('wait', latch, 'never').pass()
   },
 })

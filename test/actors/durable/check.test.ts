@@ -123,6 +123,8 @@ test('values and work that the code does not accept are found', () => {
   for (const [expected, ...rows] of cases) assert.match(problems(rows), expected)
   const migrations = { 1: () => assert.fail('odd') }
   assert.match(problems([record()], define({ version: 2, migrations })), /migration 1 threw: odd/)
+  const collections = { lines: collection(z.number(), { key: z.int() }) }
+  assert.match(problems([record(LINES), line(2, '1')], define({ collections })), /^keys of lines/)
 })
 
 test('what fits, and what will never run, is not', () => {

@@ -1,6 +1,7 @@
 /** Tries stored rows on code that is about to be deployed, with the functions that a host uses. It changes nothing. */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
 import { WITHDRAW } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import {
@@ -43,7 +44,7 @@ import { exceptionOf } from './exception.ts'
 import { entriesOf, indexesOf } from './index-entries.ts'
 import { checkHandler, checkVersion, loadState } from './invoke.ts'
 import { emptyMemory } from './live-state.ts'
-import { describeRowError, loadRow, RowAccess } from './row-access.ts'
+import { checkKey, describeRowError, loadRow, RowAccess } from './row-access.ts'
 import { parseInput, rejectPromise } from './values.ts'
 
 type Kinds = ReadonlyMap<string, DurableActor>
@@ -76,6 +77,7 @@ interface Trial extends ActorId {
 }
 
 const MIGRATE = 'accept the stored values, or raise the version and convert them in a migration'
+const MOVE = 'accept the stored keys until their rows are deleted, or use a new collection'
 const KEEP = 'keep accepting them until none is pending, and change that in a later deployment'
 const REINDEX =
   'make the indexes work for these actors; rename one that calls code that has changed, so that it is rebuilt'
@@ -112,7 +114,7 @@ export function checkRows(code: CheckedCode, { page, context }: CheckInput): Che
     }
     for (const finding of found) addFinding(findings, finding)
     if (parsed.type === 'record' && actor.record.state !== '') output.actors++
-    if (parsed.type === 'row') output.rows += trials.length
+    if (parsed.type === 'row' && trials.length > 0) output.rows++
   }
   return output
 }
@@ -247,7 +249,14 @@ function rowTrials({ id, row: actor, record }: StoredActor, row: KeyText, value:
       refuse(describeRowError(name, key, error))
     }
   }
-  return [{ ...id, subject: `rows of ${name}`, remedy: MIGRATE, run }]
+  const tryKey = ({ collections }: DurableActor): void => {
+    const schemas = Object.hasOwn(collections, name) && collections[name]
+    if (schemas) checkKey(schemas, decodeRowKey(key), 'a row could not be replaced')
+  }
+  return [
+    { ...id, subject: `rows of ${name}`, remedy: MIGRATE, run },
+    { ...id, subject: `keys of ${name}`, remedy: MOVE, run: tryKey },
+  ]
 }
 
 function sendTrials(

@@ -187,8 +187,7 @@ export class RowAccess {
 
   #encode(name: string, schemas: CollectionDefinition, key: RowKey, value: unknown): Bytes {
     const problem = `cannot put a row into ${name}`
-    if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', problem)
-    else if (typeof key !== 'string') throw new TypeError(`${problem}: its key must be a string`)
+    checkKey(schemas, key, problem)
     if (value === undefined) throw new TypeError(`${problem}: its value is undefined; use null`)
     const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
     checkValue(schemas.value, copy, 'value', problem)
@@ -218,6 +217,12 @@ export class RowAccess {
     )
     throw this.excess
   }
+}
+
+/** Throws a `TypeError` that begins with `problem`. */
+export function checkKey(schemas: CollectionDefinition, key: RowKey, problem: string): void {
+  if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', problem)
+  else if (typeof key !== 'string') throw new TypeError(`${problem}: its key must be a string`)
 }
 
 /** Returns a new copy of a row's value in the current version. Throws if there is none. */
