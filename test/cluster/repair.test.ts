@@ -203,7 +203,10 @@ test('jobs finish every order once, and outlast their client and a node', async 
   )
   const argv = [...AS_TERMINAL, PLASMA, 'workflow', 'retry', 'order', 'o-5', '--dry-run']
   const env = { ...cluster.environment, PLASMA_TOKEN: apiKey }
-  assert.match((await runProgram(process.execPath, argv, { env })).stdout, /^deposit +run /m)
+  assert.match(
+    (await runProgram(process.execPath, argv, { env })).stdout,
+    /deposit +run deposit +undone +new/,
+  )
   await assert.rejects(plasma('bulk', 'retry', '--status', 'failed'), /confirm with --yes/)
   const [{ count }, { job }] = await plasma(
     'bulk',
