@@ -439,7 +439,7 @@ it('a run parks while the start that it has sent to another is not applied', () 
   const other = defineWorkflow({ kind: 'other', input: fragile, *run() {} })
   const code: Code = function* (flow) {
     flow.onFailure(note(flow, 'undone'))
-    assert.equal(yield* errorOf(flow.result('stranger', other, 'c')), 'stranger not-started')
+    assert.equal(yield* errorOf(flow.result('outsider', other, 'c')), 'outsider not-started')
     yield* flow.send('start', other, 'b').start()
     yield* flow.result('wait', other, 'b')
   }

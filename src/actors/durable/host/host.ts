@@ -227,12 +227,12 @@ export class Host {
     this.#serve({ caller, items: [item], withdraws: true })
   }
 
-  /** Fails the pending requests. The context must be closed too. */
   /** See `Executor.drain`. */
   drain(): boolean {
     return this.#executor.drain()
   }
 
+  /** Fails the pending requests. The context must be closed too. */
   close(): void {
     this.#audiences.close()
     this.leases.close()
