@@ -58,6 +58,9 @@ async function* download(
   const { fullName, methods } = MaintenanceDefinition
   const metadata = new Metadata()
   metadata.set(BACKUP_FIELD, needs)
+  // A stream fails at once between two attempts to connect. If the node is still down, it says why.
+  const connection = endpoints.current()
+  await connection.ready(Date.now() + idleMs).catch(() => {})
   const { stream, endpoint, failure } = endpoints.stream(fullName, methods.snapshot, {}, metadata)
   try {
     for await (const { blob, remainingBytes } of responsesOf(stream, idleMs)) {

@@ -45,7 +45,10 @@ it('saves and verifies backups', { timeout: 180_000, skip: unlessEtcd() }, async
   assert.ok(namespaces.some((each: { consistency: string }) => each.consistency === 'one-replica'))
   await succeeds('plasma backup - | plasma backup verify -', `127.0.0.1:1,${endpoint}`)
   // One endpoint never answers TLS's handshake, and the other goes silent during the download.
-  const [silent, failing] = [await startProxy(t, endpoint), await startProxy(t, endpoint, 1e6)]
+  const [silent, failing] = [
+    await startProxy(t, endpoint),
+    await startProxy(t, endpoint, { firstBytes: 1e6 }),
+  ]
   silent.silence(Infinity)
   await succeeds(
     'plasma backup --force --timeout 3 a',

@@ -8,7 +8,9 @@ import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import { textOf } from '../../src/client/values.ts'
 import { openServerOn, type RunningServer, startServer } from '../support/client-server.ts'
+import { collect } from '../support/collect.ts'
 import { freePorts } from '../support/ports.ts'
+import { startProxy } from '../support/proxy.ts'
 
 const failureOf = async (call: Promise<unknown>): Promise<CallFailed> => {
   try {
@@ -111,6 +113,19 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     assert.equal((await client.kv.get('a')).count, 1)
     client.close()
     await server.close()
+  })
+
+  it('a backup reaches a node that was down a moment ago', async (t) => {
+    const server = await startServer()
+    const [port = 0] = await freePorts(1)
+    const client = connect({ endpoints: [`127.0.0.1:${port}`] })
+    t.after(() => {
+      client.close()
+      return server.close()
+    })
+    await assert.rejects(collect(client.backup()), /nothing listens on the port/)
+    await startProxy(t, server.endpoint, { port })
+    assert.ok((await collect(client.backup())).length > 0)
   })
 
   it('a read is retried, but a write with an unknown outcome is not', async () => {

@@ -18,7 +18,7 @@ export interface SilentProxy {
 export async function startProxy(
   t: TestContext,
   target: string,
-  firstBytes = Infinity,
+  { firstBytes = Infinity, port = 0 } = {},
 ): Promise<SilentProxy> {
   const links: (readonly [near: Socket, far: Socket])[] = []
   let unanswered = 0
@@ -29,7 +29,7 @@ export async function startProxy(
     if (links.length > 1) return
     far.on('data', () => far.bytesRead > firstBytes && far.unpipe().resume())
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(port, '127.0.0.1'), 'listening')
   t.after(() => {
     server.close()
     for (const socket of links.flat()) socket.destroy()
