@@ -20,7 +20,7 @@ import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { KindManifest } from '../core/durable/deployments.ts'
-import { DURABLE_LIMITS, type DurableLimits } from '../core/durable/limits.ts'
+import { DURABLE_LIMITS, type DurableLimits, withRetention } from '../core/durable/limits.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
@@ -216,7 +216,7 @@ function durableLimits(config: NodeConfig): DurableLimits {
     queueBytes: scaled('queueBytes'),
     attachmentBytes: scaled('attachmentBytes'),
     keepsHistory: debug.history,
-    ...(retentionMs > 0 && { resultsMs: retentionMs, collectMs: retentionMs, retentionMs }),
+    ...(retentionMs > 0 && withRetention(retentionMs)),
     ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
   }
 }

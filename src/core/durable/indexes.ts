@@ -8,7 +8,7 @@
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
 import { entriesRange, fromUtf8, toUtf8 } from './keys.ts'
-import { SPLIT_ROW_MS } from './limits.ts'
+import { splitRowMsOf } from './limits.ts'
 import type { ActorRecord } from './record.ts'
 import type { RowRange } from './row-cache.ts'
 
@@ -88,6 +88,8 @@ export interface EntryRows {
   readonly prefix: KeyText
   /** An entry is not deleted, but gets a value that marks it as removed. */
   readonly storesRemovals: boolean
+  /** As in `DurableLimits`. */
+  readonly retentionMs?: number | undefined
 }
 
 const REMOVED = Uint8Array.of(1)
@@ -109,7 +111,7 @@ export function checkIndexValue(value: IndexValue): void {
 
 /** Writes the difference between the entries of two records of an actor. Without `before`, it writes all. */
 export function writeEntries(
-  { prefix, storesRemovals }: EntryRows,
+  { prefix, storesRemovals, retentionMs }: EntryRows,
   actor: KeyText,
   [before, after]: readonly [ActorRecord['indexed'], ActorRecord['indexed']],
   write: (row: KeyText, value: Bytes | undefined, ttlMs?: number) => void,
@@ -120,7 +122,7 @@ export function writeEntries(
   for (const entry of old) {
     if (entries.includes(entry)) continue
     // The mark outlives the split row, without which no search needs it.
-    if (storesRemovals) write(rowOf(entry), REMOVED, 2 * SPLIT_ROW_MS)
+    if (storesRemovals) write(rowOf(entry), REMOVED, 2 * splitRowMsOf(retentionMs))
     else write(rowOf(entry), undefined)
   }
   for (const entry of entries) if (!old.includes(entry)) write(rowOf(entry), EMPTY)

@@ -36,7 +36,7 @@ import {
   MAX_ACTOR_KEY_BYTES,
   MAX_NAME_LENGTH,
   RETENTION_MS,
-  SPLIT_ROW_MS,
+  splitRowMsOf,
   utf8Length,
 } from './limits.ts'
 import type { ActorCall, ActorId } from './types.ts'
@@ -134,7 +134,7 @@ export const parseQueueRow = (row: KeyText) => ({
 export function ttlMsOf(row: KeyText, retentionMs = RETENTION_MS): number {
   const end = row.indexOf('\0')
   if (end < 0) return 0
-  if (row[end + 1] === 'j') return SPLIT_ROW_MS
+  if (row[end + 1] === 'j') return splitRowMsOf(retentionMs)
   if (row.startsWith('k$', end + 1)) return Math.min(LARGE_REPLY_MS, retentionMs)
   return row[end + 1] === 'e' || row[end + 1] === 'k' ? retentionMs : 0
 }

@@ -150,6 +150,17 @@ export interface DurableLimits {
 /** The longest time for which the parts of a split share their indexes. */
 export const SPLIT_ROW_MS = 10 * 60 * 1000
 
+export const splitRowMsOf = (retentionMs = RETENTION_MS): number =>
+  Math.min(SPLIT_ROW_MS, retentionMs)
+
+/** For tests: the limits under which all that finished work leaves is gone after a few times `retentionMs`. */
+export const withRetention = (retentionMs: number): Partial<DurableLimits> => ({
+  retentionMs,
+  resultsMs: retentionMs,
+  collectMs: retentionMs,
+  sharedEntriesMs: splitRowMsOf(retentionMs) / 2,
+})
+
 export const DURABLE_LIMITS: DurableLimits = {
   cacheBytes: 64 * MIB,
   rowCacheBytes: 32 * MIB,

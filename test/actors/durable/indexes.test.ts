@@ -19,7 +19,7 @@ import {
 import { IndexReader } from '../../../src/api/durable/index-reader.ts'
 import { errorOutcome } from '../../../src/api/flaredb/router/outcome.ts'
 import type { IndexEntry, SearchOptions, SearchPage } from '../../../src/core/durable/indexes.ts'
-import { SPLIT_ROW_MS } from '../../../src/core/durable/limits.ts'
+import { SPLIT_ROW_MS, withRetention } from '../../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import { DurableWorld, type DurableWorldOptions, unwrap } from '../../support/durable-world.ts'
 
@@ -236,6 +236,29 @@ for (const splitKey of ['user/c', 'user'])
     assert.equal(await stored(2), 4)
     assert.equal(await keys('city'), 'zanb')
   })
+
+test('what a split leaves in the indexes goes sooner with a short retention', async (t) => {
+  const durable = withRetention(20_000)
+  const { world, advance, page, keys, fill, stored } = setUp(define({ city }), { durable })
+  await fill()
+  assert.equal(await keys('city'), 'byanz')
+  await world.splitAt('user/c')
+  await advance(10_000)
+  assert.equal(await stored(2), 5)
+
+  const scan = failScans(t)
+  await world.splitAt('user/p')
+  await world.call('user/y', 'leave')
+  assert.equal(await keys('city'), 'banz')
+  // Each restart makes the left part wait again. Without its mark, y must not be found there.
+  for (let i = 0; i < 8; i++) {
+    await world.restartAll()
+    await advance(5000)
+  }
+  assert.equal((await page('city')).ok, false)
+  scan.mock.restore()
+  assert.equal(await stored(3), 4)
+})
 
 test('the entries and their old versions do not make a region split', async () => {
   const { world, fill } = setUp(define({ tags: INDEXES.tags }), { region: { splitRows: 1000 } })

@@ -90,8 +90,12 @@ export class IndexBuilder {
   }
 
   get entryRows(): EntryRows {
-    const prefix = entriesPrefix(this.#options.region.from, this.#built.generation)
-    return { prefix, storesRemovals: this.#state.split?.isLeft === false }
+    const { region, environment } = this.#options
+    return {
+      prefix: entriesPrefix(region.from, this.#built.generation),
+      storesRemovals: this.#state.split?.isLeft === false,
+      retentionMs: environment.limits.retentionMs,
+    }
   }
 
   get #end(): RegionEnd {
