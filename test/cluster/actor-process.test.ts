@@ -12,7 +12,7 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
-import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
+import { chainfireOf, isAlive, TestCluster, until } from '../support/cluster.ts'
 import { MISTAKES } from '../support/faulty-actors.ts'
 
 const WAIT_MS = 60_000
@@ -81,7 +81,8 @@ before(async () => {
   Object.assign(process.env, WITHHELD, { PAYMENTS_KEY: 'for an effect' })
   const file = join(import.meta.dirname, '../support/faulty-actors.ts')
   const limits = ['handlerTimeoutMs=1000', `actorMemoryBytes=${2 ** 29}`]
-  // A loaded machine must not cause an election. The restart of a leader's thread still would.
+  // A loaded machine must not cause an election in Chainfire. The restart of a leader's thread still would.
+  // A region fails over after a second of silence whatever this says, so the actors may move at any time.
   const sets = ['userThreads=1', `actors=[${file}]`, 'raft.electionTicks=30']
   cluster = await TestCluster.create({ sets: [...sets, ...limits.map((each) => `limits.${each}`)] })
   for (const { file } of cluster.nodes) {
@@ -162,21 +163,25 @@ test('a handler that waits for a core is not taken for a loop', async (t) => {
   execFileSync('taskset', ['-apc', core, `${pid}`])
   // By the clock, so that the call takes no longer on a busy machine.
   await call('a', 'compute', 1600)
-  assert.equal((await host()).pid, pid)
+  assert.ok(isAlive(pid))
 })
 
-test('code that ends its process is named, causes no election, and ends no watch', async () => {
-  const { node } = await host()
-  const term = async () => chainfireOf(await cluster.status(node))?.term
-  await cluster.leader()
-  const termBefore = await term()
-  // The client library would hide a broken stream by resuming it.
-  const stream = await fetch(`http://${cluster.node(node).endpoint}/v3/watch`, {
+/** Returns what reads the next response. The client library would hide a broken stream by resuming it. */
+async function openWatch(endpoint: string, signal: AbortSignal): Promise<() => Promise<string>> {
+  const { body } = await fetch(`http://${endpoint}/v3/watch`, {
     method: 'POST',
     body: JSON.stringify({ create_request: { key: btoa('watched') } }),
+    signal,
   })
-  const watch = stream.body?.pipeThrough(new TextDecoderStream()).getReader()
-  assert.match((await watch?.read())?.value ?? '', /"created":true/)
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
+  return async () => (await reader?.read())?.value ?? ''
+}
+
+test('code that ends its process is named, causes no election, and ends no watch', async (t) => {
+  const term = async () => chainfireOf(await cluster.status(await cluster.leader()))?.term
+  const termBefore = await term()
+  const watches = await Promise.all(cluster.endpoints.map((each) => openWatch(each, t.signal)))
+  for (const next of watches) assert.match(await next(), /"created":true/)
 
   // The effect has worked, so it goes on for other inputs. The next test needs it.
   await startEffect('fine')
@@ -184,21 +189,23 @@ test('code that ends its process is named, causes no election, and ends no watch
   await startEffect('loop')
   await call('timer', 'later')
   for (const name of Object.keys(MISTAKES)) {
-    await assert.rejects(
-      call('a', name),
-      RegExp(`${name} of faulty/a ended the actor process of n`),
+    const failure = String(await call('a', name).catch(String))
+    const named = RegExp(`${name} of faulty/a ended the actor process of n(\\d)`).exec(failure)
+    assert.ok(named, failure)
+    const { body } = await cluster.monitoringPage(Number(named[1]) - 1, '/metrics')
+    const counter = `plasma_actor_stopped_handlers_total{kind="faulty",handler="${name}"}`
+    assert.equal(
+      body.split('\n').find((line) => line.startsWith(counter)),
+      `${counter} 2`,
     )
   }
   assert.match(await resultOf('loop'), /work of faulty\/loop blocked the thread.* 1000 ms; move it/)
   const errors: string[] = []
   for await (const letter of client.actors.deadLetters('faulty', 'timer')) errors.push(letter.error)
   assert.match(errors.join(), /ring of faulty\/timer ended .* SIGKILL/)
-  const { body } = await cluster.monitoringPage(node, '/metrics')
-  assert.match(body, /stopped_handlers_total\{kind="faulty",handler="exit"\} 2/)
 
   await client.kv.put('watched', 'x')
-  assert.match((await watch?.read())?.value ?? '', /"events"/)
-  await watch?.cancel()
+  for (const next of watches) assert.match(await next(), /"events"/)
   assert.equal(await term(), termBefore)
 })
 
