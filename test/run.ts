@@ -27,6 +27,8 @@ const CACHE = join(ROOT, 'node_modules/.cache')
 const TIMEOUT_FACTOR = process.env.PLASMA_LONG === undefined ? 1 : 30
 /** Files that take at least this long are listed after their part. */
 const SLOW_SECONDS = 10
+/** So much of each error is repeated after the last part, because a long log is often cut to its end. */
+const REPEATED_LENGTH = 1000
 
 const {
   values: flags,
@@ -181,10 +183,11 @@ function runFile(file: string, timeoutMs: number, lane: number): Promise<void> {
     hasFailed = true
     const location = `${event.file ?? file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
     const title = `${location} ${event.name}`
-    fail(title)
     const cause: unknown = error.cause ?? error
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
-    console.log(`  ✗ ${title}\n${text.replace(/^/gm, '      ')}`)
+    const indented = text.replace(/^/gm, '      ')
+    console.log(`  ✗ ${title}\n${indented}`)
+    fail(`${title}\n${indented.slice(0, REPEATED_LENGTH)}`)
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))

@@ -21,7 +21,8 @@ it('applies every kind of fault, and draws the resources', async (t) => {
   const out = mkdtempSync(join(tmpdir(), 'plasma-soak-'))
   t.after(() => rmSync(out, { recursive: true, force: true }))
   const { code, stdout, stderr } = await soak('--for', '20s', '--seed', '1', '--out', out)
-  assert.equal(code, 0, `${stderr}\n${endOfLog(out)}`)
+  const [violations = 'the soak test has failed'] = /^violations:.*/ms.exec(stderr) ?? []
+  assert.equal(code, 0, `${violations}\n${stderr}\n${endOfLog(out)}`)
   assert.equal(
     Object.keys(JSON.parse(stdout).faults).sort().join(' '),
     'backup compact crash crash-actors deploy join kill-actors kill-worker lease-expiry partition pause remove replace',
