@@ -286,13 +286,27 @@ it('a parked step is tried again under its key', () =>
   playWith(
     (flow) => call(flow, 'charge'),
     { charge: 'bug' },
-    async ({ run, retry, keys }) => {
+    async ({ run, retry, keys, job, rows }) => {
       assert.deepEqual(shown(await retry()), ['charge unfinished same'])
       assert.deepEqual(shown(await retry({ from: 'charge' })), ['charge unfinished same'])
       assert.equal((await run.status()).status, 'running')
       assert.equal(keys(), 'charge:a')
+      assert.deepEqual(rows(job, 'a', 'faults'), [])
     },
   ))
+
+it('a parked step stays parked while a retry repeats a step before it', () => {
+  function* code(flow: Flow) {
+    return [yield* call(flow, 'quote'), yield* call(flow, 'charge')]
+  }
+  return playWith(code, { charge: 'bug' }, async ({ run, retry }) => {
+    assert.deepEqual(shown(await retry({ undone: ['quote'] })), ['quote undone new'])
+    const { status, error } = await run.status()
+    assert.deepEqual([status, error?.step], ['parked', 'charge'])
+    await retry({ result: 7 })
+    assert.deepEqual(await run.result(), [5, 7])
+  })
+})
 
 it('an operator supplies the result of a parked step', () =>
   playWith(
