@@ -9,6 +9,7 @@ import { processTree } from '../../../src/local/usage.ts'
 import { isIncomplete, readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import type { RealCluster } from '../cluster.ts'
 import type { History } from '../history.ts'
+import { call } from './loads.ts'
 
 export async function compact({ kv }: PlasmaClient): Promise<void> {
   await kv.compact((await kv.get('ready')).revision)
@@ -52,8 +53,8 @@ export async function killActors({ members, local }: RealCluster, spared?: strin
 }
 
 /** Calls a handler that exits, until its node gives up on it. */
-export async function crashActors({ actors }: PlasmaClient): Promise<void> {
-  await actors.call('journal', 'a', 'exit').catch((error) => {
+export async function crashActors(client: PlasmaClient): Promise<void> {
+  await call(client, 'journal', 'a', 'exit').catch((error) => {
     if (!(error instanceof ActorError && error.thrown?.name === 'HandlerStuck')) throw error
   })
 }

@@ -34,7 +34,7 @@ export function expect(what: string, actual: unknown, expected: unknown): void {
 }
 
 /** Repeats a call that is safe to repeat. With short retentions, its session may expire during a fault. */
-async function call(
+export async function call(
   { actors }: PlasmaClient,
   ...args: [string, string, string, unknown?]
 ): Promise<void> {
