@@ -10,6 +10,7 @@ import { isIncomplete, readBackupFile, saveBackupFile } from '../../../src/node/
 import type { RealCluster } from '../cluster.ts'
 import type { History } from '../history.ts'
 import { call } from './loads.ts'
+import { LASTING_NODE } from './schedule.ts'
 
 export async function compact({ kv }: PlasmaClient): Promise<void> {
   await kv.compact((await kv.get('ready')).revision)
@@ -42,11 +43,14 @@ export async function expireLease(client: PlasmaClient): Promise<void> {
   throw new Error('the watch saw no deletion')
 }
 
-/** Kills the actor processes of all members but one. */
-export async function killActors({ members, local }: RealCluster, spared?: string): Promise<void> {
+/**
+ * Kills the actor processes of all members but the lasting one. That would also lose the idle process which a
+ * deployment leaves for the next, so its memory would depend on which of the two chores came last.
+ */
+export async function killActors({ members, local }: RealCluster): Promise<void> {
   const pids = members.flatMap((node) => {
     const pid = local.processes.get(node.local)?.pid
-    return pid && node.isListening && node.name !== spared ? processTree(pid).slice(1) : []
+    return pid && node.isListening && node.name !== LASTING_NODE ? processTree(pid).slice(1) : []
   })
   if (pids.length === 0) throw new Error('no actor process is running')
   for (const pid of pids) process.kill(pid, 'SIGKILL')

@@ -19,7 +19,7 @@ import { formatLevel } from './level.ts'
 import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
 import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
-import { LASTING_NODE, soakSchedule } from './schedule.ts'
+import { soakSchedule } from './schedule.ts'
 import { attackers, honestUser, type Ports } from './users.ts'
 import { Workers } from './workers.ts'
 
@@ -106,7 +106,6 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
   const workers = new Workers(directory, endpoints)
   // A new actor process hides a leak, so the lasting node gets one only in the first part of each third.
   const isEarly = (): boolean => clock.nowUs % (durationUs / 3) < durationUs / 9
-  const spared = () => (isEarly() ? undefined : LASTING_NODE)
   let releases = 0
   const earlyChores = {
     deploy: () => deployActors(client, directory, ++releases),
@@ -119,7 +118,7 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     'lease-expiry': () => expireLease(client),
     'kill-worker': () => workers.replace(),
     ...(process.platform === 'linux' && {
-      'kill-actors': () => killActors(cluster, spared()),
+      'kill-actors': () => killActors(cluster),
     }),
   }
   const fail = (invariant: string, message: string): void => {
