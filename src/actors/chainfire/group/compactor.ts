@@ -176,35 +176,36 @@ export class Compactor {
   }
 }
 
-/** The system group's history is only needed to read one revision page by page. */
-const SYSTEM_KEEP_REVISIONS = 10_000
+/** The system group's history is only needed to read one revision page by page. It has deleted bundles, which are large. */
+const SYSTEM_RETENTION = { keepRevisions: 10_000, keepMs: 300_000 }
 /** History is up to a tenth older than `keepMs`. */
 const SAMPLES_PER_PERIOD = 10
 
 /** Automatic compaction. The leader proposes it, by number of revisions and by age. */
 export class Retention {
   readonly #replica: Replica
+  readonly #limits: typeof SYSTEM_RETENTION
   readonly #timer: Timer
   /** The revisions of the last period, oldest first. Followers keep them too, as they may lead next. */
   readonly #samples: number[] = []
 
   constructor(replica: Replica) {
     this.#replica = replica
+    this.#limits = replica.group === SYSTEM ? SYSTEM_RETENTION : replica.options.limits
     this.#timer = replica.context.createTimer(() => this.#enforceAge())
-    if (replica.group !== SYSTEM && replica.options.limits.keepMs > 0) this.#timer.start(0)
+    if (this.#limits.keepMs > 0) this.#timer.start(0)
   }
 
   /** Compacts half of the history once it is twice the limit. */
   enforceCount(): void {
-    const { group, kv, options } = this.#replica
-    const keep = group === SYSTEM ? SYSTEM_KEEP_REVISIONS : options.limits.keepRevisions
+    const { kv } = this.#replica
+    const keep = this.#limits.keepRevisions
     if (keep > 0 && kv.revision - kv.compactRevision >= 2 * keep) this.#compact(kv.revision - keep)
   }
 
   #enforceAge(): void {
-    const { kv, options } = this.#replica
-    this.#timer.start(options.limits.keepMs / SAMPLES_PER_PERIOD)
-    this.#samples.push(kv.revision)
+    this.#timer.start(this.#limits.keepMs / SAMPLES_PER_PERIOD)
+    this.#samples.push(this.#replica.kv.revision)
     if (this.#samples.length > SAMPLES_PER_PERIOD) this.#compact(this.#samples.shift() as number)
   }
 

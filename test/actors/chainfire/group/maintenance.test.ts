@@ -201,6 +201,19 @@ test('history is compacted once it is older than the retention, also when idle',
   assert.equal((await cluster.status(leader, SYSTEM)).compactRevision, -1)
 })
 
+test('the system group keeps five minutes of history, whatever the limits are', async () => {
+  const { cluster, leader, write } = await start({}, 1)
+  await write(leader, put('key', 'value'))
+  const system = cluster.router(await cluster.leader(undefined, SYSTEM), SYSTEM)
+  unwrap(await cluster.resolve(system.write(put('key', 'value'))))
+  const { revision } = await cluster.status(leader, SYSTEM)
+  await cluster.world.advance(299_000)
+  assert.ok((await cluster.status(leader, SYSTEM)).compactRevision < revision)
+  await cluster.world.advance(32_000)
+  assert.ok((await cluster.status(leader, SYSTEM)).compactRevision >= revision)
+  assert.equal((await cluster.status(leader)).compactRevision, -1)
+})
+
 test('a leader whose data differs is fenced alone, and recovers by rejoining', async () => {
   const { cluster, leader, first, idOf, write, read, alarms, hash } = await start({
     corruptCheckMs: CHECK_MS,
