@@ -267,6 +267,7 @@ export class Evaluator {
     }
     this.#tasks.clear()
     this.#reads.clear()
+    this.#cache.close()
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { EMPTY, keyText } from '../../../../src/base/bytes.ts'
 import { ChangeBuffer } from '../../../../src/core/flaredb/region/change-buffer.ts'
 import { VersionLoader } from '../../../../src/core/flaredb/region/evaluate/context.ts'
@@ -18,6 +19,7 @@ import { MvccScan } from '../../../../src/core/flaredb/region/read/mvcc-scan.ts'
 import { newVersion, type VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
 import { MAX_TS, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import { timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { collectGarbage } from '../../../support/garbage.ts'
 import { get, put, write } from './commands.ts'
 import { bytesOf, RegionFixture, textOf } from './region-fixture.ts'
 
@@ -118,4 +120,18 @@ test('the version caches of a thread share one budget, and evict the keys that a
   }
   assert.equal(caches[50]?.get(keyText(key)), undefined)
   for (const cache of caches) assert.equal(cache.bound(keyText(key)), 7n)
+})
+
+test('the budget does not keep the version cache of a former leader', async () => {
+  const leadAndResign = () => {
+    const region = new RegionFixture()
+    region.run(write([put('k', 'v')]))
+    const entry = new WeakRef(region.evaluator.cachedVersion(bytesOf('k'), MAX_TS) ?? assert.fail())
+    region.evaluator.close()
+    return { entry, budget: region.cacheBudget }
+  }
+  const left = leadAndResign()
+  await setImmediate()
+  collectGarbage()
+  assert.equal(left.entry.deref(), undefined)
 })

@@ -49,6 +49,11 @@ export class VersionCacheBudget {
     this.#youngBytes = 0
     for (const each of this.#caches) if (!each.age()) this.#caches.delete(each)
   }
+
+  /** Lets go of a cache that nobody reads any more. Its charges stay, so the others may age early once. */
+  release(cache: VersionCache): void {
+    this.#caches.delete(cache)
+  }
 }
 
 class Generation {
@@ -130,6 +135,10 @@ export class VersionCache {
     this.#old = this.#young
     this.#young = new Generation()
     return this.#old.states.size > 0
+  }
+
+  close(): void {
+    this.#budget.release(this)
   }
 
   #addVersion(version: VersionRow): void {
