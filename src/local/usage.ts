@@ -28,11 +28,11 @@ export function memoryBytes(pid: number, field: string): number {
   return processTree(pid).reduce((sum, each) => sum + kibOf(each) * 1024, 0)
 }
 
-/** The allocated bytes of the files whose names end in `suffix`, including preallocated space. */
-export function diskBytes(directory: string, suffix = ''): number {
+/** The allocated bytes of the files whose paths match `names`, including preallocated space. */
+export function diskBytes(directory: string, names = /./): number {
   let blocks = 0
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
-    if (!name.endsWith(suffix)) continue
+    if (!names.test(name)) continue
     // A compaction may have deleted the file meanwhile.
     blocks += statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0
   }

@@ -11,6 +11,11 @@ import { LASTING_NODE } from './schedule.ts'
 
 const MIB = 1 << 20
 const DISK = 'Disk, MiB'
+const DISK_PARTS = {
+  'LevelDB tables, MiB': /\.ldb$/,
+  'Raft logs, MiB': /raft-.*\.seg$/,
+  'Large values, MiB': /values-.*\.seg$/,
+}
 const MEMORY = 'Resident memory, MiB'
 /** The disk swings more, with the retirement of segments and with compactions. */
 const TOLERANCES: Readonly<Record<string, number>> = { [MEMORY]: 0.05, [DISK]: 0.1 }
@@ -31,7 +36,8 @@ export class Samples {
         // A killed process has none while it awaits its parent.
         if (memory === 0) continue
         this.#add(DISK, name, diskBytes(files.data) / MIB)
-        this.#add('LevelDB tables, MiB', name, diskBytes(files.data, '.ldb') / MIB)
+        for (const [chart, names] of Object.entries(DISK_PARTS))
+          this.#add(chart, name, diskBytes(files.data, names) / MIB)
         this.#add(MEMORY, name, memory / MIB)
         const children = processTree(pid).slice(1)
         const ofActors = children.reduce((sum, child) => sum + memoryBytes(child, 'VmRSS'), 0)
