@@ -16,7 +16,7 @@ import { createFirstAdministrator, startIamCluster } from '../support/iam-cluste
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
 const SECONDS = process.env.PLASMA_LONG ? 60 : 30
-/** Large inputs share one budget, so on a slow machine an attack may wait long for its turn. */
+/** On a slow machine, an attack may wait long for an answer. */
 const MAX_SECONDS = 150
 /** The nodes and the attack share the cores of a noisy machine, so the test asserts no speed. */
 const TIMEOUT_MS = 30_000
@@ -25,17 +25,27 @@ const NODES = [0, 1, 2]
 const MAX_GROWTH_MIB = 3 * 192
 
 /**
- * What each attack must have got, or else it has not taken place. Only costly inputs exceed a budget on any machine:
+ * Any of these answers shows that an attack reaches its target. They share budgets, and nothing guarantees one a turn among the others,
+ * so each is first run alone.
+ */
+const ALONE: Plan['alone'] = {
+  'denied inputs': ['denied'],
+  "another's actor": ['denied'],
+  'costly inputs': ['reply'],
+  // The router sends a slow call again, and then cannot tell that it has failed.
+  'invalid lists': ['invalid', 'undetermined'],
+  'stored replies': ['reply'],
+  'large requests': ['200'],
+}
+
+/**
+ * Among the others, each attack must get some answer, and all of these. Only costly inputs exceed a budget on any machine:
  * on a fast one that of bytes, and on a slow one that of time.
  */
 const EXPECTED: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries(Object.keys(ALONE).map((name) => [name, []])),
   'forged logins': ['unauthenticated'],
-  'denied inputs': ['denied'],
-  "another's actor": ['denied'],
-  'costly inputs': ['reply', 'overloaded'],
-  'invalid lists': ['invalid'],
-  'stored replies': ['reply'],
-  'large requests': ['200'],
+  'costly inputs': ['overloaded'],
   gRPC: ['7'],
   'unread watches': ['begun'],
   'broadcasts to itself': ['value'],
@@ -99,6 +109,7 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
     seconds: SECONDS,
     maxSeconds: MAX_SECONDS,
     expected: EXPECTED,
+    alone: ALONE,
     accounts,
   }
   const ended = new AbortController()
@@ -112,12 +123,22 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
     ),
   ])
 
-  const answers: Answers = JSON.parse(stdout || assert.fail(stderr))
+  const { alone, together }: Record<'alone' | 'together', Answers> = JSON.parse(
+    stdout || assert.fail(stderr),
+  )
   const growth = NODES.map((i) => mibOf(cluster, i, 'VmHWM') - Number(before.mib[i]))
   const summary = times.map((all) => `${all.length} (${all[all.length >> 1]} to ${all.at(-1)} ms)`)
   t.diagnostic(`puts and calls: ${summary.join(', ')}; growth: ${growth} MiB; ${stdout}`)
-  for (const [name, expected] of Object.entries(EXPECTED))
-    for (const answer of expected) assert.ok(answers[name]?.[answer], `${name} never got ${answer}`)
+  for (const [name, any] of Object.entries(ALONE))
+    assert.ok(
+      any.some((each) => alone[name]?.[each]),
+      `${name} never got ${any} alone: ${stdout}`,
+    )
+  for (const [name, expected] of Object.entries(EXPECTED)) {
+    const counts = together[name] ?? assert.fail(`${name} got no answer: ${stdout}`)
+    for (const answer of expected)
+      assert.ok(counts[answer], `${name} never got ${answer}: ${stdout}`)
+  }
   assert.deepEqual(
     { terms: await termsOf(cluster), ids: idsOf() },
     { terms: before.terms, ids: before.ids },

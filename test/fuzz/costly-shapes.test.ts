@@ -130,7 +130,8 @@ describe('costly shapes', { timeout: 300_000 }, () => {
   /** Nothing on the node looks into these. */
   const OPAQUE: Record<string, Entry> = {
     ...calls('vault/a/open', /^(denied|403|7)$/),
-    ...calls('note/eve/order', /^(invalid|400|3)$/),
+    // On a slow machine, the router sends the call again while the actor checks it, and so cannot tell that it has failed.
+    ...calls('note/eve/order', /^(invalid|400|3|undetermined|504|2)$/),
     'a call in a batch': {
       bytes: 50_000,
       send(value) {

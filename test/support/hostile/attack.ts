@@ -1,6 +1,6 @@
 /**
- * A program that attacks the nodes of `actors.ts` in every way at once, for a while. It takes a `Plan` as JSON, and
- * prints how often each attack got each answer.
+ * A program that attacks the nodes of `actors.ts` in some ways one by one, and then in every way at once. It takes a `Plan`
+ * as JSON, and prints how often each attack got each answer.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,6 +16,8 @@ export interface Plan {
   readonly maxSeconds: number
   /** By attack. */
   readonly expected: Readonly<Record<string, readonly string[]>>
+  /** These attacks first run one by one, each until it has got one of these answers. */
+  readonly alone: Readonly<Record<string, readonly string[]>>
   /** Each attack takes its own. */
   readonly accounts: readonly { readonly user: string; readonly token: string }[]
 }
@@ -27,6 +29,7 @@ interface Attacker {
   readonly user: string
   readonly token: string
   note(answer: string | number): void
+  goesOn(): boolean
 }
 
 const NESTED = SHAPES.nested(1_000_000)
@@ -50,10 +53,11 @@ async function logIn({ address, token }: Attacker): Promise<RawSocket> {
 /** Sends one call after another, whatever the answer, until the socket is closed. */
 async function keepCalling(attacker: Attacker, path: string, body: string): Promise<void> {
   const socket = await logIn(attacker)
-  while (socket.isOpen) {
+  while (socket.isOpen && attacker.goesOn()) {
     attacker.note(await socket.begin('call', path, body, { idempotencyKey: `${Math.random()}` }))
     await sleep(50)
   }
+  socket.socket.terminate()
 }
 
 /** Each is repeated against one of the nodes. Those share the test's cores, on which more would starve them all. */
@@ -121,27 +125,30 @@ const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
   },
 }
 
-const answers: Answers = {}
-for (const [index, [name, attack]] of Object.entries(ATTACKS).entries()) {
-  const counts: Answers[string] = {}
-  answers[name] = counts
-  const note = (answer: string | number): void => {
-    counts[answer] = (counts[answer] ?? 0) + 1
-  }
+/** Repeats an attack while `goesOn`, and counts its answers. */
+async function repeat(name: string, answers: Answers, goesOn: () => boolean): Promise<void> {
+  const index = Object.keys(ATTACKS).indexOf(name)
   const address = plan.addresses[index % plan.addresses.length] as string
-  const account = plan.accounts[index]
-  if (account === undefined) throw new Error('the plan has too few accounts')
-  void repeat(() => attack({ address, ...account, note }))
+  const [attack, account] = [ATTACKS[name], plan.accounts[index]]
+  if (!attack || !account) throw new Error(`${name} is no attack, or has no account`)
+  const note = (answer: string | number): void => {
+    answers[name] ??= {}
+    answers[name][answer] = (answers[name][answer] ?? 0) + 1
+  }
+  while (goesOn()) await Promise.all([attack({ address, ...account, note, goesOn }), sleep(100)])
 }
 
-async function repeat(attack: () => Promise<void>): Promise<never> {
-  for (;;) await Promise.all([attack(), sleep(100)])
-}
-
+const alone: Answers = {}
+const together: Answers = {}
+const hasTime = (): boolean => process.uptime() < plan.maxSeconds
 const isComplete = (): boolean =>
-  Object.entries(plan.expected).every(([name, all]) => all.every((each) => answers[name]?.[each]))
+  Object.entries(plan.expected).every(
+    ([name, all]) => name in together && all.every((each) => together[name]?.[each]),
+  )
 
-await sleep(1000 * plan.seconds)
-for (let seconds = plan.seconds; seconds < plan.maxSeconds && !isComplete(); seconds++)
-  await sleep(1000)
-process.stdout.write(JSON.stringify(answers), () => process.exit())
+for (const [name, any] of Object.entries(plan.alone))
+  await repeat(name, alone, () => hasTime() && !any.some((each) => alone[name]?.[each]))
+for (const name of Object.keys(ATTACKS)) void repeat(name, together, () => true)
+if (hasTime()) await sleep(1000 * plan.seconds)
+while (hasTime() && !isComplete()) await sleep(1000)
+process.stdout.write(JSON.stringify({ alone, together }), () => process.exit())
