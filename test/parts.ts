@@ -5,6 +5,8 @@ import { matchesGlob } from 'node:path'
 /** The most test files that can run at a time: see `support/ports.ts`. */
 export const MAX_LANES = 3
 
+export const HAS_IDLE_PRIORITY: boolean = process.platform === 'linux'
+
 /** Every test file runs with these. */
 export const NODE_FLAGS: readonly string[] = [
   // The applications import this package by its name.
@@ -25,6 +27,8 @@ export interface Part {
   readonly quick?: boolean
   /** The tests start the program, so it is built first. The bundle starts faster than the sources. */
   readonly needsBuild?: boolean
+  /** The later parts do not wait for it. It must use no port, and only idle cores: see `support/idle.ts`. */
+  readonly background?: boolean
 }
 
 const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
@@ -48,12 +52,18 @@ export const PARTS: readonly Part[] = [
     concurrency: 2,
     timeoutMinutes: 10,
   },
-  // It uses all cores itself.
-  { name: 'mutants', files: 'test/sim/mutants.slow.test.ts', concurrency: 1, timeoutMinutes: 25 },
+  // It uses all cores itself, while the tests of real processes wait for elections and disks.
+  {
+    name: 'mutants',
+    files: 'test/sim/mutants.slow.test.ts',
+    concurrency: 1,
+    timeoutMinutes: 75,
+    background: HAS_IDLE_PRIORITY,
+  },
   { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
   { name: 'cluster', files: 'test/cluster/**', concurrency: 2, ...PROCESSES },
   { name: 'quick-cluster', files: '**/*.quick.test.ts', concurrency: 1, ...PROCESSES, quick: true },
-  // These two assert time limits, so they must have the machine to themselves.
+  // These two assert time limits, so nothing may compete with them.
   { name: 'timed', files: '**/*.timed.test.ts', concurrency: 1, ...PROCESSES },
   { name: 'compat', files: 'test/compat/**', concurrency: 1, ...PROCESSES },
 ]
@@ -63,7 +73,8 @@ export function partOf(file: string): Part | undefined {
 }
 
 /** A core would be idle if one of these came last. */
-const LONGEST = /\/(pack|web-examples|runs\.slow|durable\.slow|costly-shapes)\.test/
+const LONGEST =
+  /\/(pack|shop|workers|web-examples|turnover|vmc|simulation\.slow|workflows\.slow|runs\.slow|durable\.slow|costly-shapes)\.test/
 
 export const longestFirst = (files: readonly string[]): string[] =>
   files.toSorted((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)))

@@ -29,6 +29,9 @@ const TIMEOUT_FACTOR = process.env.PLASMA_LONG === undefined ? 1 : 30
 const SLOW_SECONDS = 10
 /** So much of each error is repeated after the last part, because a long log is often cut to its end. */
 const REPEATED_LENGTH = 1000
+const RESULTS = ['passed', 'failed', 'skipped'] as const
+
+type Counts = Record<(typeof RESULTS)[number], number>
 
 const {
   values: flags,
@@ -60,17 +63,22 @@ if (flags.list) {
 mkdirSync(CACHE, { recursive: true })
 // Hundreds of processes load the same modules. Sharing compiled code saves a third of their time.
 process.env.NODE_COMPILE_CACHE ??= join(CACHE, 'tests')
-const total = { passed: 0, failed: 0, skipped: 0 }
+const total: Counts = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
 if (hasCheck) await report('check', check)
+const inBackground: Promise<void>[] = []
 for (const part of PARTS) {
   const files = selected.filter((file) => partOf(file) === part)
-  if (files.length > 0) await report(part.name, () => runPart(part, files))
+  if (files.length === 0) continue
+  const reported = report(part.name, (counts) => runPart(part, files, counts))
+  if (part.background) inBackground.push(reported)
+  else await reported
 }
+await Promise.all(inBackground)
 
 if (failures.length > 0) console.log(`\nfailed:\n${failures.map((name) => `  ${name}`).join('\n')}`)
-console.log(`\n${summary()}`)
+console.log(`\n${summary(total)}`)
 process.exit(total.failed === 0 ? 0 : 1)
 
 /** Removes the word after `--changed` from the words, if it names a commit and no part. */
@@ -101,39 +109,38 @@ async function affectedSince(commit: string): Promise<string[]> {
 }
 
 /** Runs a part, and prints its counts and its time. */
-async function report(name: string, work: () => Promise<void>): Promise<void> {
+async function report(name: string, work: (counts: Counts) => Promise<void>): Promise<void> {
   console.log(`— ${name}`)
-  const [before, startMs] = [{ ...total }, performance.now()]
-  await work()
-  console.log(`  ${name}: ${summary(before)} (${secondsSince(startMs)} s)`)
+  const [counts, startMs] = [{ passed: 0, failed: 0, skipped: 0 }, performance.now()]
+  await work(counts)
+  console.log(`  ${name}: ${summary(counts)} (${secondsSince(startMs)} s)`)
+  for (const result of RESULTS) total[result] += counts[result]
 }
 
-/** Formats the counts accumulated since the snapshot `since`. */
-function summary(since = { passed: 0, failed: 0, skipped: 0 }): string {
-  const kinds = ['passed', 'failed', 'skipped'] as const
-  return kinds.map((kind) => `${total[kind] - since[kind]} ${kind}`).join(', ')
+function summary(counts: Counts): string {
+  return RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')
 }
 
-function fail(description: string): void {
-  total.failed++
+function fail(counts: Counts, description: string): void {
+  counts.failed++
   failures.push(description)
 }
 
-async function check(): Promise<void> {
+async function check(counts: Counts): Promise<void> {
   for (const { name, passed } of await runChecks()) {
-    if (passed) total.passed++
-    else fail(`check: ${name}`)
+    if (passed) counts.passed++
+    else fail(counts, `check: ${name}`)
   }
 }
 
-async function runPart(part: Part, files: readonly string[]): Promise<void> {
+async function runPart(part: Part, files: readonly string[], counts: Counts): Promise<void> {
   if (part.needsBuild) process.env[BUILT] ??= await buildPackage()
   const queue = longestFirst(files)
   const slow: [seconds: number, file: string][] = []
   const runLane = async (lane: number): Promise<void> => {
     for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
       const startMs = performance.now()
-      await runFile(file, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, lane)
+      await runFile(file, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, lane, counts)
       const seconds = secondsSince(startMs)
       if (seconds >= SLOW_SECONDS) slow.push([seconds, file])
     }
@@ -159,7 +166,7 @@ async function buildPackage(): Promise<string> {
 }
 
 /** The process is killed if it exceeds the time limit. */
-function runFile(file: string, timeoutMs: number, lane: number): Promise<void> {
+function runFile(file: string, timeoutMs: number, lane: number, counts: Counts): Promise<void> {
   const timeout = AbortSignal.timeout(timeoutMs)
   const stream = run({
     files: [file],
@@ -170,14 +177,14 @@ function runFile(file: string, timeoutMs: number, lane: number): Promise<void> {
   })
   let hasFailed = false
   stream.on('test:pass', (event) => {
-    if (event.details.type !== 'suite') total[isSkipped(event) ? 'skipped' : 'passed']++
+    if (event.details.type !== 'suite') counts[isSkipped(event) ? 'skipped' : 'passed']++
   })
   stream.on('test:fail', (event) => {
     const { error } = event.details
     // The subtest that failed has already been counted.
     if ('failureType' in error && error.failureType === 'subtestsFailed') return
     if (isSkipped(event)) {
-      total.skipped++
+      counts.skipped++
       return
     }
     hasFailed = true
@@ -187,14 +194,14 @@ function runFile(file: string, timeoutMs: number, lane: number): Promise<void> {
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
     const indented = text.replace(/^/gm, '      ')
     console.log(`  ✗ ${title}\n${indented}`)
-    fail(`${title}\n${indented.slice(0, REPEATED_LENGTH)}`)
+    fail(counts, `${title}\n${indented.slice(0, REPEATED_LENGTH)}`)
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))
   return new Promise((resolve) => {
     const finish = (): void => {
       if (timeout.aborted && !hasFailed) {
-        fail(`${file} did not finish within ${timeoutMs / 1000} s`)
+        fail(counts, `${file} did not finish within ${timeoutMs / 1000} s`)
       }
       resolve()
     }

@@ -76,7 +76,7 @@ export async function runMutants(
   return caught === chosen.length ? EXIT.pass : EXIT.unknown
 }
 
-export function testMutants(
+function testMutants(
   mutants: readonly ListedMutant[],
   options: MutantOptions,
   onOutcome: (outcome: Outcome) => void,

@@ -1,17 +1,28 @@
 /** Runs every mutant on its schedule, and that schedule on the unchanged source. */
 
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { it } from 'node:test'
 import { MUTANTS } from '../../sim/mutants/catalogue.ts'
-import { type Outcome, testMutants } from '../../sim/mutants/runner.ts'
+import type { Outcome } from '../../sim/mutants/runner.ts'
+import { startWhenIdle } from '../support/idle.ts'
 
-const outcomes = new Map<string, Outcome>()
-const finished = testMutants(MUTANTS, {}, (outcome) => outcomes.set(outcome.mutant, outcome))
+/** The built program has no sources to change. */
+const PLASMA = join(import.meta.dirname, '../../bin/plasma.js')
+
+const child = startWhenIdle(process.execPath, [PLASMA, 'sim', 'mutants'])
+await child.exit
+const results = child.lines.filter((line) => line.startsWith('{"mutant"'))
+const outcomes = results.map((line): Outcome => JSON.parse(line))
+
+const late = outcomes.filter(({ caught, runs }) => caught && runs > 1)
+const raises = late.map(({ mutant, runs }) => `${mutant} by ${runs - 1}`)
+if (late.length > 0) console.log(`to save time, raise the seeds of ${raises.join(', ')}`)
 
 for (const { name, breaks } of MUTANTS) {
-  it(`the simulator checks that ${breaks}`, async () => {
-    await finished
-    const outcome = outcomes.get(name)
-    assert.ok(outcome?.caught, `the mutant ${name} is not caught: ${outcome?.detail}`)
+  it(`the simulator checks that ${breaks}`, () => {
+    const outcome = outcomes.find(({ mutant }) => mutant === name)
+    const detail = outcome?.detail ?? child.lines.slice(-10).join('\n')
+    assert.ok(outcome?.caught, `the mutant ${name} is not caught: ${detail}`)
   })
 }

@@ -1,0 +1,18 @@
+/** Runs a program only while a core has nothing else to do. See sched(7). */
+
+import { HAS_IDLE_PRIORITY } from '../parts.ts'
+import { Child } from './child.ts'
+
+/**
+ * Linux may first divide the time among sessions, and actor processes have their own. So the program gets one too, with
+ * the least weight.
+ */
+const SCRIPT = `[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
+exec chrt --idle 0 "$@"`
+
+/** On other systems than Linux, it has the usual priority. */
+export function startWhenIdle(program: string, args: readonly string[]): Child {
+  const options = { group: true, exitWithParent: true }
+  if (!HAS_IDLE_PRIORITY) return new Child(program, args, options)
+  return new Child('sh', ['-c', SCRIPT, 'sh', program, ...args], options)
+}
