@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { checkLeases } from '../../sim/chainfire/checkers/lease.ts'
+import { checkLeases, LeaseModel } from '../../sim/chainfire/checkers/lease.ts'
+import { checkLeaseQueries } from '../../sim/chainfire/checkers/lease-queries.ts'
 import { checkLinearizable } from '../../sim/chainfire/checkers/linearizability.ts'
 import { execute, expectedRange } from '../../sim/chainfire/checkers/model.ts'
 import { checkWatches } from '../../sim/chainfire/checkers/watch.ts'
@@ -286,5 +287,37 @@ describe('the lease checker', () => {
   it('flags a successful keep-alive of an expired lease', () => {
     const violations = checkLeases([keepAlive(7_000_000, 5)], [lifetime])
     assert.equal(violations[0]?.invariant, 'lease.stays-expired')
+  })
+})
+
+describe('the checker of lease listings', () => {
+  const callAt = (invokeUs: number, revision: number, rest: object, value: object = {}) => {
+    const outcome = { ok: true, header: { revision, term: 1 }, value }
+    return { client: 'c1', node: 'n1', invokeUs, returnUs: invokeUs + 5, outcome, ...rest } as Call
+  }
+
+  /** A lease is granted at revision 1. Revisions 2 and 3 follow, and then the listing. */
+  function accepts(revision: number, ids: bigint[], endedUs?: number): boolean {
+    const calls = [
+      callAt(10, 1, { type: 'write', command: { op: 'lease-grant', id: 7n, ttl: 5 } }),
+      callAt(30, 2, { type: 'write', command: put('a', '1') }),
+      callAt(40, 3, { type: 'write', command: put('a', '2') }),
+      callAt(
+        60,
+        revision,
+        { type: 'leases' },
+        ids.map((id) => ({ id })),
+      ),
+    ]
+    const leases = new LeaseModel(calls, [{ id: 7n, ttlSeconds: 5, grantedUs: 12, endedUs }])
+    return checkLeaseQueries(calls, leases, new Timeline()).length === 0
+  }
+
+  it('accepts a member that lags behind, also at the newest revision', () => {
+    assert.deepEqual([accepts(1, []), accepts(3, [7n], 50)], [true, true])
+  })
+
+  it('flags a listing that is older than its revision', () => {
+    assert.deepEqual([accepts(3, []), accepts(3, [7n], 20)], [false, false])
   })
 })

@@ -15,10 +15,7 @@ export function checkLeaseQueries(
   timeline: Timeline,
 ): Violation[] {
   return calls.flatMap((call) =>
-    [
-      ...problemsOf(call, leases, () => isStale(call, calls)),
-      ...wrongKeys(call, calls, timeline),
-    ].map((problem) => ({
+    [...problemsOf(call, calls, leases), ...wrongKeys(call, calls, timeline)].map((problem) => ({
       invariant: 'lease.query',
       message: `${describeCall(call)}: ${problem}`,
       atUs: call.returnUs ?? call.invokeUs,
@@ -26,16 +23,21 @@ export function checkLeaseQueries(
   )
 }
 
-/** As in etcd, a member lists the leases that it has applied, even if it lags behind. */
-function isStale(call: Call, calls: readonly Call[]): boolean {
-  const { revision = 0, term = 0 } = headerOf(call) ?? {}
-  return calls.some((other) => {
-    const seen = (other.returnUs ?? call.invokeUs) < call.invokeUs ? headerOf(other) : undefined
-    return seen !== undefined && (seen.revision > revision || seen.term > term)
-  })
+/**
+ * As in etcd, a member lists the leases that it has applied, even if it lags behind. Grants and revocations need not raise
+ * the revision, so it is only known to have what had happened when a write of a lower revision began.
+ */
+function knownUntilUs(listing: Call, calls: readonly Call[]): number {
+  const { revision = 0 } = headerOf(listing) ?? {}
+  let untilUs = 0
+  for (const call of calls) {
+    const header = call.type === 'write' && !isSerializable(call) ? headerOf(call) : undefined
+    if (header && header.revision < revision) untilUs = Math.max(untilUs, call.invokeUs)
+  }
+  return untilUs
 }
 
-function* problemsOf(call: Call, leases: LeaseModel, isStale: () => boolean): Generator<string> {
+function* problemsOf(call: Call, calls: readonly Call[], leases: LeaseModel): Generator<string> {
   if (call.type === 'keep-alive' && call.outcome?.ok) {
     const { ttl } = call.outcome.value
     const isOwner = call.owner === undefined || call.owner === leases.ownerOf(call.id)
@@ -51,10 +53,10 @@ function* problemsOf(call: Call, leases: LeaseModel, isStale: () => boolean): Ge
     else if (ttl > grantedTtl + EXTENSION_SECONDS) yield `returned a TTL of ${ttl} of ${grantedTtl}`
   } else if (call.type === 'leases' && call.outcome?.ok) {
     const listed = call.outcome.value
-    const mayDiffer = isStale()
+    const period = { ...call, invokeUs: knownUntilUs(call, calls) }
     for (const id of leases.ids) {
       const found = listed.filter((lease) => lease.id === id)
-      const exists = mayDiffer ? 'possibly' : leases.exists(id, call)
+      const exists = leases.exists(id, period)
       if (found.length !== Number(exists === 'possibly' ? found.length > 0 : exists))
         yield `listed lease ${id} ${found.length} times`
       if (found.some(({ owner }) => owner !== leases.ownerOf(id)))
