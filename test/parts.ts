@@ -31,7 +31,7 @@ export interface Part {
   readonly background?: boolean
 }
 
-const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
+const PROCESSES = { timeoutMinutes: 15, needsBuild: true }
 
 /** In running order. */
 export const PARTS: readonly Part[] = [

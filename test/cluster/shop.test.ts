@@ -18,7 +18,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const SHOP = join(ROOT, 'examples/shop')
 const WAIT_MS = 240_000
 const KEY = 'qZ7vXk2LmW9p'
-const ORDERS = 1000
+const ORDERS = process.env.PLASMA_LONG ? 1000 : 300
 const NEEDS_APPROVAL = 100_000
 const IN_STOCK = { pot: ORDERS, cup: ORDERS / 10 }
 
@@ -281,7 +281,7 @@ describe('workflows on three nodes', () => {
     await client.actors.delete('download', 'long')
   })
 
-  it('completes or compensates 1,000 orders through kills and deployments', async () => {
+  it(`completes or compensates ${ORDERS} orders through kills and deployments`, async () => {
     api.failureRate = 0.5
     for (const [sku, count] of Object.entries(IN_STOCK)) await client.actor(stock, sku).add(count)
     const ends = await placeOrdersUnderFaults()

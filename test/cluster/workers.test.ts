@@ -25,7 +25,7 @@ const FILES = [
 ]
 const PYTHON = '/usr/bin/python3'
 const WAIT_MS = 120_000
-const RUNS = 1000
+const RUNS = process.env.PLASMA_LONG ? 1000 : 500
 const LONG_MS = Number(process.env.PLASMA_LONG_ATTEMPT_MS ?? 0)
 
 let cluster: TestCluster

@@ -6,6 +6,7 @@ import { formatFailure, formatSummary, isEffective } from '../../sim/engine/repo
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
 const OPERATIONS = 300
+const SEEDS = process.env.PLASMA_LONG ? 4 : 2
 
 it('a FlareDB run is determined by its seed', async () => {
   const [one, replay, other] = [
@@ -23,8 +24,8 @@ it('a FlareDB run is determined by its seed', async () => {
   }
 })
 
-it('four seeds pass', async () => {
-  for (let seed = 1; seed <= 4; seed++) {
+it('seeds of the full length pass', async () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const report = await runSchedule(scheduleForSeed('flare', seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
   }

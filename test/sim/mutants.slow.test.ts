@@ -13,6 +13,8 @@ const PLASMA = join(import.meta.dirname, '../../bin/plasma.js')
 const child = startWhenIdle(process.execPath, [PLASMA, 'sim', 'mutants'])
 await child.exit
 const results = child.lines.filter((line) => line.startsWith('{"mutant"'))
+if (results.length < MUTANTS.length)
+  assert.fail(`it ended early:\n${child.lines.slice(-20).join('\n')}`)
 const outcomes = results.map((line): Outcome => JSON.parse(line))
 
 const late = outcomes.filter(({ caught, runs }) => caught && runs > 1)
@@ -22,7 +24,6 @@ if (late.length > 0) console.log(`to save time, raise the seeds of ${raises.join
 for (const { name, breaks } of MUTANTS) {
   it(`the simulator checks that ${breaks}`, () => {
     const outcome = outcomes.find(({ mutant }) => mutant === name)
-    const detail = outcome?.detail ?? child.lines.slice(-10).join('\n')
-    assert.ok(outcome?.caught, `the mutant ${name} is not caught: ${detail}`)
+    assert.ok(outcome?.caught, `the mutant ${name} is not caught: ${outcome?.detail}`)
   })
 }

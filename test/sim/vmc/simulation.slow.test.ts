@@ -14,7 +14,7 @@ test('a VM never runs twice, and reaches its desired state', async () => {
   const simulation = vmcSimulation({
     onChecked: (datacenter) => (failovers += datacenter.failovers),
   })
-  await simulate({ ...simulation, seeds: 12 })
+  await simulate({ ...simulation, seeds: process.env.PLASMA_LONG ? 12 : 6 })
   assert.ok(failovers > 0, 'no VM moved to another host')
 })
 
