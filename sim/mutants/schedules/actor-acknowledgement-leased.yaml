@@ -1,7 +1,7 @@
 # Actors in different regions exchange messages.
 schedule: 1
 name: actor-acknowledgement-leased
-seed: 1
+seed: 3
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
 workload: { actors: true, clients: 2, watchers: 0, operations: 30, think-time: 100ms }
 timeline:

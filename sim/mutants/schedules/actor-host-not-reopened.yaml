@@ -1,7 +1,7 @@
 # The seed has no upgrade, which would restart the node.
 schedule: 1
 name: actor-host-not-reopened
-seed: 8
+seed: 9
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
 workload: { actors: true, clients: 2, operations: 20, think-time: 50ms }
 timeline:

@@ -1,7 +1,7 @@
 # The new host has no rows in memory.
 schedule: 1
 name: actor-miss-is-absence
-seed: 1
+seed: 2
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
 workload: { actors: true, clients: 4, operations: 60, think-time: 50ms }
 timeline:

@@ -1,7 +1,7 @@
 # Many clients evict each other's sessions before a lost reply is retried. The seed sets the limit.
 schedule: 1
 name: sessions are evicted between the attempts of a call
-seed: 1
+seed: 2
 cluster: { nodes: 1, flare: { split-size: 64MiB } }
 workload: { actors: true, clients: 12, operations: 150, think-time: 2ms }
 timeline:

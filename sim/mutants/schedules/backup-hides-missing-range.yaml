@@ -1,7 +1,7 @@
 # The nodes on the small side of a partition have no replica of the region.
 schedule: 1
 name: backup-hides-missing-range
-seed: 1
+seed: 5
 cluster: { nodes: 5, flare: {} }
 workload:
   { flare-backups: true, clients: 1, keys: 6, duration: 12s, think-time: 200ms, mix: [transfer] }

@@ -1,6 +1,6 @@
 schedule: 1
 name: backup-hides-stale-group
-seed: 1
+seed: 2
 cluster: { compact-entries: 50 }
 workload: { clients: 4, watchers: 0, operations: 600, think-time: 40ms, backups: true }
 timeline:

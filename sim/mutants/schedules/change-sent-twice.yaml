@@ -1,6 +1,6 @@
 schedule: 1
 name: change-sent-twice
-seed: 1
+seed: 2
 cluster: { iam: true }
 workload: { clients: 1, watchers: 0, operations: 5, duration: 32s }
 timeline:

@@ -2,7 +2,7 @@
 # A client then reads through that follower what the successor has overwritten.
 schedule: 1
 name: a deposed leader's follower has a reader
-seed: 1
+seed: 2
 cluster: { nodes: 5 }
 workload: { clients: 1, watchers: 0, duration: 7s, think-time: 100ms }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: keyring-overwritten
-seed: 3
+seed: 13
 cluster: { iam: true }
 workload: { clients: 1, watchers: 0, operations: 5 }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: live-entries-not-moved
-seed: 1
+seed: 15
 cluster: { compact-entries: 60, keep-entries: 30 }
 workload: { clients: 12, keys: 24, operations: 351, duration: 6s, think-time: 200ms, value-size: 200B }
 timeline:

@@ -2,7 +2,7 @@
 # starts at the end of the stored window.
 schedule: 1
 name: the oracle runs out of its window
-seed: 1
+seed: 2
 cluster: { flare: { split-size: 64KiB, timestamp-window: 300ms, cluster-time: false } }
 clocks: { n1: { skew: 20s } }
 workload:

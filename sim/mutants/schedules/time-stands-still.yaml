@@ -1,7 +1,7 @@
 # All wall clocks are a day ahead for long enough that cluster time follows them.
 schedule: 1
 name: wall clocks are corrected
-seed: 1
+seed: 2
 cluster: { flare: { split-size: 64KiB, cluster-time: true } }
 workload: { clients: 1, keys: 2, duration: 10s, think-time: 300ms, mix: [timestamps] }
 timeline:

@@ -1,7 +1,7 @@
 # n3 misses the last deletes, and returns with the old rows several seconds later.
 schedule: 1
 name: an eventual replica misses deletes
-seed: 1
+seed: 2
 cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m } }
 workload: { clients: 1, keys: 2, operations: 5, mix: [get], eventual-until: 7s }
 timeline:
