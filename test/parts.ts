@@ -1,11 +1,14 @@
 /** The parts of the test suite. */
 
+import { spawnSync } from 'node:child_process'
 import { matchesGlob } from 'node:path'
 
 /** The most test files that can run at a time: see `support/ports.ts`. */
 export const MAX_LANES = 3
 
-export const HAS_IDLE_PRIORITY: boolean = process.platform === 'linux'
+/** Runs a command at the lowest priority, and kills it when its parent ends. Both programs are from util-linux. */
+export const WHEN_IDLE = 'setpriv --pdeathsig KILL chrt --idle 0'
+export const HAS_IDLE_PRIORITY: boolean = spawnSync('sh', ['-c', `${WHEN_IDLE} true`]).status === 0
 
 /** Every test file runs with these. */
 export const NODE_FLAGS: readonly string[] = [

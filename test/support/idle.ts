@@ -1,6 +1,6 @@
 /** Runs a program only while a core has nothing else to do. See sched(7). */
 
-import { HAS_IDLE_PRIORITY } from '../parts.ts'
+import { HAS_IDLE_PRIORITY, WHEN_IDLE } from '../parts.ts'
 import { Child } from './child.ts'
 
 /**
@@ -8,11 +8,10 @@ import { Child } from './child.ts'
  * the least weight.
  */
 const SCRIPT = `[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
-exec chrt --idle 0 "$@"`
+exec ${WHEN_IDLE} "$@"`
 
-/** On other systems than Linux, it has the usual priority. */
+/** Where that does not work, it has the usual priority. */
 export function startWhenIdle(program: string, args: readonly string[]): Child {
-  const options = { group: true, exitWithParent: true }
-  if (!HAS_IDLE_PRIORITY) return new Child(program, args, options)
-  return new Child('sh', ['-c', SCRIPT, 'sh', program, ...args], options)
+  if (!HAS_IDLE_PRIORITY) return new Child(program, args)
+  return new Child('sh', ['-c', SCRIPT, 'sh', program, ...args], { group: true })
 }
