@@ -37,6 +37,8 @@ const CONFIRMING_SEEDS = 3
 export interface MutantOptions {
   /** Runs this many generated seeds of the mutant's suite, instead of its schedule. */
   readonly generated?: number
+  /** Tries at most this many seeds of its schedule. */
+  readonly seeds?: number
   /** Shrinks the run that catches the mutant, and saves it as the mutant's schedule. */
   readonly save?: boolean
 }
@@ -93,10 +95,10 @@ function testMutants(
   )
 }
 
-async function testMutant(
+export async function testMutant(
   mutant: ListedMutant,
-  { generated, save }: MutantOptions,
-  { changed, unchanged }: Record<'changed' | 'unchanged', SimulatorThread>,
+  { generated, seeds = SEEDS, save }: MutantOptions,
+  { changed, unchanged }: Record<'changed' | 'unchanged', Pick<SimulatorThread, 'run'>>,
 ): Promise<Outcome> {
   let runs = 0
   const outcome = (caught: boolean, detail: string): Outcome => ({
@@ -110,7 +112,7 @@ async function testMutant(
   const run: RunSchedule = async (schedule) =>
     checkerFindings((await changed.run(schedule, LIMIT_SECONDS)).report)
   try {
-    for (const schedule of schedulesFor(mutant, generated)) {
+    for (const schedule of schedulesFor(mutant, generated, seeds)) {
       runs++
       let failing: Failing = { schedule, report: await run(schedule) }
       if (!isFailure(failing.report)) continue
@@ -128,14 +130,18 @@ async function testMutant(
   }
 }
 
-function* schedulesFor(mutant: ListedMutant, generated: number | undefined): Iterable<Schedule> {
+function* schedulesFor(
+  mutant: ListedMutant,
+  generated: number | undefined,
+  seeds: number,
+): Iterable<Schedule> {
   if (generated !== undefined) {
     for (let seed = 1; seed <= generated; seed++) yield scheduleForSeed(mutant.suite, seed)
     return
   }
   const file = scheduleFileOf(mutant)
   const schedule = parseSchedule(file, readFileSync(file, 'utf8'))
-  for (let i = 0; i < SEEDS; i++) yield { ...schedule, seed: schedule.seed + i }
+  for (let i = 0; i < seeds; i++) yield { ...schedule, seed: schedule.seed + i }
 }
 
 /** Unchecked shrinking ends at a schedule that fails by luck, and only until the source changes. */

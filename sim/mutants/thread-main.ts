@@ -3,9 +3,8 @@
 import { Session } from 'node:inspector/promises'
 import { enableCompileCache, flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
-import type { Schedule } from '../engine/faults/schedule.ts'
 import { type Block, blocksOf, replaceSources } from './sources.ts'
-import type { ThreadOptions, ThreadResult } from './thread.ts'
+import type { ThreadOptions, ThreadRequest, ThreadResult } from './thread.ts'
 
 const { sources = {}, coverage = [] } = workerData as ThreadOptions
 replaceSources(sources)
@@ -31,7 +30,8 @@ async function takeBlocks(): Promise<Record<string, Block[]>> {
 }
 
 await takeBlocks()
-parentPort?.on('message', async (schedule: Schedule) => {
+parentPort?.on('message', async ({ schedule, activeMutant }: ThreadRequest) => {
+  Object.assign(globalThis, { activeMutant })
   const result: ThreadResult = { report: await runSchedule(schedule), blocks: await takeBlocks() }
   parentPort?.postMessage(result)
 })

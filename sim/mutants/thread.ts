@@ -17,6 +17,12 @@ export interface ThreadOptions {
   readonly coverage?: readonly string[]
 }
 
+export interface ThreadRequest {
+  readonly schedule: Schedule
+  /** The value of the global of this name, for sources that contain several mutants. */
+  readonly activeMutant: string | undefined
+}
+
 export interface ThreadResult {
   readonly report: RunReport
   /** By path. */
@@ -38,7 +44,11 @@ export class SimulatorThread {
    * Runs one schedule at a time. The limit is in CPU time, so that the result does not depend on the
    * load of the machine. Throws `RunAborted` if the run exceeds it or ends the thread.
    */
-  async run(schedule: Schedule, limitSeconds: number): Promise<ThreadResult> {
+  async run(
+    schedule: Schedule,
+    limitSeconds: number,
+    activeMutant?: string,
+  ): Promise<ThreadResult> {
     this.#worker ??= this.#start()
     const worker = this.#worker
     const limit = new AbortController()
@@ -50,7 +60,7 @@ export class SimulatorThread {
       if (usage.user / 1e6 - startSeconds > limitSeconds) limit.abort()
     }, POLL_MS)
     try {
-      worker.postMessage(schedule)
+      worker.postMessage({ schedule, activeMutant } satisfies ThreadRequest)
       return (await once(worker, 'message', { signal: limit.signal }))[0]
     } catch (error) {
       await this.close()

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { MUTANTS } from '../../sim/mutants/catalogue.ts'
 import type { Outcome } from '../../sim/mutants/runner.ts'
+import { NODE_FLAGS } from '../parts.ts'
 import { startWhenIdle } from '../support/idle.ts'
 
-/** The built program has no sources to change. */
-const PLASMA = join(import.meta.dirname, '../../bin/plasma.js')
+const PROGRAM = join(import.meta.dirname, '../measure/catalogue.ts')
 
-const child = startWhenIdle(process.execPath, [PLASMA, 'sim', 'mutants'])
+const child = startWhenIdle(process.execPath, [...NODE_FLAGS, PROGRAM])
 await child.exit
 const results = child.lines.filter((line) => line.startsWith('{"mutant"'))
 if (results.length < MUTANTS.length)
