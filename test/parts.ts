@@ -1,14 +1,10 @@
 /** The parts of the test suite. */
 
-import { spawnSync } from 'node:child_process'
-import { matchesGlob } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { join, matchesGlob } from 'node:path'
 
 /** The most test files that can run at a time: see `support/ports.ts`. */
 export const MAX_LANES = 3
-
-/** Runs a command at the lowest priority, and kills it when its parent ends. Both programs are from util-linux. */
-export const WHEN_IDLE = 'setpriv --pdeathsig KILL chrt --idle 0'
-export const HAS_IDLE_PRIORITY: boolean = spawnSync('sh', ['-c', `${WHEN_IDLE} true`]).status === 0
 
 /** Every test file runs with these. */
 export const NODE_FLAGS: readonly string[] = [
@@ -24,7 +20,9 @@ export interface Part {
   readonly files: string
   /** The number of files that run at a time. */
   readonly concurrency: 1 | 2 | 3
-  /** The time limit for one file. */
+  /** The most files that share a process, one after the other. Default: 1. */
+  readonly batchSize?: number
+  /** The time limit for one process. */
   readonly timeoutMinutes: number
   /** `npm test` runs it. */
   readonly quick?: boolean
@@ -34,20 +32,16 @@ export interface Part {
   readonly background?: boolean
 }
 
+/** Most of these files take less time than loading and compiling the modules that they share. */
+const QUICK = { batchSize: 20, timeoutMinutes: 6, quick: true }
 const PROCESSES = { timeoutMinutes: 15, needsBuild: true }
 
 /** In running order. */
 export const PARTS: readonly Part[] = [
-  { name: 'units', files: '**', concurrency: 3, timeoutMinutes: 2, quick: true },
-  { name: 'sim', files: 'test/sim/**', concurrency: 2, timeoutMinutes: 4, quick: true },
-  {
-    name: 'actors',
-    files: 'test/{actors,workflows}/**',
-    concurrency: 2,
-    timeoutMinutes: 2,
-    quick: true,
-  },
-  { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2, quick: true },
+  { name: 'units', files: '**', concurrency: 3, ...QUICK },
+  { name: 'sim', files: 'test/sim/**', concurrency: 2, ...QUICK },
+  { name: 'actors', files: 'test/{actors,workflows}/**', concurrency: 2, ...QUICK },
+  { name: 'api', files: 'test/api/**', concurrency: 3, ...QUICK },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
   {
     name: 'slow-sim',
@@ -61,7 +55,7 @@ export const PARTS: readonly Part[] = [
     files: 'test/sim/mutants.slow.test.ts',
     concurrency: 1,
     timeoutMinutes: 75,
-    background: HAS_IDLE_PRIORITY,
+    background: true,
   },
   { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
   { name: 'cluster', files: 'test/cluster/**', concurrency: 2, ...PROCESSES },
@@ -79,5 +73,33 @@ export function partOf(file: string): Part | undefined {
 const LONGEST =
   /\/(pack|shop|workers|web-examples|turnover|vmc|simulation\.slow|workflows\.slow|runs\.slow|durable\.slow|costly-shapes)\.test/
 
-export const longestFirst = (files: readonly string[]): string[] =>
-  files.toSorted((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)))
+/** A file with any of these gets a process of its own. */
+const UNSHARED = [
+  // A replay finds its test by the full name, which a batch would change.
+  /[ (]simulate\(/,
+  // They must see modules being loaded.
+  /registerHooks|'\.\/generate\.ts'/,
+  // They measure or change the process.
+  /memoryUsage|support\/garbage\.ts|OTEL_| mock\.method/,
+]
+
+function canShare(file: string): boolean {
+  const text = readFileSync(join(import.meta.dirname, '..', file), 'utf8')
+  return !UNSHARED.some((pattern) => pattern.test(text))
+}
+
+/** Divides files among processes, in running order. The last batches are smaller, so that the lanes end together. */
+export function batchesOf(
+  { batchSize = 1, concurrency }: Part,
+  files: readonly string[],
+): string[][] {
+  const sorted = files.toSorted((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)))
+  const { alone = [], shared = [] } = Object.groupBy(sorted, (file) =>
+    batchSize > 1 && canShare(file) ? 'shared' : 'alone',
+  )
+  const batches = alone.map((file) => [file])
+  while (shared.length > 0) {
+    batches.push(shared.splice(0, Math.min(batchSize, Math.ceil(shared.length / concurrency))))
+  }
+  return batches
+}

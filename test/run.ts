@@ -18,7 +18,8 @@ import { buildLibraries, buildProgram } from '../build.ts'
 import { runChecks } from './architecture/check.ts'
 import { changedSince, isCommit } from './changed/git.ts'
 import { selectTests } from './changed/select.ts'
-import { longestFirst, NODE_FLAGS, PARTS, type Part, partOf } from './parts.ts'
+import { batchesOf, NODE_FLAGS, PARTS, type Part, partOf } from './parts.ts'
+import { HAS_IDLE_PRIORITY } from './support/idle.ts'
 import { BUILT } from './support/program.ts'
 
 const ROOT = join(import.meta.dirname, '..')
@@ -32,6 +33,11 @@ const REPEATED_LENGTH = 1000
 const RESULTS = ['passed', 'failed', 'skipped'] as const
 
 type Counts = Record<(typeof RESULTS)[number], number>
+
+interface FileTime {
+  readonly file: string
+  readonly seconds: number
+}
 
 const {
   values: flags,
@@ -72,7 +78,7 @@ for (const part of PARTS) {
   const files = selected.filter((file) => partOf(file) === part)
   if (files.length === 0) continue
   const reported = report(part.name, (counts) => runPart(part, files, counts))
-  if (part.background) inBackground.push(reported)
+  if (part.background && HAS_IDLE_PRIORITY) inBackground.push(reported)
   else await reported
 }
 await Promise.all(inBackground)
@@ -135,19 +141,17 @@ async function check(counts: Counts): Promise<void> {
 
 async function runPart(part: Part, files: readonly string[], counts: Counts): Promise<void> {
   if (part.needsBuild) process.env[BUILT] ??= await buildPackage()
-  const queue = longestFirst(files)
-  const slow: [seconds: number, file: string][] = []
+  const queue = batchesOf(part, files)
+  const timeoutMs = TIMEOUT_FACTOR * part.timeoutMinutes * 60_000
+  const times: FileTime[] = []
   const runLane = async (lane: number): Promise<void> => {
-    for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
-      const startMs = performance.now()
-      await runFile(file, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, lane, counts)
-      const seconds = secondsSince(startMs)
-      if (seconds >= SLOW_SECONDS) slow.push([seconds, file])
+    for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) {
+      times.push(...(await runBatch(batch, timeoutMs, lane, counts)))
     }
   }
   await Promise.all(Array.from({ length: part.concurrency }, (_, lane) => runLane(lane)))
-  for (const [seconds, file] of slow.sort(([a], [b]) => b - a)) {
-    console.log(`${String(seconds).padStart(6)} s  ${file}`)
+  for (const { file, seconds } of times.sort((a, b) => b.seconds - a.seconds)) {
+    if (seconds >= SLOW_SECONDS) console.log(`${String(seconds).padStart(6)} s  ${file}`)
   }
 }
 
@@ -165,17 +169,28 @@ async function buildPackage(): Promise<string> {
   return directory
 }
 
-/** The process is killed if it exceeds the time limit. */
-function runFile(file: string, timeoutMs: number, lane: number, counts: Counts): Promise<void> {
+/** Runs files in one process, which is killed if it exceeds the time limit. Returns those that have ended. */
+async function runBatch(
+  files: readonly string[],
+  timeoutMs: number,
+  lane: number,
+  counts: Counts,
+): Promise<FileTime[]> {
   const timeout = AbortSignal.timeout(timeoutMs)
   const stream = run({
-    files: [file],
+    ...(files.length === 1 ? { files } : { files: ['test/batch.ts'], argv: files }),
     cwd: ROOT,
     signal: timeout,
     execArgv: NODE_FLAGS,
     env: { ...process.env, PLASMA_TEST_LANE: String(lane) },
   })
-  let hasFailed = false
+  const ended: FileTime[] = []
+  let startMs = performance.now()
+  stream.on('test:complete', ({ name, nesting }) => {
+    if (nesting > 0 || !files.includes(name)) return
+    ended.push({ file: name, seconds: secondsSince(startMs) })
+    startMs = performance.now()
+  })
   stream.on('test:pass', (event) => {
     if (event.details.type !== 'suite') counts[isSkipped(event) ? 'skipped' : 'passed']++
   })
@@ -187,8 +202,7 @@ function runFile(file: string, timeoutMs: number, lane: number, counts: Counts):
       counts.skipped++
       return
     }
-    hasFailed = true
-    const location = `${event.file ?? file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
+    const location = `${event.file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
     const title = `${location} ${event.name}`
     const cause: unknown = error.cause ?? error
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
@@ -198,15 +212,16 @@ function runFile(file: string, timeoutMs: number, lane: number, counts: Counts):
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))
-  return new Promise((resolve) => {
-    const finish = (): void => {
-      if (timeout.aborted && !hasFailed) {
-        fail(counts, `${file} did not finish within ${timeoutMs / 1000} s`)
-      }
-      resolve()
-    }
-    stream.on('end', finish).on('error', finish).resume()
-  })
+  await new Promise((resolve) => stream.on('end', resolve).on('error', resolve).resume())
+  const unfinished = files.filter((file) => !ended.some((each) => each.file === file))
+  if (unfinished.length > 0 || timeout.aborted) {
+    const cause = timeout.aborted ? `was killed after ${timeoutMs / 1000} s` : 'ended early'
+    fail(
+      counts,
+      `the process of ${files.join(' ')} ${cause}, in ${unfinished[0] ?? 'none of them'}`,
+    )
+  }
+  return ended
 }
 
 function isSkipped({ skip, todo }: { skip?: string | boolean; todo?: string | boolean }): boolean {

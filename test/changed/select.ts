@@ -12,7 +12,7 @@ export interface Selection {
 }
 
 /** Every test runs with these, and with what they import. */
-const RUNNER = ['test/run.ts', 'test/support/property-seed.ts', 'bin/imports.js']
+const RUNNER = ['test/run.ts', 'test/batch.ts', 'test/support/property-seed.ts', 'bin/imports.js']
 
 /** Besides modules, the files whose readers are in the graph. */
 const PLACED = [
