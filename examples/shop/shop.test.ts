@@ -20,6 +20,7 @@ const createWorld = () => ({
 test('every order ends, and has its items and its charge exactly if it completes', async () => {
   await simulate({
     actors: [order, stock],
+    seeds: 300,
     async setup({ cluster }) {
       for (const sku of SKUS) await cluster.actor(stock, sku).add(IN_STOCK)
       return createWorld()

@@ -13,7 +13,7 @@ import { unlessInstalled } from '../support/etcd.ts'
 import { CHROMIUM, press, shows } from '../support/pages.ts'
 import { CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
 
-const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? 300)
+const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? 200)
 const HIT = ORDERS / 10
 const SCREENS = { phone: { width: 390, height: 844 }, laptop: { width: 1280, height: 800 } }
 

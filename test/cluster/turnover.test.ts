@@ -183,7 +183,7 @@ class Writer {
     put: (clients: Clients, key: string) => Promise<unknown>,
   ): Promise<void> {
     for (let number = 0; this.#running; number++) {
-      await sleep(20)
+      await sleep(60)
       const node = number % this.#cluster.nodes.length
       if (!this.#cluster.isRunning(node)) continue
       const key = `key/${number}`

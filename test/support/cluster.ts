@@ -2,6 +2,7 @@
 
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createMonitoringToken } from '../../src/api/gate/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import {
@@ -368,10 +369,12 @@ export async function until(
   describeFailure: () => string,
   condition: () => Promise<boolean> | boolean,
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs
+  const startMs = performance.now()
   while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`after ${timeoutMs} ms: ${describeFailure()}`)
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > timeoutMs) throw new Error(`after ${timeoutMs} ms: ${describeFailure()}`)
+    // Most conditions ask a node, which needs the same cores for what the test waits for.
+    await sleep(waitedMs < 1000 ? 50 : 150)
   }
 }
 

@@ -22,7 +22,7 @@ export interface RegistersOptions {
 
 const CALL_TIMEOUT_MS = 10_000
 /** Pause between one client's calls, to leave CPU for the nodes. */
-const THINK_TIME_MS = 5
+const THINK_TIME_MS = 20
 
 export class Registers {
   acknowledged = 0

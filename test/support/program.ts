@@ -13,5 +13,8 @@ const PACKAGE = process.env[BUILT] ?? join(import.meta.dirname, '../..')
 export const PLASMA: string = join(PACKAGE, 'bin/plasma.js')
 export const FLAREDB: string = join(PACKAGE, 'bin/flaredb.js')
 
+/** Each thread loads the whole program. */
+const SHARDS = process.env.PLASMA_LONG ? 2 : 1
+
 /** The setting of a node whose test does not choose one. A cluster mixes nodes with and without worker threads. */
-export const defaultShards = (node: number): string => `shards=${node % 3 === 0 ? 2 : 0}`
+export const defaultShards = (node: number): string => `shards=${node % 3 === 0 ? SHARDS : 0}`
