@@ -3,10 +3,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { calls } from '../../sim/calls/suite.ts'
-import { Counters, requiredMarks } from '../../sim/engine/coverage.ts'
-import { formatFailure } from '../../sim/engine/report.ts'
 import { simulate } from '../../sim/index.ts'
-import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
+import { missedBy } from './seeds.ts'
 
 it('calls keep their order, and waits end once, on the model', async () => {
   const { faults } = await simulate({ ...calls(false), seeds: 200 })
@@ -20,11 +18,5 @@ it('no call fails because of its order', async () => {
 })
 
 it('calls keep their order, and waits end once, on nodes', async () => {
-  const marks = new Counters()
-  for (let seed = 1; seed <= 10; seed++) {
-    const report = await runSchedule(scheduleForSeed('calls', seed))
-    assert.equal(report.verdict, 'pass', formatFailure(report))
-    marks.merge(report.marks)
-  }
-  assert.deepEqual(marks.missing(requiredMarks('calls')), [])
+  assert.deepEqual(await missedBy('calls', 10), [])
 })

@@ -2,11 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { Counters, requiredMarks } from '../../sim/engine/coverage.ts'
-import { formatFailure } from '../../sim/engine/report.ts'
 import { simulate } from '../../sim/index.ts'
 import { realtime } from '../../sim/realtime/simulation.ts'
-import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
+import { missedBy } from './seeds.ts'
 
 it('pages keep their guarantees on the model', async () => {
   const { faults } = await simulate({ ...realtime(false), seeds: 200 })
@@ -15,11 +13,5 @@ it('pages keep their guarantees on the model', async () => {
 })
 
 it('pages keep their guarantees on nodes, where leases expire and connections are swept', async () => {
-  const marks = new Counters()
-  for (let seed = 1; seed <= 10; seed++) {
-    const report = await runSchedule(scheduleForSeed('realtime', seed))
-    assert.equal(report.verdict, 'pass', formatFailure(report))
-    marks.merge(report.marks)
-  }
-  assert.deepEqual(marks.missing(requiredMarks('realtime')), [])
+  assert.deepEqual(await missedBy('realtime', 10), [])
 })

@@ -10,6 +10,7 @@ import { parseSchedule } from '../../sim/engine/faults/parse.ts'
 import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
+const SEEDS = process.env.PLASMA_LONG ? 8 : 4
 const SIM = join(import.meta.dirname, '../../sim')
 
 it('the trace is determined by the seed across processes', async () => {
@@ -23,8 +24,8 @@ it('the trace is determined by the seed across processes', async () => {
   assert.notEqual(one.split(' ')[2], other.split(' ')[2])
 })
 
-it('eight seeds pass, each with a fault during a call', async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+it('several seeds pass, each with a fault during a call', async () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const report = await runSchedule(scheduleForSeed('chainfire', seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
     assert.ok(isEffective(report), formatSummary(report))
