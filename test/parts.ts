@@ -28,7 +28,7 @@ export interface Part {
   readonly quick?: boolean
   /** The tests start the program, so it is built first. The bundle starts faster than the sources. */
   readonly needsBuild?: boolean
-  /** The later parts do not wait for it. It must use no port, and only idle cores: see `support/idle.ts`. */
+  /** It runs beside the other parts. It must use no port, and only idle cores: see `support/idle.ts`. */
   readonly background?: boolean
 }
 
@@ -54,7 +54,7 @@ export const PARTS: readonly Part[] = [
     name: 'mutants',
     files: 'test/sim/mutants.slow.test.ts',
     concurrency: 1,
-    timeoutMinutes: 75,
+    timeoutMinutes: 90,
     background: true,
   },
   { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
@@ -80,7 +80,9 @@ const UNSHARED = [
   // They must see modules being loaded.
   /registerHooks|'\.\/generate\.ts'/,
   // They measure or change the process.
-  /memoryUsage|support\/garbage\.ts|OTEL_| mock\.method/,
+  /memoryUsage|support\/garbage\.ts|OTEL_| mock\.method|input-pacer\.ts/,
+  // Its guards replace the clock and the timers for good.
+  /sim\/index\.ts/,
 ]
 
 function canShare(file: string): boolean {

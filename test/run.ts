@@ -73,15 +73,9 @@ const total: Counts = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
 if (hasCheck) await report('check', check)
-const inBackground: Promise<void>[] = []
-for (const part of PARTS) {
-  const files = selected.filter((file) => partOf(file) === part)
-  if (files.length === 0) continue
-  const reported = report(part.name, (counts) => runPart(part, files, counts))
-  if (part.background && HAS_IDLE_PRIORITY) inBackground.push(reported)
-  else await reported
-}
-await Promise.all(inBackground)
+const inBackground = PARTS.filter(({ background }) => background && HAS_IDLE_PRIORITY)
+const inForeground = PARTS.filter((part) => !inBackground.includes(part))
+await Promise.all([runParts(inBackground), runParts(inForeground)])
 
 if (failures.length > 0) console.log(`\nfailed:\n${failures.map((name) => `  ${name}`).join('\n')}`)
 console.log(`\n${summary(total)}`)
@@ -112,6 +106,13 @@ async function affectedSince(commit: string): Promise<string[]> {
   const heading = `the changes since ${commit} affect ${tests.length} of ${requested.length} test files`
   console.error([heading, ...reasons, `parts: ${counts.join(', ') || 'none'}`].join('\n  '))
   return tests
+}
+
+async function runParts(parts: readonly Part[]): Promise<void> {
+  for (const part of parts) {
+    const files = selected.filter((file) => partOf(file) === part)
+    if (files.length > 0) await report(part.name, (counts) => runPart(part, files, counts))
+  }
 }
 
 /** Runs a part, and prints its counts and its time. */
@@ -208,7 +209,12 @@ async function runBatch(
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
     const indented = text.replace(/^/gm, '      ')
     console.log(`  ✗ ${title}\n${indented}`)
+    if (files.length > 1) console.log(`      in test/batch.ts ${files.join(' ')}`)
     fail(counts, `${title}\n${indented.slice(0, REPEATED_LENGTH)}`)
+  })
+  stream.on('test:diagnostic', ({ message }) => {
+    // This is all that Node says about an error after the end of its test.
+    if (message.startsWith('Error:')) console.log(`  ${message}`)
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))

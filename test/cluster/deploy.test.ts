@@ -144,7 +144,7 @@ test('no call fails or runs twice while versions change, and a node that was dow
   let isRunning = true
   const load = async (add: () => Promise<unknown>): Promise<number> => {
     let count = 0
-    for (; isRunning; await pause(50)) assert.equal(await add(), ++count)
+    for (; isRunning; await pause(10)) assert.equal(await add(), ++count)
     return count
   }
   const loads = Promise.all([

@@ -24,7 +24,7 @@ const included = MUTANTS.filter(({ name }) => names.includes(name))
 await inParallel(included, availableParallelism(), (share) =>
   withThread({ sources }, async (thread) => {
     for (const mutant of share) {
-      // The run without the mutant is on the same thread, so what earlier ones have left there cannot catch it.
+      // The run without the mutant is on the same thread, so it fails too if an earlier one did lasting damage.
       const outcome = await testMutant(
         mutant,
         { seeds: SEEDS },
