@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ATTEMPT_MS } from '../../src/client/actors/transport.ts'
 import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { connect } from '../../src/client/index.ts'
 import { startIssuer } from '../../src/local/issuer.ts'
@@ -139,10 +140,12 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
     for (const answer of expected)
       assert.ok(counts[answer], `${name} never got ${answer}: ${stdout}`)
   }
-  assert.deepEqual(
-    { terms: await termsOf(cluster), ids: idsOf() },
-    { terms: before.terms, ids: before.ids },
-  )
+  assert.deepEqual(await termsOf(cluster), before.terms)
+  for (const [i, id] of idsOf().entries()) {
+    // Calls may get slower, and a page gives up its socket when an attempt gets no answer.
+    const longestMs = times[operators.length + i]?.at(-1) ?? 0
+    if (longestMs < ATTEMPT_MS) assert.equal(id, before.ids[i], `page ${i} was disconnected`)
+  }
   assert.ok(Math.max(...growth) < MAX_GROWTH_MIB, `the nodes have grown by ${growth} MiB`)
   const calls = times.slice(operators.length).flat().length
   assert.equal(await operators[0]?.actors.call('note', 'ada', 'count'), calls)
