@@ -16,7 +16,17 @@ import type { Answers, Plan } from '../support/hostile/attack.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
-const SECONDS = process.env.PLASMA_LONG ? 60 : 30
+/**
+ * Calls time out if the budgets allow more than the machine can do (GUARANTEES.md). The default ones do that where three
+ * nodes and the attack share two slow cores, and so does a single costly input of a megabyte.
+ */
+const LOAD = process.env.PLASMA_LONG
+  ? { seconds: 60, parsedBytes: 1_000_000, budgets: [] }
+  : {
+      seconds: 30,
+      parsedBytes: 200_000,
+      budgets: ['users.requestsPerSecond=25', 'users.handlerMsPerSecond=50'],
+    }
 /** On a slow machine, an attack may wait long for an answer. */
 const MAX_SECONDS = 150
 /** The nodes and the attack share the cores of a noisy machine, so the test asserts no speed. */
@@ -79,7 +89,7 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   const issuer = await startIssuer()
   t.after(() => issuer.close())
   const sets = ['shards=0', 'userThreads=1', `actors=["${HOSTILE}/actors.ts"]`, ...issuer.sets]
-  const started = await startIamCluster({ sets, usersPort })
+  const started = await startIamCluster({ sets: [...sets, ...LOAD.budgets], usersPort })
   const { cluster } = started
   const clients: { close(): unknown }[] = []
   t.after(() => Promise.all(clients.map((client) => client.close())).then(() => cluster.stop()))
@@ -107,7 +117,8 @@ async function withstand(t: TestContext, usersPort: boolean): Promise<void> {
   const accounts = users.map((user) => ({ user, token: issuer.tokenOf(user) }))
   const plan: Plan = {
     addresses,
-    seconds: SECONDS,
+    seconds: LOAD.seconds,
+    parsedBytes: LOAD.parsedBytes,
     maxSeconds: MAX_SECONDS,
     expected: EXPECTED,
     alone: ALONE,

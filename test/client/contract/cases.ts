@@ -22,6 +22,10 @@ const failureOf = (call: Promise<unknown>): Promise<ActorError> =>
     (error) => error,
   )
 
+/** A refusal is not stored. So if a slow attempt came before it, the call is undetermined, and the refusal is the cause. */
+const lastCodeOf = ({ code, cause }: ActorError): string =>
+  code === 'undetermined' ? (cause as ActorError).code : code
+
 export async function untilWaiting({ other, key, sleep }: Setting, count: number): Promise<void> {
   while ((await other.actor<Kiosk>('kiosk', key).queue()).waiting !== count) await sleep(20)
 }
@@ -41,13 +45,13 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
     const add = (input: unknown) => client.call('kiosk', key, 'add', input)
     const calls = [add(1), add('two'), client.call('kiosk', key, 'missing'), add(3)]
     calls.push(client.call('kiosk', key, 'refuse'), add(4))
-    const results = await Promise.all(calls.map((call) => call.catch((error) => error.code)))
+    const results = await Promise.all(calls.map((call) => call.catch(lastCodeOf)))
     assert.deepEqual(results, [1, 'invalid', 'not-found', 2, 'threw', 3])
   },
 
   async 'many calls that are refused, or large, fail no other'({ client, key }) {
     const call = (handler: string, input: unknown) =>
-      client.call('kiosk', key, handler, input).catch(({ code }) => code)
+      client.call('kiosk', key, handler, input).catch(lastCodeOf)
     const mixed = Array.from({ length: 200 }, (_, n) => [
       call('add', n),
       call('add', ''),

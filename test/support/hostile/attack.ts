@@ -14,6 +14,8 @@ export interface Plan {
   /** It goes on after these until it has got the expected answers, but at most for `maxSeconds`. */
   readonly seconds: number
   readonly maxSeconds: number
+  /** The size of the costly inputs that an actor parses. */
+  readonly parsedBytes: number
   /** By attack. */
   readonly expected: Readonly<Record<string, readonly string[]>>
   /** These attacks first run one by one, each until it has got one of these answers. */
@@ -32,15 +34,16 @@ interface Attacker {
   goesOn(): boolean
 }
 
+const plan: Plan = JSON.parse(process.argv[2] ?? '')
 const NESTED = SHAPES.nested(1_000_000)
-const INVALID_LIST = `[${'{},'.repeat(340_000)}0]`
+const COSTLY = SHAPES.nested(plan.parsedBytes)
+const INVALID_LIST = `[${'{},'.repeat(plan.parsedBytes / 3)}0]`
 const LARGE = SHAPES['a long string'](256 * 1024)
 const SKETCH = SHAPES['a long string'](60_000)
 const FORGED = [{ alg: 'ES256' }, { alg: 'ES256', kid: 'unknown' }].map((header) =>
   forgedToken(SHAPES['many numbers'](23_000), header),
 )
 
-const plan: Plan = JSON.parse(process.argv[2] ?? '')
 const times = <T>(length: number, make: (index: number) => T): T[] =>
   Array.from({ length }, (_, index) => make(index))
 
@@ -71,7 +74,7 @@ const ATTACKS: Record<string, (attacker: Attacker) => Promise<void>> = {
   },
   'denied inputs': (attacker) => keepCalling(attacker, 'vault/a/open', NESTED),
   "another's actor": (attacker) => keepCalling(attacker, 'note/ada/accept', LARGE),
-  'costly inputs': (attacker) => keepCalling(attacker, `note/${attacker.user}/accept`, NESTED),
+  'costly inputs': (attacker) => keepCalling(attacker, `note/${attacker.user}/accept`, COSTLY),
   'invalid lists': (attacker) => keepCalling(attacker, `note/${attacker.user}/order`, INVALID_LIST),
   'stored replies': (attacker) => keepCalling(attacker, `note/${attacker.user}/edit`, ''),
   async 'large requests'({ address, user, token, note }) {
