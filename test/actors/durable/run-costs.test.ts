@@ -150,6 +150,29 @@ test('after a restart, the timers and waiting effects of runs miss no rows', asy
     })
 })
 
+test('after a restart, the timers of many runs share their loads and commits', async (t) => {
+  const nap = defineWorkflow({
+    kind: 'nap',
+    input: z.void(),
+    *run(_, flow) {
+      yield* flow.sleep('rest', 20_000)
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [nap] })
+  const start = await world.newCall('nap/0', 'start')
+  const actors = Array.from({ length: 200 }, (_, i) => ({ kind: 'nap', key: `${i}` }))
+  await world.sendAll(actors.map((actor) => ({ ...start, actor })))
+  await world.cluster.world.advance(5000)
+  await world.restartAll()
+  const loads = t.mock.method(RegionClient.prototype, 'load')
+  const commits = t.mock.method(RegionClient.prototype, 'write')
+  await world.cluster.world.advance(20_000)
+  const counts = [loads.mock.callCount(), commits.mock.callCount()]
+  assert.ok(Math.max(...counts) < actors.length / 4, `loads and commits: ${counts}`)
+  for (const { key } of actors)
+    assert.partialDeepStrictEqual(await world.call(`nap/${key}`, 'status'), { status: 'completed' })
+})
+
 /** With its receiver in the same region, and in one that another node leads. */
 const ROUND_TRIPS = { effect: [1, 1], request: [2, 3], limited: [3, 4], child: [2, 3] } as const
 

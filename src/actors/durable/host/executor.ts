@@ -381,7 +381,9 @@ export class Executor implements Runnable {
       cache.touch(actor, this.actors)
     }
     for (const queued of this.#repeating) {
-      if (queued.actor === oldest?.actor || queued.actor.usedRows !== undefined) continue
+      const { actor } = queued
+      // A cold actor has had no rows to lose.
+      if (actor === oldest?.actor || actor.usedRows !== undefined || actor.isCold) continue
       queued.hasLostRows = true
       if (queued.replay) queued.replay.runs = 0
     }
