@@ -2,7 +2,7 @@
 
 import { hostedRegion } from '../../actors/durable/protocol.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
-import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
+import { isLarge, MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
 import type { CallOutcome } from '../../core/durable/outcomes.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import { type Batch, Batcher, type BatchLimit } from '../batcher.ts'
@@ -14,6 +14,10 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 const DEADLINE_BUCKET_MS = 100
 
 const fits: BatchLimit = (calls, bytes) => calls <= MAX_CALLS_PER_REQUEST && bytes <= REQUEST_BYTES
+
+/** An end user has paid for sending its input once. Sending a large one again would add to an overload. */
+export const isCostlyToResend = ({ user, input }: RoutedCall): boolean =>
+  user !== undefined && isLarge(input)
 
 /** Undefined if the host has given the call back. */
 type OnOutcome = OnResponse<CallOutcome | undefined>
@@ -51,7 +55,10 @@ function sendBatch({ sender }: Clients, { items, callbacks }: Batch<Attempt, OnO
   const { region, backoff } = items[0] as Attempt
   const calls = items.map(({ call }) => call)
   const request = { kind: 'call-actors', epoch: region.descriptor.epoch, calls } as const
-  sender.sendTo(hostedRegion, region, request, { backoff, idempotent: true }, (response) => {
+  // Such an attempt gets all the time that is left. The wait for a dead node still ends with its link.
+  const waitMs = calls.some(isCostlyToResend) ? backoff.remainingMs - backoff.attemptTimeoutMs : 0
+  const options = { backoff, idempotent: true, waitMs }
+  sender.sendTo(hostedRegion, region, request, options, (response) => {
     for (const [index, done] of callbacks.entries())
       done(response.type === 'reply' ? { type: 'reply', value: response.value[index] } : response)
   })

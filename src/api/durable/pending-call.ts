@@ -3,7 +3,6 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
 import { actorRow } from '../../core/durable/keys.ts'
-import { isLarge } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { CallOutcome } from '../../core/durable/outcomes.ts'
 import type { ActorProblem, CallAnswer } from '../../core/durable/types.ts'
@@ -13,7 +12,7 @@ import type { Clients } from '../flaredb/router/clients.ts'
 import { andThen, errorOutcome, type Failure } from '../flaredb/router/outcome.ts'
 import type { RegionResponse } from '../flaredb/router/region-sender.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
-import type { CallBatcher } from './call-batcher.ts'
+import { type CallBatcher, isCostlyToResend } from './call-batcher.ts'
 import type { Catalog } from './catalog.ts'
 import { type Done, failWith, NEW_PERMISSION, problem, UNKNOWN_CODE } from './outcome.ts'
 
@@ -80,10 +79,8 @@ export class PendingCall {
     else this.#finish({ ok: true, value: response.value })
   }
 
-  /** An end user has paid for sending its input once. Sending it again and again would add to an overload. */
   #mayRetryAfter({ problem }: Failure): boolean {
-    const { user, input } = this.#call
-    return problem.reason !== 'overloaded' || user === undefined || !isLarge(input)
+    return problem.reason !== 'overloaded' || !isCostlyToResend(this.#call)
   }
 
   /** During a deployment, this thread or the actor's host may have had the older code. */

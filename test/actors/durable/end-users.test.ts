@@ -11,6 +11,7 @@ import {
   query,
   z,
 } from 'plasma-cluster/actors'
+import { CallItems } from '../../../src/actors/durable/host/call-items.ts'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
 import type { ClientCall } from '../../../src/api/durable/requests.ts'
@@ -218,6 +219,22 @@ test("a call that has used up its user's time still gets its result when it is s
   const slow = await newCall('ada', 'a/work', '120')
   for (const _ of [1, 2]) assert.equal(textOf(await world.send(slow)), '')
   assert.equal(codeOf(await call('ada', 'a/work', '0')), 'overloaded')
+})
+
+test("a slow host gets a user's large input only once", async (t) => {
+  const { router, newCall, advance } = await createWorld()
+  const attempts = t.mock.method(CallItems.prototype, 'itemOf')
+  t.mock.method(Scheduler.prototype, 'wake', () => {})
+  async function attemptsOf(user: string | undefined, length: number): Promise<number> {
+    const call = await newCall(user, 'a/echo', '1'.padEnd(length))
+    router.call(call, () => {})
+    await advance(3000)
+    return attempts.mock.calls.filter(({ arguments: [{ id }] }) => id.session === call.id.session)
+      .length
+  }
+  assert.equal(await attemptsOf('eve', 100_000), 1)
+  assert.equal(await attemptsOf('ada', 100), 3)
+  assert.equal(await attemptsOf(undefined, 100_000), 3)
 })
 
 test('the large inputs of many users take only a part of the time, though none of them is in debt', async () => {
