@@ -46,17 +46,17 @@ export class CallBatcher {
       attempt,
       call.input.length,
       done,
-      `${id} ${epoch.version} ${deadline} ${actor}`,
+      `${id} ${epoch.version} ${deadline} ${isCostlyToResend(call)} ${actor}`,
     )
   }
 }
 
 function sendBatch({ sender }: Clients, { items, callbacks }: Batch<Attempt, OnOutcome>): void {
-  const { region, backoff } = items[0] as Attempt
+  const { region, backoff, call: first } = items[0] as Attempt
   const calls = items.map(({ call }) => call)
   const request = { kind: 'call-actors', epoch: region.descriptor.epoch, calls } as const
   // Such an attempt gets all the time that is left. The wait for a dead node still ends with its link.
-  const waitMs = calls.some(isCostlyToResend) ? backoff.remainingMs - backoff.attemptTimeoutMs : 0
+  const waitMs = isCostlyToResend(first) ? backoff.remainingMs - backoff.attemptTimeoutMs : 0
   const options = { backoff, idempotent: true, waitMs }
   sender.sendTo(hostedRegion, region, request, options, (response) => {
     for (const [index, done] of callbacks.entries())

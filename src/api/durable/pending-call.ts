@@ -16,6 +16,9 @@ import { type CallBatcher, isCostlyToResend } from './call-batcher.ts'
 import type { Catalog } from './catalog.ts'
 import { type Done, failWith, NEW_PERMISSION, problem, UNKNOWN_CODE } from './outcome.ts'
 
+/** A first retry is immediate, even if the attempt before it has used up the time. */
+const MIN_COSTLY_ATTEMPT_MS = 100
+
 const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
 
 export interface CallDeps {
@@ -80,7 +83,8 @@ export class PendingCall {
   }
 
   #mayRetryAfter({ problem }: Failure): boolean {
-    return problem.reason !== 'overloaded' || !isCostlyToResend(this.#call)
+    if (!isCostlyToResend(this.#call)) return true
+    return problem.reason !== 'overloaded' && this.#backoff.remainingMs > MIN_COSTLY_ATTEMPT_MS
   }
 
   /** During a deployment, this thread or the actor's host may have had the older code. */

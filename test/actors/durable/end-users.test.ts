@@ -225,16 +225,17 @@ test("a slow host gets a user's large input only once", async (t) => {
   const { router, newCall, advance } = await createWorld()
   const attempts = t.mock.method(CallItems.prototype, 'itemOf')
   t.mock.method(Scheduler.prototype, 'wake', () => {})
-  async function attemptsOf(user: string | undefined, length: number): Promise<number> {
-    const call = await newCall(user, 'a/echo', '1'.padEnd(length))
-    router.call(call, () => {})
-    await advance(3000)
-    return attempts.mock.calls.filter(({ arguments: [{ id }] }) => id.session === call.id.session)
-      .length
-  }
-  assert.equal(await attemptsOf('eve', 100_000), 1)
-  assert.equal(await attemptsOf('ada', 100), 3)
-  assert.equal(await attemptsOf(undefined, 100_000), 3)
+  const calls = [
+    await newCall('eve', 'a/echo', '1'.padEnd(70_000)),
+    await newCall('ada', 'a/echo', '1'),
+    await newCall(undefined, 'a/echo', '1'.padEnd(70_000)),
+  ]
+  const hurried = router.within(4000)
+  for (const call of calls) hurried.call(call, () => {})
+  await advance(5000)
+  const senders = attempts.mock.calls.map(({ arguments: [{ user }] }) => user?.id)
+  const counts = calls.map(({ user }) => senders.filter((id) => id === user?.id).length)
+  assert.deepEqual(counts, [1, 3, 3])
 })
 
 test('the large inputs of many users take only a part of the time, though none of them is in debt', async () => {

@@ -372,18 +372,18 @@ export class Executor implements Runnable {
     cache.evict()
     // The oldest job keeps its rows, so that it finishes even if there is no space for those of all.
     const [oldest] = this.#repeating
+    const emptied = new Set<ActiveActor>()
     for (const actor of present) {
       const bytes = actor.usedRows?.bytes ?? 0
       const isOver = bytes > environment.limits.rowCacheBytes || cache.isFull
       if (!isOver || bytes === 0 || this.actors.get(actor.row) !== actor) continue
       if (actor === oldest?.actor && bytes <= MAX_KEPT_BYTES) continue
       actor.dropRows()
+      emptied.add(actor)
       cache.touch(actor, this.actors)
     }
     for (const queued of this.#repeating) {
-      const { actor } = queued
-      // A cold actor has had no rows to lose.
-      if (actor === oldest?.actor || actor.usedRows !== undefined || actor.isCold) continue
+      if (queued.actor === oldest?.actor || !emptied.has(queued.actor)) continue
       queued.hasLostRows = true
       if (queued.replay) queued.replay.runs = 0
     }
