@@ -55,7 +55,7 @@ function sendBatch({ sender }: Clients, { items, callbacks }: Batch<Attempt, OnO
   const { region, backoff, call: first } = items[0] as Attempt
   const calls = items.map(({ call }) => call)
   const request = { kind: 'call-actors', epoch: region.descriptor.epoch, calls } as const
-  // Such an attempt gets all the time that is left. The wait for a dead node still ends with its link.
+  // A call that is costly to resend gets all its time at once. The wait for a dead node still ends with its link.
   const waitMs = isCostlyToResend(first) ? backoff.remainingMs - backoff.attemptTimeoutMs : 0
   const options = { backoff, idempotent: true, waitMs }
   sender.sendTo(hostedRegion, region, request, options, (response) => {

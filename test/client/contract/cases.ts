@@ -45,7 +45,7 @@ export const CASES: Readonly<Record<string, (setting: Setting) => Promise<void>>
     const add = (input: unknown) => client.call('kiosk', key, 'add', input)
     const calls = [add(1), add('two'), client.call('kiosk', key, 'missing'), add(3)]
     calls.push(client.call('kiosk', key, 'refuse'), add(4))
-    const results = await Promise.all(calls.map((call) => call.catch(lastCodeOf)))
+    const results = await Promise.all(calls.map((call) => call.catch((error) => error.code)))
     assert.deepEqual(results, [1, 'invalid', 'not-found', 2, 'threw', 3])
   },
 
