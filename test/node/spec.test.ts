@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nodeName } from '../../src/base/ids.ts'
+import { DURABLE_LIMITS } from '../../src/core/durable/limits.ts'
 import { initialRoster } from '../../src/core/membership/roster.ts'
 import { setUpThread } from '../../src/node/thread.ts'
 import { UNUSED_DEPS } from '../support/node-deps.ts'
@@ -27,6 +28,13 @@ test('limits reach the Raft groups and the client server', () => {
     [clientLimits.maxRequestBytes, clientLimits.maxTxnOps, clientLimits.minLeaseSeconds],
     [2000, 3, 2],
   )
+})
+
+test('actors keep results for the default time unless debug.retentionSeconds is set', () => {
+  const times = [0, 30].map(
+    (retentionSeconds) => testSpec({ debug: { retentionSeconds } }).tree.durable?.resultsMs,
+  )
+  assert.deepEqual(times, [DURABLE_LIMITS.resultsMs, 30_000])
 })
 
 test('the role in the roster determines the hosted groups', () => {

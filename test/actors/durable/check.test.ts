@@ -217,7 +217,7 @@ test('an index must work for each actor, and give the same values unless it is b
 const codeOf = (actor = define()) => ({ kinds: new Map([['a', actor]]), hasTime: () => true })
 
 test('a check counts actors and rows, and checks one row even if its time is up', () => {
-  const rows = [record(LINES), line(1, '1'), line(2, '1'), record({ state: '' }, 'l')]
+  const rows = [record(LINES), ...[1, 2, 3].map((id) => line(id, '1')), record({ state: '' }, 'l')]
   const input = { page: pageOf('a/', 'a0', ...rows), context: [] }
   const all = checkRows(codeOf(), input)
   assert.deepEqual([all.actors, all.rows, all.stoppedAt], [1, 1, undefined])
