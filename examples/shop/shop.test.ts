@@ -1,5 +1,7 @@
 /** Simulates the shop under faults, with a fake of its payment API. */
 
+// @covers workflows sim/user
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApplicationError } from 'plasma-cluster/actors'

@@ -7,7 +7,8 @@ import { join } from 'node:path'
 
 export interface CheckResult {
   readonly name: string
-  readonly passed: boolean
+  /** The command's output if it failed, and otherwise undefined. */
+  readonly error: string | undefined
 }
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -26,6 +27,7 @@ const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string
   'files that only tests use': ['knip', '--production', '--include', 'files'],
   'generated code': ['node', 'proto/generate.ts', '--check'],
   'API reference': ['node', 'test/architecture/api-reference.ts', '--check'],
+  'test tiers': ['node', 'test/runner/check.ts'],
 }
 
 /** Runs the checks, one per core at a time. Prints each result, with the command's output if it failed. */
@@ -41,7 +43,7 @@ export async function runChecks(): Promise<CheckResult[]> {
       const seconds = ((performance.now() - start) / 1000).toFixed(1)
       console.log(`${passed ? '✓' : '✗'} ${name} (${seconds} s)`)
       if (!passed) console.log(failure.trimEnd().replace(/^/gm, '    '))
-      results.push({ name, passed })
+      results.push({ name, error: failure })
     }
   }
   await Promise.all(Array.from({ length: availableParallelism() }, runLane))
@@ -58,5 +60,5 @@ const failureOf = (program: string, args: readonly string[]): Promise<string | u
 
 if (import.meta.main) {
   if (!existsSync(join(ROOT, 'node_modules'))) throw new Error('run `npm ci` first')
-  process.exitCode = (await runChecks()).every((result) => result.passed) ? 0 : 1
+  process.exitCode = (await runChecks()).every(({ error }) => error === undefined) ? 0 : 1
 }

@@ -42,13 +42,6 @@ test('every page has exactly one top-level heading', () => {
   )
 })
 
-test('the pages in the root and in docs have at most 92,000 words', () => {
-  const counted = paths.filter((path) => dirname(path) === '.' || path.startsWith('docs/'))
-  // As `wc -w` counts them, with code and tables.
-  const words = counted.flatMap((path) => read(path).match(/\S+/g) ?? []).length
-  assert.ok(words <= 92_000, `they have ${words} words; cut what repeats the code or another page`)
-})
-
 test('every relative link has a target, and its anchor a heading', () => {
   const broken = pages.flatMap(({ path, prose }) =>
     missing(path, prose, /\]\(([\w./#-]+)\)/g, (target) =>

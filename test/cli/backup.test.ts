@@ -1,5 +1,7 @@
 /** `plasma backup`, `etcdctl snapshot save` and scheduled backups on a real node. */
 
+// @covers backup
+
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,7 @@
 /** Runs `plasma bench` at a tiny scale. */
 
+// @covers bench src/local
+
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,3 +1,5 @@
+// @covers build.ts bin main.ts
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

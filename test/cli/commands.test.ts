@@ -1,5 +1,7 @@
 /** Tests `plasma init` and the top-level command line. */
 
+// @covers src/cli/*.ts src/cli/init src/node/config bin main.ts
+
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'

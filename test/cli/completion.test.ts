@@ -1,5 +1,7 @@
 /** Runs the scripts from `plasma completion` in the real shells. */
 
+// @covers src/cli/{completion,program}.ts
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

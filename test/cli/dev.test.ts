@@ -1,5 +1,7 @@
 /** `plasma dev`, as a real process in a project whose files change. */
 
+// @covers src/cli/dev src/cli/deploy
+
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

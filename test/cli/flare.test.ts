@@ -1,5 +1,7 @@
 /** Tests the output and exit codes of `flaredb` against a server with scripted regions. */
 
+// @covers src/{cli,client}/flaredb/** bin/flaredb.js
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

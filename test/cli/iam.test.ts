@@ -1,5 +1,7 @@
 /** Tests the `plasma iam` queries against policy files. */
 
+// @covers src/cli/iam src/core/iam/*.ts src/node/config/policy-file.ts
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

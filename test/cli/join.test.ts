@@ -1,5 +1,7 @@
 /** `plasma init`, `up`, `invite` and `join` as a user types them, with TLS and IAM. */
 
+// @covers joining tls src/cli/init src/cli/up.ts
+
 import assert from 'node:assert/strict'
 import {
   existsSync,

@@ -1,5 +1,7 @@
 /** `plasma member` on a real cluster. */
 
+// @covers membership
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { ClusterMember } from '../../src/client/chainfire/index.ts'

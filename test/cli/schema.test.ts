@@ -1,5 +1,7 @@
 /** Checks `plasma config schema` against the examples, invalid configs and docs/reference/config.md. */
 
+// @covers src/node/config
+
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

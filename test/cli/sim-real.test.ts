@@ -1,5 +1,7 @@
 /** `plasma sim run --real`. Its checks of the history are tested in test/sim/real.test.ts. */
 
+// @covers sim/real/*.ts src/node/debug
+
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

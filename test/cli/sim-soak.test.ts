@@ -1,5 +1,7 @@
 /** `plasma sim soak`. */
 
+// @covers sim/real
+
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

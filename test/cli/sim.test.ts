@@ -1,5 +1,7 @@
 /** Runs the subcommands of `plasma sim` on a schedule that fails within a few events. */
 
+// @covers sim/*.ts sim/commands sim/engine/{failure,trace}/**
+
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,7 @@
 /** Runs `plasma smoke` on a temporary cluster, and on an existing one that lacks a service. */
 
+// @covers src/cli/smoke src/local src/base src/node/*.ts src/api/*.ts src/client/*.ts src/formats/*.ts
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'

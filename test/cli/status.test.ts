@@ -1,5 +1,7 @@
 /** `plasma status` on a real cluster. */
 
+// @covers src/cli/status src/node/telemetry/*report.ts
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { runProgram } from '../support/child.ts'

@@ -1,5 +1,7 @@
 /** Every client notices that its only connection has gone silent, and goes on with a new one. */
 
+// @covers src/client/*.ts src/client/{chainfire,flaredb,iam}/** src/client/actors/grpc-transport.ts
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'

@@ -1,5 +1,7 @@
 /** Makes each kind of actor throw during a turn, on worker shards and under load. */
 
+// @covers runtime src/node/debug
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type TestCluster, until } from '../support/cluster.ts'

@@ -1,5 +1,7 @@
 /** Users' actors on three real nodes with IAM, through the client and the command line. */
 
+// @covers durable src/{cli,client,node}/actors/** src/formats/actor*
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'

@@ -3,6 +3,8 @@
  * it has acknowledged. `PLASMA_LONG=1` does this ten times.
  */
 
+// @covers raft src/storage src/runtime/{disk,durability}-queue.ts src/actors/flaredb/store
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'

@@ -3,6 +3,8 @@
  * width of a phone. `PLASMA_SCREENSHOTS` names a directory for pictures of them, and `PLASMA_REPAIR_ORDERS` is a multiple of 100.
  */
 
+// @covers console src/api/durable/{overview,pages,repairs}.ts
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -13,7 +15,7 @@ import { unlessInstalled } from '../support/etcd.ts'
 import { CHROMIUM, press, shows } from '../support/pages.ts'
 import { CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
 
-const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? 200)
+const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? (process.env.PLASMA_LONG ? 300 : 200))
 const HIT = ORDERS / 10
 const SCREENS = { phone: { width: 390, height: 844 }, laptop: { width: 1280, height: 800 } }
 

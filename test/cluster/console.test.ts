@@ -1,5 +1,7 @@
 /** The console in Chromium, with and without IAM, and what pages of other sites can do to a node. */
 
+// @covers console src/node/http-routes.ts
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

@@ -1,5 +1,7 @@
 /** The image and the Compose file, in namespaces. */
 
+// @covers contrib/docker src/node/os
+
 import assert from 'node:assert/strict'
 import {
   cpSync,

@@ -3,6 +3,8 @@
  * serve.
  */
 
+// @covers src/storage src/node/disk
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

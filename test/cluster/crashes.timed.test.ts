@@ -3,6 +3,8 @@
  * recover from disk, and other shards keep serving. `PLASMA_LONG=1` kills nodes for a minute.
  */
 
+// @covers raft runtime src/runtime/threads
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { chainfireOf, TestCluster, until } from '../support/cluster.ts'

@@ -1,5 +1,7 @@
 /** `plasma deploy` on three real nodes. The tests share a cluster, and depend on their order. */
 
+// @covers deployments
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'

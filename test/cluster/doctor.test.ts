@@ -1,5 +1,7 @@
 /** `plasma doctor` and the links in `plasma status`, with real nodes. */
 
+// @covers src/node/doctor src/cli/status src/net/swarm/{probe*,reachability.ts}
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

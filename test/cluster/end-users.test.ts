@@ -1,5 +1,7 @@
 /** End users and hostile WebSockets on a real node with `access: iam`. */
 
+// @covers end-users realtime src/api/gate/catalog-gate.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'

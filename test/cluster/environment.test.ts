@@ -4,6 +4,8 @@
  * and a permissive umask.
  */
 
+// @covers src/node/{os,disk}/** src/node/start.ts src/node/telemetry/log*
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'

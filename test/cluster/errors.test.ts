@@ -1,5 +1,7 @@
 /** Each startup failure prints one clear line and exits with a non-zero code. */
 
+// @covers src/node/{config,disk,os}/** src/node/{start,error}.ts src/cli/node.ts
+
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'

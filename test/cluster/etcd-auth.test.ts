@@ -1,5 +1,7 @@
 /** etcd's users on a real node with mutual TLS: certificates, the client, the CLI and a lost password. */
 
+// @covers etcd-auth src/client/password-login.ts
+
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

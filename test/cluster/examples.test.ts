@@ -1,5 +1,7 @@
 /** Runs the programs in `examples` against a real cluster. */
 
+// @covers src/client/{chainfire,flaredb}/** src/api/chainfire/locks
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

@@ -3,6 +3,8 @@
  * joins, a node is drained and removed, and regions are split and merged.
  */
 
+// @covers placement merges
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { until } from '../support/cluster.ts'

@@ -1,5 +1,7 @@
 /** `export`, `import` and bad input against a real node. */
 
+// @covers src/cli/flaredb
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -3,6 +3,8 @@
  * a scan returns every key once.
  */
 
+// @covers placement src/cli/flaredb/{load,batch}.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'

@@ -3,6 +3,8 @@
  * failure.
  */
 
+// @covers flaredb src/client/flaredb
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { Randomness } from '../../sim/engine/world/random.ts'

@@ -2,6 +2,8 @@
  * `flaredb fsck` on three processes: when healthy, with a corrupt replica, and with a node down.
  */
 
+// @covers src/cli/flaredb/fsck.ts src/actors/flaredb/region/consistency-check.ts src/core/flaredb/region/digest.ts
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,7 @@
 /** Verifies with strace that a majority of nodes fsync each put before it is acknowledged. */
 
+// @covers src/storage src/actors/raft-peer runtime
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'

@@ -1,5 +1,7 @@
 /** Runs the commands in the README of `examples/guarded`, changing only the ports. */
 
+// @covers src/cli/iam src/node/config/policy-file.ts
+
 import assert from 'node:assert/strict'
 import {
   mkdirSync,

@@ -6,6 +6,8 @@
  * (test/support/machine-tools.sh), so the upgrade installs the same build.
  */
 
+// @covers src/cli/{service,init,join,membership}/**
+
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

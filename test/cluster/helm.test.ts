@@ -1,5 +1,7 @@
 /** The Helm chart on a real API server, with its pods in namespaces. The tests run in order. */
 
+// @covers contrib/helm src/api/admin/health.ts
+
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,7 @@
 /** Searches and histories on a real node with `access: iam`: through the client, HTTP and the command line. */
 
+// @covers search src/cli/actors/history.ts src/formats/{history,omitted}.ts
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

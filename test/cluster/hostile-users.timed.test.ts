@@ -1,5 +1,7 @@
 /** Three nodes keep serving while end users and anonymous clients attack all of them in every way at once. */
 
+// @covers end-users src/api/durable/socket src/rpc/{input-pacer,*-budget}.ts
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

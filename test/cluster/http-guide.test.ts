@@ -1,5 +1,7 @@
 /** The actor of the HTTP guide on three real nodes: the guide's commands, and its rules for web pages. */
 
+// @covers src/api/durable/http src/api/durable/contracts.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

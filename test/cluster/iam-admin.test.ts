@@ -1,5 +1,7 @@
 /** Administration with `plasma iam`: users, groups, roles, policy files, and recovery from lost keys. */
 
+// @covers iam-policy src/{cli,client}/iam/**
+
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

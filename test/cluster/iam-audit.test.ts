@@ -1,5 +1,7 @@
 /** The audit log on real nodes, queried through the command line. */
 
+// @covers iam-audit src/node/offline/verify-audit.ts
+
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

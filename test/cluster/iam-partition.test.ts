@@ -3,6 +3,8 @@
  * partition heals.
  */
 
+// @covers src/api/iam/state src/api/gate/iam-gate.ts
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'

@@ -1,5 +1,7 @@
 /** Authentication on real nodes through the command line and etcdctl. */
 
+// @covers iam-tokens src/{cli,client}/iam/**
+
 import assert from 'node:assert/strict'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -3,6 +3,8 @@
  * until an administrator exists.
  */
 
+// @covers iam-gate src/api/iam/state src/cli/iam/bootstrap.ts
+
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'

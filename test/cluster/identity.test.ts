@@ -1,5 +1,7 @@
 /** Real nodes with a wrong config or data directory: the one at fault exits, and the others keep serving. */
 
+// @covers src/node/{cluster,disk}/** src/core/membership src/net/swarm/{handshake,*identity}.ts
+
 import assert from 'node:assert/strict'
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,7 @@
 /** One migration from a real etcd with TLS and users, under a writer and with interruptions. */
 
+// @covers src/{cli,client}/import/** src/api/chainfire/import-service.ts
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

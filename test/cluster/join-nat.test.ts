@@ -1,5 +1,7 @@
 /** Nodes behind NAT join with the default options, also with a ticket from a node that is behind NAT itself. */
 
+// @covers joining src/net/swarm
+
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,7 @@
 /** k8shost with the real Kubernetes programs, on a cluster with IAM and TLS. The tests run in order. */
 
+// @covers apps/k8shost bin/k8shost-server.js
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'

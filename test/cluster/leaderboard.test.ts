@@ -1,5 +1,7 @@
 /** examples/leaderboard on a real node. */
 
+// @covers src/core/durable/{*collection*,row-cache.ts} src/actors/durable/collection.ts src/node/restore
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

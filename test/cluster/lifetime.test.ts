@@ -1,5 +1,7 @@
 /** Many runs on a real node that has the least memory for actors. The tests share it, and depend on their order. */
 
+// @covers garbage-collection
+
 import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -3,6 +3,8 @@
  * and blocking a link stops replication.
  */
 
+// @covers src/net src/node/cluster/links.ts
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'

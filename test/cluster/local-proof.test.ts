@@ -1,5 +1,7 @@
 /** With `access: open`, only a caller that can read a node's key may do what leads to running code. */
 
+// @covers src/{api/gate,client,formats}/local-proof*
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from '../../src/client/index.ts'

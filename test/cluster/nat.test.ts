@@ -1,5 +1,7 @@
 /** A real cluster behind NAT. test/net/nat.slow.test.ts covers the links themselves. */
 
+// @covers src/net/swarm
+
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { connect } from '../../src/client/connect.ts'

@@ -1,5 +1,7 @@
 /** Runs the commands of docs/guides/recovery.md#quorum-loss, in order, on real processes. */
 
+// @covers src/node/{offline,new-cluster}/** src/cli/offline src/{core,actors,cli}/flaredb/**/*recover*
+
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

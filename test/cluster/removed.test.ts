@@ -1,5 +1,7 @@
 /** Removed nodes exit and stay out, and the nodes that joined later go on without them. */
 
+// @covers membership
+
 import assert from 'node:assert/strict'
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -3,6 +3,8 @@
  * and depend on their order. `PLASMA_REPAIR_ORDERS` is a multiple of 100.
  */
 
+// @covers repair src/cli/actors
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'

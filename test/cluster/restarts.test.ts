@@ -1,5 +1,7 @@
 /** Nodes return to a cluster: in a rolling restart, and with `--rejoin` after losing their data directory. */
 
+// @covers src/actors/membership src/node/{cluster,disk}/** src/node/start.ts src/cli/shutdown.ts
+
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'

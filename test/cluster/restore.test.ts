@@ -1,5 +1,7 @@
 /** Backs up three nodes under a bank workload, destroys them, and restores clusters of other sizes. */
 
+// @covers backup src/node/{restore,new-cluster}/** src/cli/offline
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

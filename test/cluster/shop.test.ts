@@ -1,5 +1,7 @@
 /** Workflows on real nodes: examples/shop with a payment API that fails, and the guide. */
 
+// @covers workflows effects src/cli/actors/workflow.ts
+
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

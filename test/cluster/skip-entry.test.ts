@@ -2,6 +2,8 @@
  * Skips a Raft entry that cannot be applied, on real processes, following docs/guides/recovery.md.
  */
 
+// @covers src/{cli,node}/offline/** src/actors/raft-peer/apply-failure.ts
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

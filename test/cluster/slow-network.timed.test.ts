@@ -1,5 +1,7 @@
 /** A loaded cluster on a slow, lossy network. `PLASMA_LONG=1` keeps the load up for five minutes. */
 
+// @covers src/net src/core/raft/{progress,replication}.ts
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'

@@ -2,6 +2,8 @@
  * Runs `examples/tenants` on real processes: two tenants in six scenarios, with one key per user.
  */
 
+// @covers iam-policy iam-gate
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'

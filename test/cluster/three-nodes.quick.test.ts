@@ -1,5 +1,7 @@
 /** Smoke test of three processes with real links and disks. */
 
+// @covers raft runtime chainfire src/{base,net,rpc,storage}/** src/node/*.ts src/node/telemetry
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'

@@ -1,5 +1,7 @@
 /** Three nodes with mutual TLS, using certificates from `plasma init --tls`. */
 
+// @covers tls src/rpc/listener.ts
+
 import assert from 'node:assert/strict'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

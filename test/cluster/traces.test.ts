@@ -1,5 +1,7 @@
 /** Three real nodes export their spans to an OTLP receiver. */
 
+// @covers src/{base,core,api,node}/**/*trac{e,er,es,ing}.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'

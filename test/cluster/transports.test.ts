@@ -1,5 +1,7 @@
 /** The client's contract over gRPC and the WebSocket, and calls that wait over every protocol. */
 
+// @covers calls src/api/durable/{grpc,http,socket}/** src/client/browser
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'

@@ -3,6 +3,8 @@
  * three nodes is left. Nodes are killed during the changes, while a client writes to both services.
  */
 
+// @covers membership joining
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -2,6 +2,8 @@
  * `plasma up` runs the nodes of a directory, stops them however it exits, and preserves their data.
  */
 
+// @covers src/cli/{up,node-configs,shutdown}.ts src/local
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'

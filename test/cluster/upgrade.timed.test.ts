@@ -1,5 +1,7 @@
 /** An earlier release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
 
+// @covers upgrades
+
 import assert from 'node:assert/strict'
 import { copyFileSync, globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

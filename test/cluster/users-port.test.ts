@@ -1,5 +1,7 @@
 /** The port for end users on real nodes. The tests of each cluster depend on their order. */
 
+// @covers end-users src/node/client-server.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'

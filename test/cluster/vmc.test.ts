@@ -1,5 +1,7 @@
 /** PlasmaVMC with real nodes, two agents on this machine, and QEMU's software emulation. */
 
+// @covers apps/vmc
+
 import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'

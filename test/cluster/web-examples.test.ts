@@ -3,6 +3,8 @@
  * deployed. The tests share a cluster and their pages, and depend on their order.
  */
 
+// @covers realtime
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,7 @@
 /** Nodes that listen on wildcards form a cluster and publish addresses that can be dialed. */
 
+// @covers src/node/config/addresses.ts src/node/cluster/client-urls.ts src/net/swarm/bootstrap-addresses.ts
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { it } from 'node:test'

@@ -3,6 +3,8 @@
  * on their order. `PLASMA_LONG_ATTEMPT_MS` lengthens the attempt that outlasts a rolling restart.
  */
 
+// @covers workers src/cli/actors/queue.ts
+
 import assert from 'node:assert/strict'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,7 @@
 /** The compatibility table accounts for every flag of etcd. */
 
+// @covers src/node/config/schema.ts
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { matchesGlob } from 'node:path'

@@ -1,5 +1,7 @@
 /** `etcdctl member` changes the members of a real cluster. */
 
+// @covers src/api/chainfire/{cluster-service,membership}.ts src/api/membership
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { runProgram } from '../support/child.ts'

@@ -1,5 +1,7 @@
 /** Patroni runs a replicated PostgreSQL on a three-node cluster, through the JSON gateway. */
 
+// @covers src/rpc/json src/api/chainfire/json-routes.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TestCluster, until } from '../support/cluster.ts'

@@ -1,5 +1,7 @@
 /** Checks the files in `contrib` with a real Prometheus, set up as the monitoring guide describes. */
 
+// @covers src/api/admin/*.ts src/base/metrics* src/node/telemetry
+
 import assert from 'node:assert/strict'
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

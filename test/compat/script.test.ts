@@ -6,6 +6,8 @@
  * prints etcd's output.
  */
 
+// @covers chainfire etcd-auth src/rpc/{grpc,json}/**
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

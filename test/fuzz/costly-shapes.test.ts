@@ -1,5 +1,7 @@
 /** The work that values of costly shapes cause on a node's thread, at every entry that needs no principal. */
 
+// @covers end-users src/api/durable/{http,socket,grpc}/** src/rpc/json
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'

@@ -3,6 +3,8 @@
  * and paths. No request may end with a 5xx status, and a rejected or read-only one changes nothing.
  */
 
+// @covers src/api/iam src/rpc/json src/rpc/http.ts
+
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
 import type { DescMethod } from '@bufbuild/protobuf'

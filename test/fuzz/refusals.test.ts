@@ -1,5 +1,7 @@
 /** Sends an end user's token, forged tokens and none to every gRPC method and every JSON route of a real node. */
 
+// @covers src/api/gate src/api/*/rules.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'

@@ -2,6 +2,8 @@
  * Values that the server returns are accepted as input, and accepted values are returned unchanged.
  */
 
+// @covers src/api/{iam,flaredb}/*.ts src/formats/iam
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { DescMessage, DescMethod, JsonValue } from '@bufbuild/protobuf'

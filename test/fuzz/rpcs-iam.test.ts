@@ -1,5 +1,7 @@
 /** Fuzzes every RPC with `access: iam`. */
 
+// @covers iam-gate src/api/*/*service.ts src/rpc/proto
+
 import { fuzzRpcs } from './rpcs.ts'
 
 fuzzRpcs('iam')

@@ -1,5 +1,7 @@
 /** Fuzzes every RPC with `access: open`. */
 
+// @covers src/api/*/*service.ts src/api/flaredb/validation.ts src/rpc/proto src/rpc/protobuf.ts
+
 import { fuzzRpcs } from './rpcs.ts'
 
 fuzzRpcs('open')

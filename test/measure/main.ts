@@ -2,16 +2,17 @@
 
 import { availableParallelism } from 'node:os'
 import { Command, InvalidArgumentError } from 'commander'
-import { changedLines, changedSince, isCommit } from '../changed/git.ts'
-import { selectTests } from '../changed/select.ts'
-import { MAX_LANES } from '../parts.ts'
+import { changedLines, changedSince, filesOf, isCommit } from '../runner/git.ts'
+import { reachable, readGraph, reversed } from '../runner/graph.ts'
+import { allTests, isLight } from '../runner/parts.ts'
+import { MAX_LANES } from '../support/ports.ts'
 import { measure } from './baseline.ts'
 import { printCoverage } from './coverage.ts'
 import { filesIn, modulesIn, ROOT, readSource } from './files.ts'
 import { describeFates, type MutateOptions, runMutations } from './mutate.ts'
 import { type Mutation, mutationsOf, sample } from './mutations.ts'
 import { lineOf } from './syntax.ts'
-import { quickTests, simulatorRuns, type Trial, testFile } from './trials.ts'
+import { simulatorRuns, type Trial, testFile } from './trials.ts'
 
 const SIMULATED = ['src/core', 'src/actors']
 const MUTATED = ['src', 'apps', 'sim/user']
@@ -45,7 +46,8 @@ function mutationsIn(files: readonly string[], since: string | undefined): Mutat
 }
 
 async function trialsFor(files: readonly string[], seeds: number): Promise<Trial[]> {
-  const { tests } = await selectTests(ROOT, files, quickTests())
+  const users = reachable(reversed(await readGraph(ROOT, filesOf(ROOT))), files)
+  const tests = allTests().filter((test) => isLight(test) && users.has(test))
   const needsActors = files.every((file) => ONLY_FOR_ACTORS.test(file))
   return [...tests.map(testFile), ...simulatorRuns(seeds, needsActors)]
 }

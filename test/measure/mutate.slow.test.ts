@@ -1,12 +1,14 @@
 /** Runs the mutation sample on one small module, and on the lines that Git reports as changed. */
 
+// @covers sim/mutants/{sources,thread*}.ts
+
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { changedLines } from '../changed/git.ts'
+import { changedLines } from '../runner/git.ts'
 import { runProgram } from '../support/child.ts'
 import { ROOT } from './files.ts'
 

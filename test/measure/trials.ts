@@ -13,7 +13,7 @@ import { isExpectation } from '../../sim/engine/report.ts'
 import { blocksOf } from '../../sim/mutants/sources.ts'
 import type { SimulatorThread, ThreadOptions, ThreadResult } from '../../sim/mutants/thread.ts'
 import { SUITES, scheduleForSeed } from '../../sim/suites.ts'
-import { NODE_FLAGS, partOf } from '../parts.ts'
+import { NODE_FLAGS } from '../runner/run-batch.ts'
 import { digestOf, filesIn, modulesIn, ROOT, readSource } from './files.ts'
 
 /** Where trials run one after another, all with the same sources. */
@@ -70,13 +70,6 @@ async function runSchedule(
     return { blocks: {}, failure: error.message }
   }
 }
-
-/** The files of `npm test`, except those that run the built program. */
-export const quickTests = (): string[] =>
-  filesIn('{examples,test}/**/*.test.ts').filter((file) => {
-    const part = partOf(file)
-    return part?.quick === true && part.needsBuild !== true
-  })
 
 /** Any of them may change what a test executes. */
 const HELPERS = digestOf(...modulesIn(['test']))

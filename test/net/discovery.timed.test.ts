@@ -1,5 +1,7 @@
 /** Discovery, failure detection and reconnection: docs/internals/links.md. */
 
+// @covers src/net
+
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'

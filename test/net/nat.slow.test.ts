@@ -1,5 +1,7 @@
 /** Links across real NATs and firewalls: docs/internals/links.md. */
 
+// @covers src/net/swarm
+
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { NatType } from '../../src/net/link.ts'

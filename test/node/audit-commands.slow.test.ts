@@ -1,5 +1,7 @@
 /** The commands that read the audit log, with records whose contents a tenant has chosen. */
 
+// @covers iam-audit
+
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,5 +1,7 @@
 /** Keys, chains and names as cert-manager, Vault and k3s issue them, made with OpenSSL. */
 
+// @covers tls
+
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'

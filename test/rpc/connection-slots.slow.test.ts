@@ -1,5 +1,7 @@
 /** Eviction at the connection limit, in isolation and behind a real client port. */
 
+// @covers src/rpc/*.ts
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'

@@ -1,5 +1,7 @@
 /** Whatever a client leaves unfinished or unread counts against one budget, and other clients are still served. */
 
+// @covers src/rpc/*.ts src/rpc/{h2,grpc,json}/**
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -1,5 +1,7 @@
 /** The client port with TLS: both protocols, client certificates and certificate reloading. */
 
+// @covers tls src/rpc/listener.ts
+
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,5 +1,7 @@
 /** Twelve applications with one bug each. Their workloads were not tuned to the bugs, and must stay that way. */
 
+// @covers sim/user
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

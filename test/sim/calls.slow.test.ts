@@ -1,5 +1,7 @@
 /** Runs the calls suite: the order of calls, and waits and their withdrawal, under all faults. */
 
+// @covers calls sim/calls
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { calls } from '../../sim/calls/suite.ts'

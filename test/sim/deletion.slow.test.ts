@@ -1,5 +1,7 @@
 /** Actors that are deleted and created again while they have work in flight, at both levels of the simulator. */
 
+// @covers garbage-collection src/core/durable sim/user/model
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,7 @@
 /** Runs several seeds of the suites of durable actors. Together they must reach what is rare, and what takes time. */
 
+// @covers durable garbage-collection sim/{durable,expiry,lifetime}/**
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { missedBy } from './seeds.ts'

@@ -1,5 +1,7 @@
 /** Runs the change feed suite. */
 
+// @covers src/{core,actors,api}/flaredb/**/{*feed*,change-buffer.ts,watch*} sim/flaredb
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure, formatSummary } from '../../sim/engine/report.ts'

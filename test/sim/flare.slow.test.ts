@@ -1,5 +1,7 @@
 /** Runs the FlareDB suite: determinism and a few seeds. */
 
+// @covers flaredb raft sim/flaredb
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'

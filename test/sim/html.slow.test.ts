@@ -1,5 +1,7 @@
 /** The page of a recorded run, in headless Chromium. */
 
+// @covers sim/engine/{html,trace}/**
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -3,6 +3,8 @@
  * faults.
  */
 
+// @covers iam-policy iam-tokens iam-audit iam-gate sim/iam
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

@@ -3,6 +3,8 @@
  * from the shared layers.
  */
 
+// @covers src/actors/tree.ts src/node/*.ts sim/engine/world
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

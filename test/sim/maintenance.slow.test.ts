@@ -1,5 +1,7 @@
 /** Runs the maintenance suite: alarms and hashes under faults, and silent corruption. */
 
+// @covers chainfire sim/chainfire
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure } from '../../sim/engine/report.ts'

@@ -1,5 +1,7 @@
 /** Runs the merge suite. */
 
+// @covers merges placement src/{core,actors}/flaredb/region/*.ts sim/flaredb
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure, isEffective } from '../../sim/engine/report.ts'

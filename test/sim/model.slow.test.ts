@@ -1,5 +1,7 @@
 /** The model of the actor level allows what the cluster does, and answers as it does. */
 
+// @covers src/actors/durable/host src/api/durable/*.ts sim/user
+
 import assert from 'node:assert/strict'
 import { before, describe, it } from 'node:test'
 import { defineSimulation } from '../../sim/index.ts'

@@ -1,5 +1,7 @@
 /** Tests the timestamp oracle under faults, and the timestamp checker. */
 
+// @covers src/{core,actors}/flaredb/{clock,*oracle}/** sim/flaredb/checkers/timestamps.ts
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { generateSchedule } from '../../sim/engine/faults/generate.ts'

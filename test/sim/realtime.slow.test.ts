@@ -1,5 +1,7 @@
 /** Runs the realtime suite: end users, connections, watches and streams under all faults. */
 
+// @covers realtime end-users sim/realtime
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { simulate } from '../../sim/index.ts'

@@ -1,5 +1,7 @@
 /** Runs the Chainfire suite: determinism, a few seeds and the bundled schedules. */
 
+// @covers raft runtime chainfire membership sim/{engine,chainfire,membership,etcd-auth,schedules}/**
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'

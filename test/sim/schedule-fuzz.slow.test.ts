@@ -3,6 +3,8 @@
  * error of the simulator. With `PLASMA_SEED`, it tries more files, starting at that seed.
  */
 
+// @covers sim/engine/faults
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { stringify } from 'yaml'

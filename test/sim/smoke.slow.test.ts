@@ -1,5 +1,7 @@
 /** One short run of the simulator's suites. Other tests run more seeds and longer workloads. */
 
+// @covers raft runtime flaredb etcd-auth src/storage sim/suites.ts sim/{engine,flaredb,etcd-auth,membership}/**
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure } from '../../sim/engine/report.ts'

@@ -1,5 +1,7 @@
 /** The client's contract, over the simulator's transports. `test/cluster/transports.test.ts` has the real ones. */
 
+// @covers calls sim/user/socket
+
 import { describe, it } from 'node:test'
 import { type ClientContext, scenario, simulate, type WorkloadContext } from '../../sim/index.ts'
 import { kiosk, mirror, relay } from '../client/contract/actors.ts'

@@ -1,5 +1,7 @@
 /** Runs the suite of workers, which pause, die, stop and report late, under all faults. */
 
+// @covers workers effects sim/workers
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { missedBy } from './seeds.ts'

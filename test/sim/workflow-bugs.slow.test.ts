@@ -1,5 +1,7 @@
 /** Ten bugs in one application of workflows. Simulations must find and explain them. */
 
+// @covers workflows sim/user
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

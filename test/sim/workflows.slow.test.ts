@@ -1,5 +1,7 @@
 /** Runs the workflows suite: random programs under faults, compared with a model of their rules. */
 
+// @covers workflows sim/workflows
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Counters, requiredMarks } from '../../sim/engine/coverage.ts'

@@ -5,7 +5,9 @@
 
 import { randomInt } from 'node:crypto'
 import { randomFreePorts } from '../../src/local/ports.ts'
-import { MAX_LANES } from '../parts.ts'
+
+/** The most test files that can run at a time. Each runs in a *lane* with its own ports. */
+export const MAX_LANES = 3
 
 const LOWEST = 15_000
 const HIGHEST = 32_000

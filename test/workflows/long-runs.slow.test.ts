@@ -1,5 +1,7 @@
 /** Long journals and wide fan-outs, on a host that must load their rows. */
 
+// @covers workflows src/core/durable/row-cache.ts src/actors/durable/host/{executor,load*}.ts
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { RunStatus } from 'plasma-cluster/workflows'

@@ -1,5 +1,7 @@
 /** The placement driver recovers regions whose stores are lost while the system group keeps its quorum. */
 
+// @covers placement src/actors/flaredb/region/force.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'

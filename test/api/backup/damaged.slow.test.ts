@@ -1,5 +1,7 @@
 /** Backups of clusters that have lost nodes: what they contain, what they admit, and who may take one. */
 
+// @covers backup
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'

@@ -1,5 +1,7 @@
 /** Conflicting transactions from routers on three inline nodes. */
 
+// @covers src/api/flaredb src/core/flaredb/{txn,region}/** src/actors/flaredb/region/lock-resolver.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'

@@ -1,5 +1,7 @@
 /** With etcd's users, only what can no longer be served ends, and clients can resume the rest. */
 
+// @covers etcd-auth src/api/gate/open-streams.ts src/api/chainfire/watch*
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { status } from '@grpc/grpc-js'

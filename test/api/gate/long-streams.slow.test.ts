@@ -3,6 +3,8 @@
  * permission is lost.
  */
 
+// @covers iam-gate iam-tokens
+
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'

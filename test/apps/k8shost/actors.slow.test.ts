@@ -1,3 +1,5 @@
+// @covers apps/k8shost
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ActorError, simulate } from 'plasma-cluster/sim'

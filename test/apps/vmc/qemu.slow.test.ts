@@ -1,5 +1,7 @@
 /** The hypervisor against real QEMU, with software emulation. */
 
+// @covers apps/vmc/qemu
+
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'

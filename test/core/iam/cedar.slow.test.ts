@@ -1,5 +1,7 @@
 /** Differential test against Cedar, a formally verified authorization engine. */
 
+// @covers src/core/iam/*.ts src/core/iam/policy
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { preparsePolicySet, statefulIsAuthorized } from '@cedar-policy/cedar-wasm/nodejs'

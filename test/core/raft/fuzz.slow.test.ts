@@ -3,6 +3,8 @@
  * checked after each step.
  */
 
+// @covers src/core/raft
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peerId } from '../../../src/base/ids.ts'

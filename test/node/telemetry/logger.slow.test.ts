@@ -1,5 +1,7 @@
 /** The state of standard output never blocks or crashes a process that logs, on any thread. */
 
+// @covers src/node/telemetry/log*
+
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

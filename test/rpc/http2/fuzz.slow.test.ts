@@ -4,6 +4,8 @@
  * frames.
  */
 
+// @covers src/rpc/h2
+
 import assert from 'node:assert/strict'
 import { connect as connectHttp2 } from 'node:http2'
 import { connect, createServer, type Server, type Socket } from 'node:net'

@@ -1,5 +1,7 @@
 /** Interoperability with nghttp, h2load and curl, with prior knowledge and with ALPN. */
 
+// @covers src/rpc/h2 src/rpc/listener.ts
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

@@ -2,6 +2,8 @@
  * Real worker threads on a real store: crashes, restarts, cross-thread messages and graceful stops.
  */
 
+// @covers src/runtime
+
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,7 @@
 /** Cases of fencing that the random simulation rarely reaches. The workload plays the agents. */
 
+// @covers apps/vmc
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ClientContext, simulate } from 'plasma-cluster/sim'

@@ -1,5 +1,7 @@
 /** Cases that the random simulation does not reach. Most of them play the agents by hand. */
 
+// @covers apps/vmc
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

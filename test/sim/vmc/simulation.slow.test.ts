@@ -1,3 +1,5 @@
+// @covers apps/vmc
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

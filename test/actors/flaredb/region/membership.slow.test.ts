@@ -1,5 +1,7 @@
 /** Membership changes: peers are added, catch up, replace voters and are permanently destroyed. */
 
+// @covers raft src/actors/flaredb/{region,store}/*.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionGroup } from '../../../../src/actors/flaredb/peer-bootstrap.ts'

@@ -3,6 +3,8 @@
  * before.
  */
 
+// @covers merges src/{core,actors}/flaredb/{region,store}/*.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'

@@ -3,6 +3,8 @@
  * principal whose credentials it obtains. Rights are judged by `reference.ts`, which shares no code with the checks.
  */
 
+// @covers src/core/iam/*.ts src/core/iam/policy
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import fc from 'fast-check'

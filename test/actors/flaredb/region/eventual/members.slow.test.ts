@@ -1,5 +1,7 @@
 /** Adding and removing the replicas of an eventual region. */
 
+// @covers eventual src/actors/flaredb/region/membership.ts
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

@@ -1,5 +1,7 @@
 /** Anti-entropy: replicas converge after partitions, crashes and clock jumps. */
 
+// @covers eventual
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { promisify } from 'node:util'

@@ -5,12 +5,12 @@
  * directory or a pattern. That errs on the side of too many.
  */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, matchesGlob } from 'node:path'
 import { build } from 'esbuild'
 import manifest from '../../package.json' with { type: 'json' }
 
-/** By path, relative to the repository. */
+/** Maps each module to the files that it uses. Paths are relative to the repository. */
 export type Graph = ReadonlyMap<string, readonly string[]>
 
 export const isModule = (file: string): boolean => /\.(tsx?|js)$/.test(file)
@@ -62,7 +62,7 @@ export const UNUSED: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Throws if a module does not parse, or imports a file that is missing. */
-export async function importsOf(root: string, modules: readonly string[]): Promise<Graph> {
+async function importsOf(root: string, modules: readonly string[]): Promise<Graph> {
   const { metafile } = await build({
     absWorkingDir: root,
     stdin: { contents: modules.map((file) => `import './${file}'`).join('\n'), resolveDir: root },
@@ -82,9 +82,11 @@ export async function importsOf(root: string, modules: readonly string[]): Promi
 }
 
 /** Adds those of `files` that each module uses by path. */
-export function withPaths(root: string, imports: Graph, files: readonly string[]): Graph {
+function withPaths(root: string, imports: Graph, files: readonly string[]): Graph {
   return new Map(
     imports.entries().map(([module, imported]) => {
+      // The runner's modules are full of patterns that name other files, whose content does not matter to them.
+      if (module.startsWith('test/runner/')) return [module, imported]
       const named = namedIn(module, readFileSync(join(root, module), 'utf8'))
       const patterns = [...named, ...(UNNAMED[module] ?? [])]
       return [module, [...imported, ...patterns.flatMap((pattern) => matching(files, pattern))]]
@@ -103,7 +105,8 @@ function namedIn(module: string, source: string): string[] {
     .concat(pages.map((page) => `**/${page}`))
 }
 
-function matching(files: readonly string[], pattern: string): string[] {
+/** Returns those of `files` that a glob pattern matches, or that are the named file or lie below the named folder. */
+export function matching(files: readonly string[], pattern: string): string[] {
   const wildcard = pattern.search(/[*{]/)
   if (wildcard >= 0) {
     const prefix = pattern.slice(0, wildcard)
@@ -111,4 +114,26 @@ function matching(files: readonly string[], pattern: string): string[] {
   }
   const directory = join(pattern, '/')
   return files.filter((file) => file === pattern || file.startsWith(directory))
+}
+
+/** Returns the files in `from`, and all that the graph leads to from them. */
+export function reachable(graph: Graph, from: readonly string[]): Set<string> {
+  const found = new Set(from)
+  for (const file of found) for (const next of graph.get(file) ?? []) found.add(next)
+  return found
+}
+
+/** Turns a graph of what each module uses into one of the modules that use each file. */
+export function reversed(graph: Graph): Graph {
+  const users = new Map<string, string[]>()
+  for (const [module, used] of graph) {
+    for (const file of used) users.get(file)?.push(module) ?? users.set(file, [module])
+  }
+  return users
+}
+
+/** Reads the graph of the repository at `root`. `files` may include deleted ones. Throws like `importsOf`. */
+export async function readGraph(root: string, files: readonly string[]): Promise<Graph> {
+  const modules = files.filter((file) => isModule(file) && existsSync(join(root, file)))
+  return withPaths(root, await importsOf(root, modules), files)
 }

@@ -1,6 +1,8 @@
 /** What Git knows about the working tree. Paths are relative to `root`. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 
 const git = (root: string, ...args: string[]): string[] =>
   execFileSync('git', args, { cwd: root, encoding: 'utf8' }).split('\0').filter(Boolean)
@@ -8,9 +10,11 @@ const git = (root: string, ...args: string[]): string[] =>
 export const isCommit = (root: string, ref: string): boolean =>
   spawnSync('git', ['rev-parse', '--verify', `${ref}^{commit}`], { cwd: root }).status === 0
 
-/** Tracked and untracked files, including those that were deleted but not staged. */
+/** Returns the files in the working tree, tracked or not, without those that Git ignores. */
 export const filesOf = (root: string): string[] =>
-  git(root, 'ls-files', '-z', '--cached', '--others', '--exclude-standard')
+  git(root, 'ls-files', '-z', '--cached', '--others', '--exclude-standard').filter((file) =>
+    existsSync(join(root, file)),
+  )
 
 /** The files that differ from the merge base with `ref`, committed or not. A renamed file has both names. */
 export function changedSince(root: string, ref: string): string[] {
@@ -19,6 +23,30 @@ export function changedSince(root: string, ref: string): string[] {
     ...git(root, 'diff', '-z', '--name-only', '--no-renames', '--merge-base', ref, '--'),
     ...git(root, 'ls-files', '-z', '--others', '--exclude-standard'),
   ]
+}
+
+/** Returns the number of commits that lead to the current one, including itself. */
+export const countCommits = (root: string): number =>
+  Number(git(root, 'rev-list', '--count', 'HEAD')[0])
+
+/**
+ * Returns the uncommitted files, and then the files of each of the last `count` commits, newest first. A merge counts
+ * as one commit with all the files that it brought in.
+ */
+export function recentChanges(root: string, count: number): string[][] {
+  const [commits = ''] = git(root, 'rev-list', '--first-parent', `--max-count=${count}`, 'HEAD')
+  const filesIn = (commit: string): string[] =>
+    git(
+      root,
+      'diff-tree',
+      '-r',
+      '-z',
+      '--name-only',
+      '--no-commit-id',
+      '--diff-merges=first-parent',
+      commit,
+    )
+  return [changedSince(root, 'HEAD'), ...commits.trim().split('\n').map(filesIn)]
 }
 
 /** Returns a test of whether a line of the file, counted from 1, differs from the merge base with `ref`. */
