@@ -1,6 +1,6 @@
 /**
  * Kills all nodes at once, under load and while regions split and move. Every service must keep what
- * it has acknowledged. `PLASMA_LONG=1` does this ten times.
+ * it has acknowledged. The full tier does this ten times.
  */
 
 // @covers raft src/storage src/runtime/{disk,durability}-queue.ts src/actors/flaredb/store
@@ -18,8 +18,9 @@ import { createFirstAdministrator, startIamCluster } from '../support/iam-cluste
 import { Load } from '../support/load.ts'
 import { OidcIssuer } from '../support/oidc-issuer.ts'
 import { PLASMA } from '../support/program.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const ROUNDS = process.env.PLASMA_LONG === undefined ? 1 : 10
+const ROUNDS = IS_FULL_TIER ? 10 : 1
 const ROWS = 6000
 const WAIT_MS = 60_000
 const VOTERS = [0, 1, 2]

@@ -14,8 +14,9 @@ import { TestCluster } from '../support/cluster.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { CHROMIUM, press, shows } from '../support/pages.ts'
 import { CARD, Shop, WAIT_MS } from '../support/repair-shop.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? (process.env.PLASMA_LONG ? 300 : 200))
+const ORDERS = Number(process.env.PLASMA_REPAIR_ORDERS ?? (IS_FULL_TIER ? 300 : 200))
 const HIT = ORDERS / 10
 const SCREENS = { phone: { width: 390, height: 844 }, laptop: { width: 1280, height: 800 } }
 

@@ -1,6 +1,6 @@
 /**
  * Nodes and worker threads crash under load. After a thread's crash, the process survives, the shard's actors
- * recover from disk, and other shards keep serving. `PLASMA_LONG=1` kills nodes for a minute.
+ * recover from disk, and other shards keep serving. The full tier kills nodes for a minute.
  */
 
 // @covers raft runtime src/runtime/threads
@@ -11,10 +11,11 @@ import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
 import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 import { workerTicks } from '../support/threads.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 /** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 2 * 3000
-const MIN_DURATION_MS = process.env.PLASMA_LONG === undefined ? 0 : 60_000
+const MIN_DURATION_MS = IS_FULL_TIER ? 60_000 : 0
 
 describe('crashes under 200 writes per second', () => {
   let loaded: LoadedCluster

@@ -10,16 +10,18 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { until } from '../support/cluster.ts'
 import { FlareCluster, replicasOn } from '../support/flare-cluster.ts'
 import { Registers } from '../support/flare-registers.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const LONG = process.env.PLASMA_LONG === '1'
-const ROWS = LONG ? 200_000 : 12_000
-const REGION_MIB = LONG ? 8 : 1
+const ROWS = IS_FULL_TIER ? 200_000 : 12_000
+const REGION_MIB = IS_FULL_TIER ? 8 : 1
 /** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 6000
 /** More entries than a region retains in its log. */
 const COMPACTION_WRITES = 4000
 
-describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_000 }, () => {
+describe('FlareDB during membership changes', {
+  timeout: IS_FULL_TIER ? 1_200_000 : 240_000,
+}, () => {
   let cluster: FlareCluster
   let registers: Registers
   const FOURTH = 3

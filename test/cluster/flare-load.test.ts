@@ -11,15 +11,15 @@ import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FlareCluster } from '../support/flare-cluster.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const LONG = process.env.PLASMA_LONG === '1'
-const ROWS = LONG ? 2_000_000 : 30_000
-const REGION_MIB = LONG ? 64 : 1
+const ROWS = IS_FULL_TIER ? 2_000_000 : 30_000
+const REGION_MIB = IS_FULL_TIER ? 64 : 1
 const VALUE = 'v'.repeat(256)
 /** Minimum number of regions that the data must split into. */
-const REGIONS = LONG ? 6 : 4
+const REGIONS = IS_FULL_TIER ? 6 : 4
 
-describe('a bulk load', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
+describe('a bulk load', { timeout: IS_FULL_TIER ? 1_800_000 : 240_000 }, () => {
   let cluster: FlareCluster
 
   before(async () => {

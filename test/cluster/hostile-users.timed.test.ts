@@ -16,13 +16,14 @@ import type { TestCluster } from '../support/cluster.ts'
 import type { note } from '../support/hostile/actors.ts'
 import type { Answers, Plan } from '../support/hostile/attack.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
 /**
  * Calls time out if the budgets allow more than the machine can do (GUARANTEES.md). The default ones do that where three
  * nodes and the attack share two slow cores, and so does a single costly input of a megabyte.
  */
-const LOAD = process.env.PLASMA_LONG
+const LOAD = IS_FULL_TIER
   ? { seconds: 60, parsedBytes: 1_000_000, budgets: [] }
   : {
       seconds: 30,

@@ -15,12 +15,13 @@ import { TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { codeBlocks, stepsOf } from '../support/guide.ts'
 import { PLASMA } from '../support/program.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SHOP = join(ROOT, 'examples/shop')
 const WAIT_MS = 240_000
 const KEY = 'qZ7vXk2LmW9p'
-const ORDERS = process.env.PLASMA_LONG ? 1000 : 300
+const ORDERS = IS_FULL_TIER ? 1000 : 300
 const NEEDS_APPROVAL = 100_000
 const IN_STOCK = { pot: ORDERS, cup: ORDERS / 10 }
 

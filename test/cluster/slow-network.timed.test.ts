@@ -1,4 +1,4 @@
-/** A loaded cluster on a slow, lossy network. `PLASMA_LONG=1` keeps the load up for five minutes. */
+/** A loaded cluster on a slow, lossy network. The full tier keeps the load up for five minutes. */
 
 // @covers src/net src/core/raft/{progress,replication}.ts
 
@@ -11,8 +11,9 @@ import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
 import { Load } from '../support/load.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const LOAD_MS = process.env.PLASMA_LONG === undefined ? 12_000 : 300_000
+const LOAD_MS = IS_FULL_TIER ? 300_000 : 12_000
 const SLOW = { rttMs: 100, loss: 0.01, mbit: 20 }
 const SLOWER = { ...SLOW, rttMs: 300 }
 const NODES = [0, 1, 2]

@@ -14,6 +14,7 @@ import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { type HostKind, Lab, NEEDS_LAB } from '../support/lab.ts'
 import { PLASMA } from '../support/program.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 const CHANGE_MS = 120_000
 const CALL_MS = 3000
@@ -185,7 +186,7 @@ class Writer {
     put: (clients: Clients, key: string) => Promise<unknown>,
   ): Promise<void> {
     for (let number = 0; this.#running; number++) {
-      await sleep(60)
+      await sleep(IS_FULL_TIER ? 20 : 60)
       const node = number % this.#cluster.nodes.length
       if (!this.#cluster.isRunning(node)) continue
       const key = `key/${number}`

@@ -17,6 +17,7 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 import type { chain } from '../support/worker-actors.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -27,7 +28,7 @@ const FILES = [
 ]
 const PYTHON = '/usr/bin/python3'
 const WAIT_MS = 120_000
-const RUNS = process.env.PLASMA_LONG ? 1000 : 500
+const RUNS = IS_FULL_TIER ? 1000 : 500
 const LONG_MS = Number(process.env.PLASMA_LONG_ATTEMPT_MS ?? 0)
 
 let cluster: TestCluster

@@ -6,9 +6,10 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 const OPERATIONS = 300
-const SEEDS = process.env.PLASMA_LONG ? 4 : 2
+const SEEDS = IS_FULL_TIER ? 4 : 2
 
 it('a FlareDB run is determined by its seed', async () => {
   const [one, replay, other] = [

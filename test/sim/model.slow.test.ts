@@ -16,11 +16,12 @@ import {
 } from '../../src/actors/index.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 import { APPLICATION, actor } from './model/application.ts'
 import { replay } from './model/director.ts'
 import { type History, recordHistory, type Step } from './model/history.ts'
 
-const SEEDS = process.env.PLASMA_LONG ? Array.from({ length: 100 }, (_, i) => i) : [9, 15, 17, 18]
+const SEEDS = IS_FULL_TIER ? Array.from({ length: 100 }, (_, i) => i) : [9, 15, 17, 18]
 
 describe('a history of the cluster', () => {
   const histories: History[] = []

@@ -11,8 +11,9 @@ import { promisify } from 'node:util'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
 import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
-const SEEDS = process.env.PLASMA_LONG ? 8 : 4
+const SEEDS = IS_FULL_TIER ? 8 : 4
 const SIM = join(import.meta.dirname, '../../sim')
 
 it('the trace is determined by the seed across processes', async () => {

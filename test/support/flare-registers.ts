@@ -10,6 +10,7 @@ import { flareRegisters } from '../../sim/real/registers.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { until } from './cluster.ts'
 import { assertCorrect } from './load.ts'
+import { IS_FULL_TIER } from './tier.ts'
 
 export interface RegistersOptions {
   readonly endpoints: readonly string[]
@@ -22,7 +23,7 @@ export interface RegistersOptions {
 
 const CALL_TIMEOUT_MS = 10_000
 /** Pause between one client's calls, to leave CPU for the nodes. */
-const THINK_TIME_MS = 20
+const THINK_TIME_MS = IS_FULL_TIER ? 5 : 20
 
 export class Registers {
   acknowledged = 0

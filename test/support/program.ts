@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path'
+import { IS_FULL_TIER } from './tier.ts'
 
 /** Environment variable: the directory of the built package. */
 export const BUILT = 'PLASMA_BUILT'
@@ -14,7 +15,7 @@ export const PLASMA: string = join(PACKAGE, 'bin/plasma.js')
 export const FLAREDB: string = join(PACKAGE, 'bin/flaredb.js')
 
 /** Each thread loads the whole program. */
-const SHARDS = process.env.PLASMA_LONG ? 2 : 1
+const SHARDS = IS_FULL_TIER ? 2 : 1
 
 /** The setting of a node whose test does not choose one. A cluster mixes nodes with and without worker threads. */
 export const defaultShards = (node: number): string => `shards=${node % 3 === 0 ? SHARDS : 0}`

@@ -1,6 +1,6 @@
 /**
  * Fuzzes the HTTP/2 transport. Both implementations must respond alike to valid input, and no input
- * may make ours throw, hang, leak or affect another connection. `PLASMA_LONG=1` runs ten million
+ * may make ours throw, hang, leak or affect another connection. The full tier runs ten million
  * frames.
  */
 
@@ -23,11 +23,12 @@ import {
 import { collectGarbage } from '../../support/garbage.ts'
 import { SeededRandom } from '../../support/inline-world.ts'
 import { NodeHttp2Transport } from '../../support/node-http2/transport.ts'
+import { IS_FULL_TIER } from '../../support/tier.ts'
 import { conversation, parseResponses } from './conversation.ts'
 
-const FRAMES = process.env.PLASMA_LONG === undefined ? 100_000 : 10_000_000
+const FRAMES = IS_FULL_TIER ? 10_000_000 : 100_000
 const STREAMS = 20
-const MINUTES = process.env.PLASMA_LONG === undefined ? 2 : 60
+const MINUTES = IS_FULL_TIER ? 60 : 2
 /** The allowed heap growth, which covers compiled code and filled caches. */
 const HEAP_BYTES = 8 << 20
 

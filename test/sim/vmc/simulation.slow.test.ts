@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { simulate } from 'plasma-cluster/sim'
+import { IS_FULL_TIER } from '../../support/tier.ts'
 import { vmcSimulation } from './simulation.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-vmc-sim-'))
@@ -16,7 +17,7 @@ test('a VM never runs twice, and reaches its desired state', async () => {
   const simulation = vmcSimulation({
     onChecked: (datacenter) => (failovers += datacenter.failovers),
   })
-  await simulate({ ...simulation, seeds: process.env.PLASMA_LONG ? 12 : 6 })
+  await simulate({ ...simulation, seeds: IS_FULL_TIER ? 12 : 6 })
   assert.ok(failovers > 0, 'no VM moved to another host')
 })
 
