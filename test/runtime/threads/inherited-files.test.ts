@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { closeSync, openSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 
 const MODULE = import.meta.resolve('../../../src/runtime/threads/inherited-files.ts')
@@ -31,4 +33,27 @@ test('closes inherited files, directories and sockets, but not those passed on p
   )
   assert.equal(status, 0, stderr)
   assert.deepEqual(JSON.parse(stdout), [Object.keys(given).map(Number), [1, 2, 3, 4, 5]])
+})
+
+test("keeps the process's own files open, so that V8 can go on writing its map for perf", (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-perf-'))
+  const script = `import { openSync, writeSync } from 'node:fs'
+    import { closeInheritedFiles } from '${MODULE}'
+    const own = openSync('own.txt', 'w')
+    closeInheritedFiles()
+    function compiledAfterClosing() { writeSync(own, 'still open') }
+    compiledAfterClosing()`
+  const flags = ['--perf-basic-prof', '--interpreted-frames-native-stack', '--input-type=module']
+  const { pid, stderr, status } = spawnSync(process.execPath, [...flags, '-e', script], {
+    cwd,
+    encoding: 'utf8',
+  })
+  const map = `/tmp/perf-${pid}.map`
+  t.after(() => [cwd, map].map((path) => rmSync(path, { recursive: true, force: true })))
+  assert.equal(status, 0, stderr)
+  assert.equal(readFileSync(join(cwd, 'own.txt'), 'utf8'), 'still open')
+  assert.ok(
+    readFileSync(map, 'utf8').includes('compiledAfterClosing'),
+    'the map names the function',
+  )
 })
