@@ -1,4 +1,4 @@
-/** `npm test -- --changed`, on a small repository and on this one. */
+/** Tests which files count as changed and which tests they affect, mostly on small repositories made for that purpose. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -6,9 +6,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { changedSince } from './git.ts'
+import { findAffected } from './affected.ts'
+import { changedSince, countCommits, recentChanges } from './git.ts'
 import { UNNAMED, UNUSED } from './graph.ts'
-import { selectTests } from './select.ts'
 
 /** Writes the files into a new repository, and commits them on `main`. */
 function repositoryOf(files: Record<string, string>) {
@@ -38,6 +38,23 @@ it('finds committed, staged, unstaged and untracked changes since the merge base
   assert.throws(() => changedSince(root, 'mian'), /there is no commit mian/)
 })
 
+it('lists recent changes from the newest, with a merge as one change', () => {
+  const { root, git, write } = repositoryOf({ a: 'a' })
+  function commit(file: string): void {
+    write(file)
+    for (const command of ['add .', `commit -m ${file}`]) git(command)
+  }
+  commit('old')
+  git('switch -c work')
+  for (const file of ['b/b', 'c']) commit(file)
+  git('switch main')
+  commit('d')
+  git('merge work -m merge')
+  write('uncommitted')
+  assert.deepEqual(recentChanges(root, 2), [['uncommitted'], ['b/b', 'c'], ['d']])
+  assert.equal(countCommits(root), 6)
+})
+
 describe('a change', () => {
   const TESTS = {
     imports: "import { type A } from '../src/a.ts'",
@@ -49,6 +66,10 @@ describe('a change', () => {
     fills: `read(\`$\{PACKAGE_ROOT}/contrib/$\{name}.json\`)`,
     guide: "codeBlocks('http.md#events', 'ts')",
     mentions: "// import.meta.url\nconsole.log('src/a.ts')",
+    'iam/tokens': "import '../../src/node.ts'",
+    'uses-a-rule': "import '../src/iam/rule.ts'",
+    'loads-a-node': "import '../src/node.ts'",
+    'cluster/links': "// @covers src/net\n// @covers raft\nimport '../helper.ts'",
   }
   const pathOf = (name: string) => `test/${name}.test.ts`
   const { root } = repositoryOf({
@@ -57,8 +78,9 @@ describe('a change', () => {
     'src/worker.ts': "import './shared.ts'",
     'src/shared.ts': '',
     'src/workflows/index.ts': '',
-    'test/run.ts': "import './parts.ts'",
-    'test/parts.ts': '',
+    'src/node.ts': "import './iam/rule.ts'",
+    'src/iam/rule.ts': '',
+    'test/helper.ts': "import '../src/node.ts'",
   })
   const all = Object.keys(TESTS)
   const CASES: Record<string, string[]> = {
@@ -71,22 +93,38 @@ describe('a change', () => {
     'contrib/a.json': ['fills'],
     'docs/guides/http.md': ['guide'],
     'docs/glossary.md': [],
-    'test/parts.ts': all,
+    'src/node.ts': ['iam/tokens', 'loads-a-node'],
+    'src/iam/rule.ts': ['iam/tokens', 'uses-a-rule'],
+    'src/net/deep/deleted.ts': ['cluster/links'],
+    'src/network.ts': [],
+    'src/core/raft/log.ts': ['cluster/links'],
+    'test/helper.ts': ['cluster/links'],
+    'test/cluster/links.test.ts': ['cluster/links'],
+    'test/runner/costs.json': [],
+    'bin/imports.js': all,
     'package.json': all,
     'test/unknown.bin': all,
   }
   for (const [file, expected] of Object.entries(CASES)) {
     it(`of ${file} selects ${expected === all ? 'all' : expected.join(', ') || 'nothing'}`, async () => {
-      const { tests } = await selectTests(root, [file], all.map(pathOf))
-      assert.deepEqual(tests, expected.map(pathOf))
+      const affectedBy = await findAffected(root, all.map(pathOf), [file])
+      assert.deepEqual(affectedBy(file), expected.map(pathOf))
     })
   }
 
-  it('that breaks an import selects all', async () => {
+  it("of a mutant's schedule or suite selects the mutant", async () => {
+    const files = [
+      'sim/mutants/schedules/ack-before-sync.yaml',
+      'sim/chainfire/a.ts',
+      'sim/iam/a.ts',
+    ]
+    const mutants = ['mutants/ack-before-sync']
+    assert.deepEqual(files.map(await findAffected(root, mutants, files)), [mutants, mutants, []])
+  })
+
+  it('that breaks an import is reported', async () => {
     const broken = repositoryOf({ 'src/a.ts': "import './deleted.ts'" })
-    const { tests, reasons } = await selectTests(broken.root, ['src/deleted.ts'], ['a', 'b'])
-    assert.deepEqual(tests, ['a', 'b'])
-    assert.match(reasons.join(), /deleted\.ts/)
+    await assert.rejects(findAffected(broken.root, [], ['src/deleted.ts']), /deleted\.ts/)
   })
 })
 

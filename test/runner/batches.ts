@@ -67,6 +67,7 @@ function batchesOf(files: readonly string[], costs: Costs): string[][] {
 }
 
 function canShare(file: string): boolean {
+  if (!isLight(file)) return false
   const text = readFileSync(join(ROOT, file), 'utf8')
-  return isLight(file) && !UNSHARED.some((pattern) => pattern.test(text))
+  return !UNSHARED.some((pattern) => pattern.test(text))
 }

@@ -21,8 +21,8 @@ const PLACEHOLDER = /\$\{[^'"`{}]*\}/g
 /** A placeholder that begins a path is the root, or a directory that is named elsewhere. */
 const UNKNOWN_DIRECTORY = /(?<=['"`])(\$\{[\w.]+\}\/)+(\$\{[\w.]+\})?/g
 const PATH_STRING = /(?<=['"`])[\w.*{},/-]+(?=['"`])/g
-/** Tests pass the names of pages to helpers, which add the directory. */
-const PAGE_NAME = /[\w*-]+\.md\b/g
+/** Tests pass the names of pages to helpers, which add the directory. A message such as "see README.md" reads no page. */
+const PAGE_NAME = /(?<!see [\w/-]*)[\w*-]+\.md\b/g
 
 /** By import specifier. */
 const EXPORTS = new Map(

@@ -1,0 +1,66 @@
+/** Runs test files that fail in several ways, and checks that the summary of failures is enough to diagnose each. */
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, it } from 'node:test'
+import { runProgram } from '../support/child.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-runner-'))
+after(() => rmSync(directory, { recursive: true }))
+
+function write(name: string, code: string): string {
+  const file = join(directory, `${name}.mjs`)
+  writeFileSync(file, `import { it } from 'node:test'\n${code}`)
+  return file
+}
+
+/** Runs the files as one batch. That needs another process, because `node:test` refuses to run files from within a test. */
+async function summaryOf(files: readonly string[], timeoutMs = 60_000): Promise<string> {
+  const runner = write(
+    'runner',
+    `import { runBatch } from '${import.meta.resolve('./run-batch.ts')}'
+    import { formatTotals, summarizeFailures } from '${import.meta.resolve('./report.ts')}'
+    const failures = []
+    const options = { lane: 0, timeoutMs: ${timeoutMs}, onFailure: (failure) => failures.push(failure) }
+    const results = await runBatch(${JSON.stringify(files)}, options)
+    console.log(summarizeFailures(failures, 'normal') + '\\n' + formatTotals(results))`,
+  )
+  const { code, stdout, stderr } = await runProgram(process.execPath, [runner], {
+    timeoutMs: 90_000,
+  })
+  assert.equal(code, 0, stderr)
+  return stdout.replaceAll(`${directory}/`, '')
+}
+
+const START_NODES = `import { Child } from '${import.meta.resolve('../support/child.ts')}'
+  for (const name of ['n1', 'n2'])
+    await new Child('sh', ['-c', 'seq 100; echo last words of $2', 'node', '--config', name]).exit`
+
+it('names the failed case and its file, and shows the end of the log of each node', async () => {
+  const passing = (name: string) => write(name, "it('passes', () => {}); it.skip('skips')")
+  const failing = write(
+    'failing',
+    `${START_NODES}\nit('elects', () => { throw new Error('no leader') })`,
+  )
+  const summary = await summaryOf([passing('before'), failing, passing('after')])
+  assert.match(summary, /✗ elects .*\n +Error: no leader/)
+  for (const name of ['n1', 'n2'])
+    assert.match(summary, new RegExp(`log of node ${name}:\\s+88[\\s\\d]+last words of ${name}`))
+  assert.match(summary, /again: npm test -- failing.mjs\n2 passed, 1 failed, 2 skipped\n$/)
+})
+
+it('shows why a file did not load', async () => {
+  assert.match(await summaryOf([write('broken', "import './missing.js'")]), /Cannot find module/)
+})
+
+it('fails if the process exits before its last file has run', async () => {
+  const files = [write('exits', `${START_NODES}\nprocess.exit(0)`), write('never', '')]
+  assert.match(await summaryOf(files), /The process of exits.mjs ended early.*last words of n2/s)
+})
+
+it('kills a file that hangs', async () => {
+  const file = write('hangs', "it('hangs', () => new Promise(() => setInterval(() => {}, 1000)))")
+  assert.match(await summaryOf([file], 500), /The process of hangs.mjs was killed after 0.5 s/)
+})
