@@ -83,8 +83,8 @@ const flags = command.opts<Flags>()
 const words = command.args
 
 // Tests learn from this variable that they run in the full tier.
-if (flags.full) process.env.PLASMA_LONG = '1'
-const load = process.env.PLASMA_LONG ? 'full' : 'normal'
+process.env.PLASMA_LONG = flags.full ? '1' : ''
+const load = flags.full ? 'full' : 'normal'
 const costs = readCosts(load)
 const results: TestResult[] = []
 const failures: Failure[] = []
@@ -108,7 +108,9 @@ async function select(): Promise<string[]> {
       : changedSince(ROOT, flags.changed)
   if (files !== undefined) return selectAffected(named, files, costs, flags.minutes)
   if (flags.minutes !== undefined) throw new Error('--minutes needs --changed or --covering')
-  if (flags.gate) return (await selectForGate(tests, costs)).filter((test) => named.includes(test))
+  if (flags.gate && words.length > 0)
+    throw new Error(`--gate selects its own tests; remove ${words.join(' ')}`)
+  if (flags.gate) return selectForGate(tests, costs)
   return words.length > 0 || flags.all || flags.full ? named : named.filter(isQuick)
 }
 

@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { openProcessLog } from './process-log.ts'
 
 /** The environment variable that holds the file descriptor of a pipe to the parent. */
 export const PARENT_FD = 'PLASMA_PARENT_FD'
@@ -46,6 +47,10 @@ export class LocalProcess {
       stdio: exitWithParent ? ['pipe', 'pipe', 'pipe', 'pipe'] : 'pipe',
     })
     this.exit = this.#readUntilExit()
+    const log = openProcessLog([program, ...args])
+    if (log === undefined) return
+    this.onLine(log)
+    void this.exit.then(({ code, signal }) => log(`(the process exited with ${code ?? signal})`))
   }
 
   get pid(): number {

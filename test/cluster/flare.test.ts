@@ -3,7 +3,7 @@
  * failure.
  */
 
-// @covers flaredb src/client/flaredb
+// @covers flaredb src/client/flaredb sim/real/{bank,history}.ts sim/flaredb/checkers/mode-change.ts
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'

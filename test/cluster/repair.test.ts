@@ -3,7 +3,7 @@
  * and depend on their order. `PLASMA_REPAIR_ORDERS` is a multiple of 100.
  */
 
-// @covers repair src/cli/actors
+// @covers repair src/cli/actors search src/node/restore
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /** Nodes return to a cluster: in a rolling restart, and with `--rejoin` after losing their data directory. */
 
-// @covers src/actors/membership src/node/{cluster,disk}/** src/node/start.ts src/cli/shutdown.ts
+// @covers src/actors/membership src/node/{cluster,disk}/** src/node/start.ts src/cli/shutdown.ts raft
 
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'

@@ -3,7 +3,7 @@
  * three nodes is left. Nodes are killed during the changes, while a client writes to both services.
  */
 
-// @covers membership joining
+// @covers membership joining src/core/raft/{configuration,quorum}.ts
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -6,7 +6,7 @@
  * prints etcd's output.
  */
 
-// @covers chainfire etcd-auth src/rpc/{grpc,json}/**
+// @covers chainfire etcd-auth src/rpc/{grpc,json}/** src/rpc/h2
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,6 +1,6 @@
 /** Keys, chains and names as cert-manager, Vault and k3s issue them, made with OpenSSL. */
 
-// @covers tls
+// @covers tls src/api/iam/tokens/authenticator.ts
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

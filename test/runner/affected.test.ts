@@ -8,7 +8,8 @@ import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { findAffected } from './affected.ts'
 import { changedSince, countCommits, recentChanges } from './git.ts'
-import { UNNAMED, UNUSED } from './graph.ts'
+import { EXTRA_PATHS, NOT_PATHS } from './graph.ts'
+import { allTests, isQuick } from './parts.ts'
 
 /** Writes the files into a new repository, and commits them on `main`. */
 function repositoryOf(files: Record<string, string>) {
@@ -52,7 +53,7 @@ it('lists recent changes from the newest, with a merge as one change', () => {
   git('merge work -m merge')
   write('uncommitted')
   assert.deepEqual(recentChanges(root, 2), [['uncommitted'], ['b/b', 'c'], ['d']])
-  assert.equal(countCommits(root), 6)
+  assert.equal(countCommits(root), 4)
 })
 
 describe('a change', () => {
@@ -102,8 +103,8 @@ describe('a change', () => {
     'test/cluster/links.test.ts': ['cluster/links'],
     'test/runner/costs.json': [],
     'bin/imports.js': all,
-    'package.json': all,
-    'test/unknown.bin': all,
+    'package-lock.json': all,
+    'notes.txt': [],
   }
   for (const [file, expected] of Object.entries(CASES)) {
     it(`of ${file} selects ${expected === all ? 'all' : expected.join(', ') || 'nothing'}`, async () => {
@@ -131,10 +132,17 @@ describe('a change', () => {
 describe('this repository', () => {
   const root = join(import.meta.dirname, '../..')
 
+  it('selects no long test for a change to a unit test', async () => {
+    const file = allTests().find((test) => test.includes('/raft/') && isQuick(test)) as string
+    const affectedBy = await findAffected(root, allTests(), [file])
+    const long = affectedBy(file).filter((test) => !isQuick(test))
+    assert.deepEqual(long, [], 'a string is mistaken for a path; add it to NOT_PATHS in graph.ts')
+  })
+
   it('has the modules and strings that the exceptions name', () => {
-    for (const module of Object.keys({ ...UNNAMED, ...UNUSED })) {
+    for (const module of Object.keys({ ...EXTRA_PATHS, ...NOT_PATHS })) {
       const source = readFileSync(join(root, module), 'utf8')
-      for (const text of UNUSED[module] ?? []) assert.ok(source.includes(`'${text}'`), module)
+      for (const text of NOT_PATHS[module] ?? []) assert.ok(source.includes(`'${text}'`), module)
     }
   })
 })

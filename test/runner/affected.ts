@@ -11,10 +11,9 @@
  * - A mutant is affected by the files that it edits, by its schedule, and by its suite of the simulator.
  */
 
-import { matchesGlob } from 'node:path'
 import { coveredBy } from './covers.ts'
 import { filesOf } from './git.ts'
-import { type Graph, isModule, matching, reachable, readGraph, reversed } from './graph.ts'
+import { type Graph, matching, reachable, readGraph, reversed } from './graph.ts'
 import { isLight } from './parts.ts'
 
 /** Returns the tests that a change to this file affects. The path is relative to the repository. */
@@ -23,17 +22,8 @@ export type AffectedBy = (file: string) => readonly string[]
 /** The code under test, as opposed to the tests' helpers, pages and data. */
 const SOURCE = /^(src|sim|apps|bench|bin)\/|^main\.ts$/
 
-/** Every test runs with these files. */
-const USED_BY_ALL = ['bin/imports.js', 'test/support/property-seed.ts']
-
-/** Apart from modules, these are the files whose readers are known. Any other file, such as `package.json`, affects all tests. */
-const KNOWN_READERS = [
-  '**/*.md',
-  '{.ci,contrib,docs,examples,proto,sim,src}/**',
-  'test/**/*.{py,sh,grit}',
-  'test/{core/raft/scenarios,formats/dump,releases/*,runner}/*',
-  '{.editorconfig,.gitignore,LICENSE,biome.json,knip.jsonc}',
-]
+/** Every test runs with these files, or with the packages that they install. */
+const USED_BY_ALL = ['package-lock.json', 'bin/imports.js', 'test/support/property-seed.ts']
 
 /**
  * A source file belongs to the first of these products whose pattern matches its path. A test is about each product
@@ -63,7 +53,7 @@ export async function findAffected(
   const declarers = reversed(declarationsOf(root, tests, changed))
 
   function affectedBy(file: string): readonly string[] {
-    if (affectsAll(file)) return tests
+    if (USED_BY_ALL.includes(file)) return tests
     const isSource = SOURCE.test(file)
     const loaders = reachable(users, [file])
     const helped = reachable(usersOutsideSource, isSource ? [] : [file])
@@ -78,10 +68,6 @@ export async function findAffected(
   const results = new Map([...new Set(changed)].map((file) => [file, affectedBy(file)]))
   return (file) => results.get(file) ?? []
 }
-
-const affectsAll = (file: string): boolean =>
-  USED_BY_ALL.includes(file) ||
-  !(isModule(file) || KNOWN_READERS.some((pattern) => matchesGlob(file, pattern)))
 
 /** Returns, for each test, those of `files` that it declares to cover. */
 const declarationsOf = (root: string, tests: readonly string[], files: readonly string[]): Graph =>

@@ -11,21 +11,22 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ListedMutant, MUTANTS } from '../../sim/mutants/catalogue.ts'
 import type { Suite } from '../../sim/suites.ts'
-import { FEATURES } from './features.ts'
+import { expandFeature } from './features.ts'
 import { MUTANTS_FILE, mutantTest } from './parts.ts'
 
 const DECLARATION = /^\/\/ @covers (.*)/gm
 
-/** The folders that hold a suite's workload and checkers, unless that is only `sim/SUITE`. */
-const SUITE_FOLDERS: Partial<Record<Suite, readonly string[]>> = {
-  chainfire: ['sim/chainfire', 'sim/membership', 'sim/etcd-auth'],
-  maintenance: ['sim/chainfire'],
-  flare: ['sim/flaredb'],
-  merge: ['sim/flaredb'],
-  feed: ['sim/flaredb'],
-  eventual: ['sim/flaredb'],
-  mode: ['sim/flaredb'],
-  actors: ['sim/durable'],
+/** The workload, the checkers and the list of mutants of each suite, unless they are `sim/SUITE` and `sim/mutants/SUITE.ts`. */
+const SUITE_FILES: Partial<Record<Suite, readonly string[]>> = {
+  chainfire: ['sim/{chainfire,membership,etcd-auth}/**', 'sim/mutants/{chainfire,membership}.ts'],
+  maintenance: ['sim/chainfire', 'sim/mutants/chainfire.ts'],
+  flare: ['sim/flaredb', 'sim/mutants/flare.ts'],
+  merge: ['sim/flaredb', 'sim/mutants/merge.ts'],
+  feed: ['sim/flaredb', 'sim/mutants/merge.ts'],
+  eventual: ['sim/flaredb', 'sim/mutants/eventual.ts'],
+  mode: ['sim/flaredb', 'sim/mutants/eventual.ts'],
+  actors: ['sim/durable', 'sim/mutants/durable.ts'],
+  expiry: ['sim/expiry', 'sim/mutants/durable.ts'],
 }
 
 /** Returns the paths and patterns that a test covers, with each feature replaced by its own. */
@@ -34,14 +35,16 @@ export function coveredBy(root: string, test: string): string[] {
   if (mutant !== undefined) return coveredByMutant(mutant)
   return [...readFileSync(join(root, test), 'utf8').matchAll(DECLARATION)]
     .flatMap(([, words = '']) => words.trim().split(/\s+/))
-    .flatMap((word) => FEATURES[word] ?? word)
+    .flatMap(expandFeature)
 }
 
 const coveredByMutant = ({ name, suite, edits }: ListedMutant): string[] => [
   ...edits.map(({ file }) => file),
   `sim/mutants/schedules/${name}.yaml`,
-  ...(SUITE_FOLDERS[suite] ?? [`sim/${suite}`]),
-  // All suites share these checkers.
+  ...(SUITE_FILES[suite] ?? [`sim/${suite}`, `sim/mutants/${suite}.ts`]),
+  // All mutants share these checkers, and the code that runs them.
   'sim/engine/checkers',
+  'sim/mutants/runner.ts',
+  'test/measure/schemata.ts',
   MUTANTS_FILE,
 ]

@@ -138,3 +138,7 @@ export const FEATURES: Readonly<Record<string, readonly string[]>> = {
   ],
   workflows: ['src/workflows', 'src/client/actors/workflow-run.ts'],
 }
+
+/** Returns the patterns of a feature. Any other word is itself a path or a pattern. */
+export const expandFeature = (word: string): readonly string[] =>
+  (Object.hasOwn(FEATURES, word) && FEATURES[word]) || [word]

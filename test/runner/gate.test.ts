@@ -53,8 +53,6 @@ describe('the gate', () => {
       plans.flatMap(({ rotation }) => rotation).sort(),
       [...FILES, ...MUTANTS].sort(),
     )
-    const seconds = plans.map((each) => each.seconds)
-    assert.ok(Math.max(...seconds) - Math.min(...seconds) <= 10, `the shares take ${seconds}`)
   })
 
   it('adds the tests of a small change, and no others', () => {

@@ -3,23 +3,17 @@
  * hour, so the gate runs three groups:
  *
  * 1. The *smoke tests*, always.
- * 2. One share of the *rotation*, which divides all other long tests into shares of about the same cost. Each commit
- *    gets the share after that of its parent, so a test also runs when nobody changes what it covers.
+ * 2. One share of the *rotation*, which divides all other long tests into ten shares. Each new commit moves on to the
+ *    next share, so a test also runs when nobody changes what it covers.
  * 3. The tests that cover recent changes, the most relevant first, until the budget is spent.
  *
  * The choice depends only on the Git history and on files in the repository, and never on a clock or a measurement of
  * the current run. So a failure in CI can be repeated on any machine.
  */
 
+import { hash } from 'node:crypto'
 import { type AffectedBy, byRelevance } from './affected.ts'
-import {
-  type Costs,
-  costliestFirst,
-  describeCost,
-  estimateSeconds,
-  formatMinutes,
-  takeWithin,
-} from './costs.ts'
+import { type Costs, describeCost, estimateSeconds, formatMinutes, takeWithin } from './costs.ts'
 import { isMutant, isQuick } from './parts.ts'
 
 /** The time for all of `.ci/run` on two cores. CI allows 90 minutes, and some of its machines are half as fast. */
@@ -31,7 +25,10 @@ const SETUP_SECONDS = 5 * 60
 /** The least time that the other groups must leave for recent changes. `check.ts` enforces it. */
 export const RESERVED_FOR_CHANGES_SECONDS = 10 * 60
 
-/** The mutants of recent changes get this time first. They are numerous, and would otherwise crowd out the test files. */
+/**
+ * The time that is set aside for the mutants of recent changes. They get more only if the test files leave some, because
+ * one change can affect a hundred mutants, which would crowd out the files.
+ */
 const CHANGED_MUTANTS_SECONDS = 90
 
 export const ROTATION_SHARES = 10
@@ -83,7 +80,7 @@ export function planGate({ tests, costs, commitCount, changes, affectedBy }: Gat
   const smoke = tests.filter((test) => SMOKE_TESTS.includes(test))
   const rotating = tests.filter((test) => !isQuick(test) && !smoke.includes(test))
   const share = commitCount % ROTATION_SHARES
-  const rotation = divideEvenly(rotating, costs)[share] as string[]
+  const rotation = rotating.filter((test) => shareOf(test) === share)
   const fixedSeconds =
     SETUP_SECONDS + estimateSeconds([...tests.filter(isQuick), ...smoke, ...rotation], costs)
 
@@ -114,15 +111,9 @@ export const selectedBy = ({ smoke, rotation, changed }: GatePlan): string[] => 
   ...changed,
 ]
 
-/** Gives each test, from the costliest down, to the share that is cheapest so far (Graham's LPT rule, 1969). */
-function divideEvenly(tests: readonly string[], costs: Costs): string[][] {
-  const shares = Array.from({ length: ROTATION_SHARES }, (): string[] => [])
-  for (const test of costliestFirst(tests, costs)) {
-    const seconds = shares.map((share) => estimateSeconds(share, costs))
-    shares[seconds.indexOf(Math.min(...seconds))]?.push(test)
-  }
-  return shares
-}
+/** A test's share follows from its name alone, so that it keeps its turn when tests are added or measured again. */
+const shareOf = (test: string): number =>
+  hash('sha256', test, 'buffer').readUInt32BE() % ROTATION_SHARES
 
 const without = (tests: readonly string[], excluded: readonly string[]): string[] =>
   tests.filter((test) => !excluded.includes(test))

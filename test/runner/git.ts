@@ -25,9 +25,12 @@ export function changedSince(root: string, ref: string): string[] {
   ]
 }
 
-/** Returns the number of commits that lead to the current one, including itself. */
+export const isShallow = (root: string): boolean =>
+  git(root, 'rev-parse', '--is-shallow-repository')[0]?.trim() === 'true'
+
+/** Returns the number of commits that lead to the current one, including itself. A merge counts as one. */
 export const countCommits = (root: string): number =>
-  Number(git(root, 'rev-list', '--count', 'HEAD')[0])
+  Number(git(root, 'rev-list', '--count', '--first-parent', 'HEAD')[0])
 
 /**
  * Returns the uncommitted files, and then the files of each of the last `count` commits, newest first. A merge counts

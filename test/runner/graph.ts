@@ -1,8 +1,8 @@
 /**
- * What each module depends on: its imports, and the files that it opens or starts by path.
+ * Finds the files that each module uses: those that it imports, and those that it opens or starts by their paths.
  *
- * A module that can find the repository's files is taken to use each one that a string in it names, as a file, a
- * directory or a pattern. That errs on the side of too many.
+ * Paths are found by a heuristic. If a module knows where the repository is, for example from `import.meta`, then each
+ * string in it that matches a file, a folder or a glob pattern counts as used. Two lists correct the wrong guesses.
  */
 
 import { existsSync, readFileSync } from 'node:fs'
@@ -18,13 +18,13 @@ export const isModule = (file: string): boolean => /\.(tsx?|js)$/.test(file)
 const FINDS_FILES = /import\.meta\.|\bPACKAGE_ROOT\b|\bpackageFile\(/
 const COMMENT_OR_TYPES = /^\s*(\/\/|\/?\*|import type ).*/gm
 const PLACEHOLDER = /\$\{[^'"`{}]*\}/g
-/** A placeholder that begins a path is the root, or a directory that is named elsewhere. */
+/** Matches the placeholders at the start of a template string. They usually hold the root, so the rest is the path. */
 const UNKNOWN_DIRECTORY = /(?<=['"`])(\$\{[\w.]+\}\/)+(\$\{[\w.]+\})?/g
 const PATH_STRING = /(?<=['"`])[\w.*{},/-]+(?=['"`])/g
 /** Tests pass the names of pages to helpers, which add the directory. A message such as "see README.md" reads no page. */
 const PAGE_NAME = /(?<!see [\w/-]*)[\w*-]+\.md\b/g
 
-/** By import specifier. */
+/** Maps each export of the package, such as `plasma-cluster/actors`, to its source file. */
 const EXPORTS = new Map(
   Object.entries(manifest.exports).map(([name, target]) => [
     join(manifest.name, name),
@@ -35,7 +35,7 @@ const EXPORTS = new Map(
 const LIBRARIES = [...EXPORTS.values()]
 
 /** What these modules use although no string in them names it. */
-export const UNNAMED: Readonly<Record<string, readonly string[]>> = {
+export const EXTRA_PATHS: Readonly<Record<string, readonly string[]>> = {
   // Mutants edit the text of the simulator's modules.
   'sim/mutants/runner.ts': ['sim/suites.ts'],
   'test/cli/pack.test.ts': manifest.files.filter((path) => !/^(!|dist)/.test(path)),
@@ -46,7 +46,7 @@ export const UNNAMED: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Strings in these modules that would select many tests, although they are not used as such paths. */
-export const UNUSED: Readonly<Record<string, readonly string[]>> = {
+export const NOT_PATHS: Readonly<Record<string, readonly string[]>> = {
   'proto/generate.ts': ['**/*.ts'],
   'sim/user/user-stack.ts': ['src', 'sim/engine', 'sim/user'],
   'src/cli/init/new.ts': ['README.md'],
@@ -56,6 +56,9 @@ export const UNUSED: Readonly<Record<string, readonly string[]>> = {
   'test/cluster/web-examples.test.ts': ['**/endpoints'],
   'test/compat/prometheus.test.ts': ['test'],
   'test/formats/generate.ts': ['**/*.ts'],
+  'test/measure/files.ts': ['**/*.ts'],
+  'test/measure/trials.ts': ['test'],
+  'test/releases/services.ts': ['test'],
   'test/sim/runs.slow.test.ts': ['**/*.yaml'],
   'test/sim/schedule.test.ts': ['**/*.yaml'],
   'test/support/guide.ts': ['../../docs/guides'],
@@ -88,7 +91,7 @@ function withPaths(root: string, imports: Graph, files: readonly string[]): Grap
       // The runner's modules are full of patterns that name other files, whose content does not matter to them.
       if (module.startsWith('test/runner/')) return [module, imported]
       const named = namedIn(module, readFileSync(join(root, module), 'utf8'))
-      const patterns = [...named, ...(UNNAMED[module] ?? [])]
+      const patterns = [...named, ...(EXTRA_PATHS[module] ?? [])]
       return [module, [...imported, ...patterns.flatMap((pattern) => matching(files, pattern))]]
     }),
   )
@@ -100,7 +103,7 @@ function namedIn(module: string, source: string): string[] {
   const pages = module.startsWith('test/') ? (code.match(PAGE_NAME) ?? []) : []
   const paths = FINDS_FILES.test(statements) ? [...new Set(code.match(PATH_STRING))] : []
   return paths
-    .filter((text) => /\w|\.\./.test(text) && !UNUSED[module]?.includes(text))
+    .filter((text) => /\w|\.\./.test(text) && !NOT_PATHS[module]?.includes(text))
     .flatMap((text) => [join(text), join(dirname(module), text)])
     .concat(pages.map((page) => `**/${page}`))
 }

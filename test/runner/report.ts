@@ -17,7 +17,7 @@ export interface TestResult {
 }
 
 export interface Failure {
-  /** The word with which `npm test` selects the test: its name, or `check`. */
+  /** The words with which `npm test` runs it again: the name of a test, those of a whole batch, or `check`. */
   readonly test: string
   /** The name and the location of the test case. */
   readonly title: string

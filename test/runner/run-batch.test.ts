@@ -57,10 +57,32 @@ it('shows why a file did not load', async () => {
 
 it('fails if the process exits before its last file has run', async () => {
   const files = [write('exits', `${START_NODES}\nprocess.exit(0)`), write('never', '')]
-  assert.match(await summaryOf(files), /The process of exits.mjs ended early.*last words of n2/s)
+  assert.match(
+    await summaryOf(files),
+    /The process of exits.mjs never.mjs ended early.*last words of n2/s,
+  )
+})
+
+it('fails if a file exits before its last case', async () => {
+  const file = write(
+    'midway',
+    "it('a', () => {}); it('b', () => process.exit(0)); it('c', () => {})",
+  )
+  assert.match(await summaryOf([file]), /The process of midway.mjs ended early/)
+})
+
+it('reruns the whole batch if its process is killed', async () => {
+  const files = [
+    write('first', "it('a', () => {})"),
+    write('killed', "process.kill(process.pid, 'SIGKILL')"),
+  ]
+  assert.match(await summaryOf(files), /failed with SIGKILL.*npm test -- first.mjs killed.mjs/s)
 })
 
 it('kills a file that hangs', async () => {
   const file = write('hangs', "it('hangs', () => new Promise(() => setInterval(() => {}, 1000)))")
-  assert.match(await summaryOf([file], 500), /The process of hangs.mjs was killed after 0.5 s/)
+  assert.match(
+    await summaryOf([file], 500),
+    /The process of hangs.mjs was killed after 0.5 s.*\n0 passed, 1 failed/s,
+  )
 })

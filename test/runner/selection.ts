@@ -1,13 +1,13 @@
 /** Turns the options of `npm test` into a list of tests, and explains the choice on standard error. */
 
-import { relative, resolve } from 'node:path'
+import { normalize, relative, resolve } from 'node:path'
 import { byRelevance, findAffected } from './affected.ts'
 import { type Costs, describeCost, takeWithin } from './costs.ts'
-import { FEATURES } from './features.ts'
+import { expandFeature, FEATURES } from './features.ts'
 import { describePlan, planGate, RECENT_COMMITS, selectedBy } from './gate.ts'
-import { countCommits, filesOf, recentChanges } from './git.ts'
+import { countCommits, filesOf, isShallow, recentChanges } from './git.ts'
 import { matching } from './graph.ts'
-import { isMutant, PARTS, partOf, ROOT } from './parts.ts'
+import { isMutant, MUTANTS_FILE, PARTS, partOf, ROOT } from './parts.ts'
 
 /** The static checks are selected like a part, by the word `check`. */
 export const PART_NAMES: readonly string[] = ['check', ...PARTS.map(({ name }) => name)]
@@ -24,14 +24,15 @@ export function selectByWords(tests: readonly string[], words: readonly string[]
 
 function names(word: string, test: string): boolean {
   if (PART_NAMES.includes(word)) return partOf(test).name === word
+  if (word === MUTANTS_FILE) return isMutant(test)
   // A word such as `lease` asks for test files, and not for every mutant that has it in its name.
-  return test.includes(word) && isMutant(test) === word.startsWith('mutants/')
+  return test.includes(normalize(word)) && isMutant(test) === word.startsWith('mutants/')
 }
 
 /** Returns the files of a feature, a folder or a glob pattern. Throws if there are none. */
 export function filesNamedBy(word: string): string[] {
   const files = filesOf(ROOT)
-  const patterns = FEATURES[word] ?? [relative(ROOT, resolve(ROOT, word))]
+  const patterns = expandFeature(relative(ROOT, resolve(ROOT, word)) || '**')
   const named = patterns.flatMap((pattern) => matching(files, pattern))
   if (named.length > 0) return named
   throw new Error(
@@ -65,6 +66,10 @@ export async function selectAffected(
 
 /** Returns the long tests that the gate runs for the current commit. */
 export async function selectForGate(tests: readonly string[], costs: Costs): Promise<string[]> {
+  if (isShallow(ROOT))
+    console.error(
+      'warning: the gate selects tests by the Git history, but this clone is shallow; run git fetch --unshallow',
+    )
   const changes = recentChanges(ROOT, RECENT_COMMITS)
   const affectedBy = await findAffected(ROOT, tests, [...new Set(changes.flat())])
   const plan = planGate({ tests, costs, changes, affectedBy, commitCount: countCommits(ROOT) })

@@ -1,6 +1,6 @@
 /** Runs the calls suite: the order of calls, and waits and their withdrawal, under all faults. */
 
-// @covers calls sim/calls
+// @covers calls sim/calls src/actors/durable/host/{executor,jobs}.ts
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -18,7 +18,10 @@ import { readSource } from '../measure/files.ts'
 import { schemataOf } from '../measure/schemata.ts'
 import { mutantTest } from '../runner/parts.ts'
 
-/** A shared thread tries few seeds, because a mutant has no effect there if its function runs while the modules load. */
+/**
+ * A mutant cannot be switched on if its function runs while the modules load. No seed catches such a mutant on a shared
+ * thread, so only a few are tried there before it gets a thread of its own.
+ */
 const SHARED_SEEDS = 3
 const PROGRESS_EVERY = 20
 

@@ -1,6 +1,6 @@
 /** Runs the suite of workers, which pause, die, stop and report late, under all faults. */
 
-// @covers workers effects sim/workers
+// @covers workers effects sim/workers src/actors/durable/host/{executor,jobs}.ts
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -1,6 +1,6 @@
 /** Runs the workflows suite: random programs under faults, compared with a model of their rules. */
 
-// @covers workflows sim/workflows
+// @covers workflows sim/workflows src/actors/durable/host/{executor,jobs}.ts
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -3,7 +3,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { LocalProcess, type ProcessOptions } from '../../src/local/process.ts'
-import { keepLog } from './process-logs.ts'
 
 export type ChildOptions = ProcessOptions
 
@@ -15,7 +14,6 @@ export class Child extends LocalProcess {
   constructor(program: string, args: readonly string[], options: ChildOptions = {}) {
     const env = { ...NO_TEST_CONTEXT, ...options.env }
     super(program, args, { ...options, env, keptLines: Number.POSITIVE_INFINITY })
-    keepLog(this)
     running.add(this)
     void this.exit.then(() => running.delete(this))
   }

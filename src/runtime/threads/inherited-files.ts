@@ -37,10 +37,10 @@ export function closeInheritedFiles(): void {
 
 function isInherited(fd: number): boolean {
   const path = readlinkSync(`/proc/self/fd/${fd}`)
-  // Node.js opens everything with the flag, but V8 does not.
+  // Node.js opens everything with `O_CLOEXEC`, but V8 does not.
   if (!hasCloseOnExec(fd)) return !V8_FILE.test(path)
-  // When Node.js starts, it also sets the flag on the lowest descriptors that it has inherited.
-  return isFileOrDirectory(fd) && mayBeOpenInParent(path)
+  // When Node.js starts, it also sets `O_CLOEXEC` on the lowest descriptors that it has inherited.
+  return isFileOrDirectory(fd) && (path.endsWith(' (deleted)') || mayBeOpenInParent(path))
 }
 
 function hasCloseOnExec(fd: number): boolean {
