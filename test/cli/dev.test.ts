@@ -12,7 +12,13 @@ import { isAlive, until } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 const WAIT_MS = 60_000
-const ARGUMENTS = [PLASMA, 'dev', ...['client', 'http', 'links'].map((of) => `--set=${of}.port=0`)]
+const ARGUMENTS = [
+  PLASMA,
+  'dev',
+  ...['client', 'http', 'links'].map((of) => `--set=${of}.port=0`),
+  // A busy machine gives a stuck handler up to 5 s more, so its call would reach the default timeout before its verdict.
+  '--set=limits.requestTimeoutMs=30000',
+]
 
 const IDLE_ACTOR = `
 import { defineDurableActor, handler, z } from '${import.meta.resolve('../../src/actors/index.ts')}'

@@ -60,7 +60,7 @@ describe('the packed package', () => {
     directory = mkdtempSync(join(tmpdir(), 'plasma-pack-'))
     installed = join(directory, 'node_modules/plasma-cluster')
     const args = ['run', 'release', '--', directory]
-    const packed = await runProgram('npm', args, { cwd: ROOT, env: SBOM_TIME, timeoutMs: 150_000 })
+    const packed = await runProgram('npm', args, { cwd: ROOT, env: SBOM_TIME, timeoutMs: 300_000 })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
     await shell(directory, `npm init --yes && npm install ./*.tgz zod@${OLDEST_ZOD}`)
     // The package brings no Node. On an old host, the launcher switches to one that is installed beside it.

@@ -108,6 +108,7 @@ export class BatchObserver {
       test: this.#current.test,
       title,
       error: describeError(error.cause ?? error),
+      isCancelled: failureType === 'cancelledByParent',
       batch: this.#tests,
     })
   }

@@ -22,16 +22,23 @@ export interface Failure {
   /** The name and the location of the test case. */
   readonly title: string
   readonly error: string
+  /** True if the case never finished because its suite failed. That failure is reported later, and has the cause. */
+  readonly isCancelled?: boolean
   /** All tests that ran in the same process, in order. */
   readonly batch?: readonly string[]
   /** The last output of the processes that the test had started, as of the failure. */
   readonly logs?: string
 }
 
-/** The summary repeats this much of an error. All of it was printed when it happened. */
-const ERROR_CHARACTERS = 3000
+/** The summary repeats this much of an error's start, and as much of its end. All of it was printed when it happened. */
+const ERROR_CHARACTERS = 1500
 /** The summary names at most this many failed cases of one test. */
 const TITLES_PER_TEST = 5
+
+const shorten = (error: string): string =>
+  error.length <= 2 * ERROR_CHARACTERS
+    ? error
+    : `${error.slice(0, ERROR_CHARACTERS)}\n[…]\n${error.slice(-ERROR_CHARACTERS)}`
 
 const indent = (text: string): string => text.trimEnd().replace(/^/gm, '    ')
 
@@ -45,7 +52,10 @@ export const formatTotals = (results: readonly TestResult[]): string =>
 
 /** Returns the summary of a run's failures. `.ci/run` finds it by its first line, and repeats it at its own end. */
 export function summarizeFailures(failures: readonly Failure[], load: Load): string {
-  const byTest = [...Map.groupBy(failures, ({ test }) => test)]
+  const causesFirst = failures.toSorted(
+    (a, b) => Number(a.isCancelled ?? 0) - Number(b.isCancelled ?? 0),
+  )
+  const byTest = [...Map.groupBy(causesFirst, ({ test }) => test)]
   // The cases of a file often share a cluster, so its later failures tend to follow from the first.
   const details = byTest.map(([, [first]]) => detailsOf(first as Failure))
   const reruns = byTest.map(([test, ofTest]) => {
@@ -59,7 +69,7 @@ export function summarizeFailures(failures: readonly Failure[], load: Load): str
 
 function detailsOf(failure: Failure): string {
   const { test, error, batch = [], logs } = failure
-  const sections = [formatFailure({ ...failure, error: error.slice(0, ERROR_CHARACTERS) })]
+  const sections = [formatFailure({ ...failure, error: shorten(error) })]
   const earlier = batch.slice(0, batch.indexOf(test)).filter(isLight)
   if (earlier.length > 0)
     sections.push(indent(`These files ran before it in the same process: ${earlier.join(' ')}`))

@@ -12,7 +12,7 @@ after(() => rmSync(directory, { recursive: true }))
 
 function write(name: string, code: string): string {
   const file = join(directory, `${name}.mjs`)
-  writeFileSync(file, `import { it } from 'node:test'\n${code}`)
+  writeFileSync(file, `import { before, describe, it } from 'node:test'\n${code}`)
   return file
 }
 
@@ -49,6 +49,14 @@ it('names the failed case and its file, and shows the end of the log of each nod
   for (const name of ['n1', 'n2'])
     assert.match(summary, new RegExp(`log of node ${name}:\\s+88[\\s\\d]+last words of ${name}`))
   assert.match(summary, /again: npm test -- failing.mjs\n2 passed, 1 failed, 2 skipped\n$/)
+})
+
+it("shows the error of a suite's hook, and not that of a case which it has cancelled", async () => {
+  const file = write(
+    'hook',
+    "describe('a', () => { before(() => { throw new Error('no cluster') }); it('b', () => {}) })",
+  )
+  assert.match(await summaryOf([file]), /Error: no cluster/)
 })
 
 it('shows why a file did not load', async () => {

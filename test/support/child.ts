@@ -30,16 +30,17 @@ export interface ProgramResult {
   readonly stderr: string
 }
 
-/** Runs a program to completion, with a timeout. */
+/** Runs a program to completion. The timeout only ends a program that hangs, so it must be ample for a slow machine. */
 export async function runProgram(
   program: string,
   args: readonly string[],
   options: ChildOptions & { readonly input?: string; readonly timeoutMs?: number } = {},
 ): Promise<ProgramResult> {
+  const { timeoutMs = 60_000 } = options
   const child = spawn(program, args, {
     cwd: options.cwd,
     env: { ...process.env, ...NO_TEST_CONTEXT, ...options.env },
-    timeout: options.timeoutMs ?? 20_000,
+    timeout: timeoutMs,
     killSignal: 'SIGKILL',
   })
   child.stdin.on('error', () => {})
@@ -53,6 +54,7 @@ export async function runProgram(
     stderr += text
   })
   const [code] = await once(child, 'close')
+  if (child.killed) stderr += `\nThe test killed ${program} after ${timeoutMs} ms.`
   return { code, stdout, stderr }
 }
 
