@@ -48,11 +48,7 @@ export const CALLS = [
   mutant(
     'calls-cancel-not-withdrawn',
     'a request that is cancelled is withdrawn',
-    edit(
-      'actors/durable/code/handler-context.ts',
-      "task.type === 'request' && !this.#services.isBefore0_4",
-      'false',
-    ),
+    edit('actors/durable/code/handler-context.ts', "if (task.type === 'request')", 'if (false)'),
   ),
   mutant(
     'calls-deletion-keeps-requests',

@@ -41,8 +41,8 @@ export const WORKFLOWS = [
     'a cancellation stays in force',
     edit(
       'workflows/fiber.ts',
-      'this.#scheduler.isLegacy && this.interruptions > 0',
-      'this.interruptions > 0',
+      'this.shields > 0 ?',
+      'this.shields > 0 || this.interruptions > 0 ?',
     ),
   ),
   mutant(
@@ -66,7 +66,7 @@ export const WORKFLOWS = [
   mutant(
     'workflows-request-not-withdrawn',
     'every wait can end',
-    edit('workflows/commands.ts', 'isLegacy || context.withdraw(task)', 'isLegacy'),
+    edit('workflows/commands.ts', 'context.withdraw(task)', 'undefined'),
   ),
   mutant(
     'workflows-orphan-lives',

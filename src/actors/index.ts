@@ -82,4 +82,3 @@ export {
   resultHandler,
 } from './durable/handler.ts'
 export type { Logger } from './durable/logger.ts'
-export { declareActor, defineActor, field, message, request } from './user/removed.ts'

@@ -9,14 +9,11 @@ export interface VersionRange {
   readonly max: number
 }
 
-/** That of Plasma 0.2.0. Every later release restores the backups from this version on. */
-export const FIRST_VERSION = 21
-
-/** That of Plasma 0.4. Its additions to formats are written only once the cluster has reached it. */
-export const VERSION_0_4 = 23
+/** The cluster version of Plasma 0.4.0, the oldest supported release. Every later release reads backups and exports from this version on. */
+export const FIRST_VERSION = 23
 
 /** The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. */
-export const VERSIONS: VersionRange = { min: 22, max: 23 }
+export const VERSIONS: VersionRange = { min: 23, max: 24 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max
@@ -24,16 +21,14 @@ export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
 export const formatVersions = ({ min, max }: VersionRange): string =>
   min === max ? `${min}` : `${min} to ${max}`
 
-/** Why a build with `supported` cannot use `subject`, and the fix. Undefined if it can. */
+/** Says why a build with `supported` cannot use `subject`, or returns undefined if it can. `fixIfOld` is the advice for a version that is too low. */
 export function versionMismatch(
   subject: string,
   version: number,
   supported = VERSIONS,
+  fixIfOld = 'run Plasma 0.4.0 on every node first, and run plasma upgrade finalize with that release',
 ): string | undefined {
   const problem = `${subject} has cluster version ${version}, but this release supports ${formatVersions(supported)}`
   if (version > supported.max) return `${problem}; install a newer release of Plasma`
-  if (version >= supported.min) return undefined
-  if (version < FIRST_VERSION)
-    return `${problem}; it is from before Plasma 0.2.0, and cannot be upgraded`
-  return `${problem}; upgrade the cluster to Plasma 0.3.0 first, and run plasma upgrade finalize with that`
+  return version < supported.min ? `${problem}; ${fixIfOld}` : undefined
 }

@@ -37,7 +37,7 @@ export interface DeployResult {
   readonly isUnchanged: boolean
   /** Each node is `running`, `down` or `failed`. The last two keep trying by themselves. */
   readonly nodes: readonly NodeProgress[]
-  /** The version of zod with which the code runs, such as `4.6`. A node of 0.3.0 leaves it empty. */
+  /** The version of zod with which the code runs, such as `4.6`. */
   readonly zod: string
   /** Undefined if there was no check. */
   readonly check: CheckReport | undefined

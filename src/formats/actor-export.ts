@@ -1,7 +1,7 @@
 /**
  * The file of `plasma actor export`. Each line is JSON:
  *
- *     {"format":"plasma-actors","clusterVersion":22,"timeMs":1793491200000}
+ *     {"format":"plasma-actors","clusterVersion":23,"timeMs":1793491200000}
  *     ["kind/key…","base64"]     a stored row, in key order. Each character of the key is a byte.
  *     {"sha256":"hex"}           of the earlier lines
  */
@@ -58,10 +58,12 @@ export function readExport(text: string): ExportHeader & { readonly rows: Export
   const lines = text.trimEnd().split(/\r?\n/)
   // A newer file may end differently.
   const clusterVersion = Number(/"clusterVersion":(\d+),/.exec(lines[0] ?? '')?.[1] ?? VERSIONS.max)
-  const mismatch = versionMismatch('is an export that', clusterVersion, {
-    ...VERSIONS,
-    min: FIRST_VERSION,
-  })
+  const mismatch = versionMismatch(
+    'is an export that',
+    clusterVersion,
+    { ...VERSIONS, min: FIRST_VERSION },
+    'upgrade its cluster to Plasma 0.4.0, run plasma upgrade finalize, and export the actors again',
+  )
   if (mismatch !== undefined) throw new InvalidExport(mismatch)
   const [, sha256] = /^{"sha256":"(\w+)"}$/.exec(lines.pop() ?? '') ?? []
   if (sha256 === undefined) throw new InvalidExport('is truncated; export the actors again')

@@ -56,17 +56,16 @@ interface ActorServiceOptions {
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
   readonly catalog: Catalog
-  isBefore0_4?(): boolean
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets, isBefore0_4 } = options
+  const { node, timeoutMs, catalog, secrets } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, isBefore0_4 })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
       : undefined,
     catalog,
     secrets,

@@ -14,7 +14,6 @@ import type { Limiter } from './limiter.ts'
 import {
   CANCEL_CHILD,
   HELD_BY,
-  LEGACY_CHILD,
   nameOf,
   ON_PLACE,
   ON_REPLY,
@@ -44,8 +43,8 @@ export interface Origin {
   readonly repeats?: ResultOptions['repeats']
   /** What is left of its timeout. */
   readonly timeoutMs: number | undefined
-  /** With this run, and the places of the step's branch. Undefined for a run of Plasma 0.3.0. */
-  readonly lineage: Lineage | undefined
+  /** With this run, and the places of the step's branch. */
+  readonly lineage: Lineage
 }
 
 /** A step as the code describes it. */
@@ -157,11 +156,7 @@ export const sendCommand = (name: string, call: Call): Command => ({
   }),
 })
 
-export function requestCommand(
-  name: string,
-  call: Call,
-  { timeoutMs, isLegacy }: { readonly timeoutMs: number | undefined; readonly isLegacy: boolean },
-): Command {
+export function requestCommand(name: string, call: Call, timeoutMs: number | undefined): Command {
   const { actor, key, method } = call
   // It changes nothing, so a cancellation need not wait for it.
   const isResult = isWorkflow(actor) && method === 'result'
@@ -174,33 +169,21 @@ export function requestCommand(
   }
   const common = { name, ...describeCall(call), timeoutMs, begin }
   if (isResult) return { ...common, type: 'result' }
-  const withdraw: Command['withdraw'] = (context, task) => isLegacy || context.withdraw(task)
+  const withdraw: Command['withdraw'] = (context, task) => context.withdraw(task)
   return { ...common, type: 'request', withdraw }
 }
 
-export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy: boolean): Command {
+export function childCommand(name: string, call: Omit<Call, 'method'>): Command {
   const { actor, key, input } = call
   const child = { kind: actor.kind, key }
-  const common = { name, type: 'child', target: nameOf(child), input } as const
-  const request = (
-    context: RunContext,
-    { data, repeats }: Origin,
-    method: string,
-    input: unknown,
-  ) => invoke(context.request(actor, key, { onResult: ON_RUN, data, repeats }), { method, input })
-  if (isLegacy) {
-    const onStop = { ...child, handler: 'cancel' }
-    const begin: Command['begin'] = (context, origin) => ({
-      task: request(context, origin, LEGACY_CHILD, input),
-      onStop,
-    })
-    return { ...common, begin }
-  }
   return {
-    ...common,
+    name,
+    type: 'child',
+    target: nameOf(child),
+    input,
     begin(context, origin) {
-      const { lineage, run, key: id, hasOldKey } = origin
-      const [journal, step, , , tries] = origin.data
+      const { data, repeats, lineage, run, key: id, hasOldKey } = origin
+      const [journal, step, , , tries] = data
       refuseCycle(lineage, child)
       const start = {
         input,
@@ -212,7 +195,8 @@ export function childCommand(name: string, call: Omit<Call, 'method'>, isLegacy:
         lineage,
         ...(hasOldKey && { hasOldKey }),
       }
-      return { task: request(context, origin, START_CHILD, start) }
+      const methods = context.request(actor, key, { onResult: ON_RUN, data, repeats })
+      return { task: invoke(methods, { method: START_CHILD, input: start }) }
     },
     withdraw: (context, task) =>
       invoke(context.send(actor, key), { method: CANCEL_CHILD, input: task }),
@@ -237,7 +221,7 @@ export function limitCommand(
 ): Command {
   const gate = { kind: limiter.kind, key }
   const begin: Command['begin'] = (context, { data, repeats, lineage }) => {
-    if (limiter.concurrency !== undefined && lineage?.places.includes(hashOfActor(gate)))
+    if (limiter.concurrency !== undefined && lineage.places.includes(hashOfActor(gate)))
       throw new TypeError(
         `this run or a parent of it has a place at ${nameOf(gate)} already, so they could wait for each other forever; use another limiter or key`,
       )
@@ -264,8 +248,8 @@ export function replyCommand(name: string, number: number | undefined, outcome: 
 const errorFor = (isUser: boolean | undefined, error: ApplicationError): ApplicationError =>
   new ApplicationError(error.code, isUser ? replyForUser(error) : error.message, error.data)
 
-function refuseCycle(lineage: Lineage | undefined, run: ActorId): void {
-  if (lineage?.ancestors.includes(hashOfActor(run)))
+function refuseCycle(lineage: Lineage, run: ActorId): void {
+  if (lineage.ancestors.includes(hashOfActor(run)))
     throw new TypeError(`${nameOf(run)} waits for this run, so neither could end; use another key`)
 }
 

@@ -12,10 +12,9 @@ import { forEndUsers } from './end-users.ts'
 import { Execution } from './execution.ts'
 import { handlersOf, onWithdraw, timersOf } from './handlers.ts'
 import { indexesOf, TIME_INDEXES, valuesOf } from './indexes.ts'
-import { migrateState } from './legacy.ts'
 import { type Settings, settingsOf, WEEK_MS } from './settings.ts'
 import { checkSignals } from './signals.ts'
-import { collections, events, isLive, type RunState, runState } from './state.ts'
+import { collections, events, isLive, migrateState, type RunState, runState } from './state.ts'
 import type { Signals, Workflow, WorkflowOptions } from './types.ts'
 
 /**

@@ -271,7 +271,7 @@ class Driver {
 
   #beginWork(step: OpenStep, repeats?: Origin['repeats']) {
     const { id, command, waiter } = step as Required<OpenStep>
-    const { id: run, journal, isLegacy, unread, tries } = this.#state
+    const { id: run, journal, unread, tries } = this.#state
     const { lineage, isCompensating } = this.#execution
     const { self, nowMs, deployment } = this.#context
     const purpose = this.#execution.purposeOf(command)
@@ -288,7 +288,7 @@ class Driver {
         repeats,
         timeoutMs: timeoutMs && timeoutMs - elapsedMs,
         get lineage() {
-          return isLegacy ? undefined : extendLineage(lineage, self, waiter?.places ?? [])
+          return extendLineage(lineage, self, waiter?.places ?? [])
         },
       })
     } catch (error) {

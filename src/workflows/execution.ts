@@ -25,7 +25,7 @@ const SLICE_LENGTH = 100_000
 /** For estimates of memory. Code that has seen many values has probably dropped most of them. */
 const [BASE_BYTES, STEP_BYTES, MAX_BYTES] = [6144, 2048, 4 * 1024 * 1024]
 
-type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'isLegacy' | 'tries'>
+type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'tries'>
 
 export class Execution {
   readonly reader = new JournalReader()
@@ -53,7 +53,7 @@ export class Execution {
   /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
   static recall(
     workflow: Settings,
-    { id, journal, forced, isLegacy, tries }: Identity,
+    { id, journal, forced, tries }: Identity,
     context: RunRows & { self: { key: string }; memory: ActorMemory },
   ): Execution {
     const kept = context.memory.value
@@ -64,13 +64,7 @@ export class Execution {
       kept.#identity.tries === tries &&
       Math.max(kept.reader.row, kept.#past?.reader.row ?? 0) <= context.collections.journal.count()
     if (isCurrent) return kept
-    const execution = new Execution(workflow, context.self.key, {
-      id,
-      journal,
-      forced,
-      isLegacy,
-      tries,
-    })
+    const execution = new Execution(workflow, context.self.key, { id, journal, forced, tries })
     context.memory.value = execution
     return execution
   }
@@ -79,7 +73,7 @@ export class Execution {
     this.#workflow = workflow
     this.#key = key
     this.#identity = identity
-    this.#scheduler = new Scheduler(identity.isLegacy === true)
+    this.#scheduler = new Scheduler()
     this.steps = new StepTable(this.#scheduler, workflow)
   }
 

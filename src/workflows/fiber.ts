@@ -26,13 +26,8 @@ export class Scheduler {
   isCompensating = false
   /** The names of the steps that the present one undoes. */
   undoes: readonly string[] | undefined
-  readonly isLegacy: boolean
   #current: Fiber | undefined
   readonly #ready: [Fiber, Outcome][] = []
-
-  constructor(isLegacy: boolean) {
-    this.isLegacy = isLegacy
-  }
 
   get current(): Fiber {
     if (this.#current === undefined) throw new TypeError('a flow works only within its own run')
@@ -120,8 +115,7 @@ export class Fiber {
 
   /** The message of a cancellation that the next step must throw. */
   get dueCancellation(): string | undefined {
-    const isSpent = this.#scheduler.isLegacy && this.interruptions > 0
-    return this.shields > 0 || isSpent ? undefined : this.#cancellation
+    return this.shields > 0 ? undefined : this.#cancellation
   }
 
   /** What `nextId` would return. */

@@ -24,7 +24,6 @@ import {
 } from './commands.ts'
 import { type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import { Group, type GroupOptions } from './group.ts'
-import { STEP_TYPES } from './journal.ts'
 import type { Limiter } from './limiter.ts'
 import type { Settings } from './settings.ts'
 import { isExpected, StepError } from './step-error.ts'
@@ -125,10 +124,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const { timeoutMs } = options ?? {}
     const isValid = timeoutMs === undefined || (Number.isFinite(timeoutMs) && timeoutMs > 0)
     this.#require(isValid, name, `needs a timeout in milliseconds, not ${timeoutMs}`)
-    const { isLegacy } = this.#scheduler
-    return this.#methods(name, actor, key, (call) =>
-      requestCommand(name, call, { timeoutMs, isLegacy }),
-    )
+    return this.#methods(name, actor, key, (call) => requestCommand(name, call, timeoutMs))
   }
 
   readonly send = (name: string, actor: Receiver, key: string) =>
@@ -273,8 +269,8 @@ export class RunFlow implements Record<keyof Flow, unknown> {
 
   /** The fiber must suspend next. */
   *#ask(command: Command): Steps<OpenStep> {
-    const { current: fiber, isLegacy } = this.#scheduler
-    if (!isLegacy || STEP_TYPES[command.type].waits) yield* this.#refuseIfCancelled(command)
+    const fiber = this.#scheduler.current
+    yield* this.#refuseIfCancelled(command)
     return this.#table.ask(fiber.nextId(command.name), command)
   }
 
@@ -282,10 +278,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const scheduler = this.#scheduler
     const fiber = scheduler.current
     if (fiber.dueCancellation === undefined) return
-    const id = scheduler.isLegacy ? fiber.path + name : fiber.nextId(name)
+    const id = fiber.nextId(name)
     if (fiber.interruptions < MAX_INTERRUPTIONS) {
       const refusal = { id, type, target, isRepeated: fiber.interruptions > 0 }
-      if (!scheduler.isLegacy) scheduler.refusals.push(refusal)
+      scheduler.refusals.push(refusal)
       throw fiber.interrupt(id, false)
     }
     const fix = `throw a StepError again if its reason is 'cancelled'`
@@ -343,17 +339,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   *#child(name: string, actor: Workflow, given: string | undefined, input: unknown): Steps {
-    const { current: fiber, isLegacy } = this.#scheduler
+    const fiber = this.#scheduler.current
     const parent = { kind: this.#workflow.kind, key: this.key }
     const key = given ?? childKey(parent, this.#journal, fiber.peekId(name))
-    try {
-      return yield* this.#perform(childCommand(name, { actor, key, input }, isLegacy))
-    } catch (error) {
-      const { reason, isUndetermined } = error as StepError
-      if (isLegacy && reason === 'cancelled' && isUndetermined && !fiber.isLoneRacer)
-        yield* this.allSettled(`${name}:cancelled`, { child: this.result('end', actor, key) })
-      throw error
-    }
+    return yield* this.#perform(childCommand(name, { actor, key, input }))
   }
 
   #groupOf(

@@ -28,7 +28,6 @@ import {
   type collections,
   HELD_BY,
   isLive,
-  LEGACY_CHILD,
   nameOf,
   RETRY_RUN,
   type RunContext,
@@ -106,7 +105,6 @@ export function handlersOf(workflow: Settings): Record<string, never> {
     [RETRY_RUN]: handler(retryOptions, bound(onRetry)),
     [START_CHILD]: internalHandler(withMember('input', child), bound(onStartChild)),
     [CANCEL_CHILD]: internalHandler(z.int(), bound(ifStarted(onCancelChild))),
-    [LEGACY_CHILD]: internalHandler(input, bound(onLegacyChild)),
     [HELD_BY]: internalHandler(holders, noteHolders),
     ...resultHandlersOf(workflow),
   }
@@ -215,11 +213,6 @@ function onStartChild(
   addWaiter(state, context, requester)
   if (isLive(state)) advance(workflow, state, context)
   else answerWaiters(state, context)
-}
-
-function onLegacyChild(workflow: Settings, state: RunState, input: unknown, context: RunContext) {
-  onStart(workflow, state, input, context)
-  return result(state, undefined, context)
 }
 
 function onCancelChild(workflow: Settings, state: RunState, id: number, context: RunContext) {

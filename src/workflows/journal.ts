@@ -47,7 +47,7 @@ export interface Start extends RecordedInput {
   readonly atMs: number
   readonly type: StepType
   readonly target?: string | undefined
-  /** Plasma 0.3.0 has written this summary instead of `given`. */
+  /** Plasma 0.3.0 wrote this summary instead of `given`. It is read only to list the steps of a run that has ended. */
   readonly input?: unknown
   /** The ID of its effect or request. */
   readonly task?: number

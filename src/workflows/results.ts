@@ -16,7 +16,7 @@ import {
 } from './state.ts'
 import type { RunOutcome } from './status.ts'
 import { Replacements } from './tries.ts'
-import { accepts, type Stored, unwrapOutput } from './values.ts'
+import { type Stored, unwrapOutput } from './values.ts'
 
 type StepResult = Result<unknown, Ticket>
 type Verdict = Stored | { readonly error: ResultError } | { readonly fault: ResultError }
@@ -75,7 +75,6 @@ function onResult(
 
 function judgeEffect(effect: Effect, result: StepResult): Verdict {
   const [, , purpose] = result.data
-  if (result.ok && purpose === undefined) return legacyOutputOf(effect, result.value)
   if (result.ok) return unwrapOutput(result.value) ?? { given: result.value }
   const { error, retries = 0 } = result
   if (error.code !== undefined) return { error }
@@ -84,15 +83,6 @@ function judgeEffect(effect: Effect, result: StepResult): Verdict {
   const isExhausted = effect.limitsAttempts && retries + 1 >= effect.retry.attempts
   // Nothing would undo a compensation that gave up.
   return hasRun && isExhausted && purpose !== 'undo' ? { error } : { fault: error }
-}
-
-/** The attempt may have had either library. */
-function legacyOutputOf({ output }: Effect, value: unknown): Verdict {
-  const { given } = unwrapOutput(value) ?? {}
-  if (given !== undefined) return { given }
-  if (accepts(output, value)) return { value }
-  const message = 'an attempt of Plasma 0.3.0 has left an output that its schema cannot check'
-  return { fault: { reason: 'threw', message, isUndetermined: true } }
 }
 
 function judgeReply(result: StepResult): Verdict {

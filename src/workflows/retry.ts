@@ -125,7 +125,7 @@ function checkRetryable({ status, isLegacy }: RunState, name: string): void {
   if (isLegacy)
     throw new ApplicationError(
       'too-old',
-      `${name} has begun with Plasma 0.3.0; resume it, or start it again`,
+      `${name} was begun by Plasma 0.3.0 and cannot be retried; start a new run`,
     )
 }
 

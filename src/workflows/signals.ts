@@ -123,7 +123,7 @@ export class Inbox {
       const isNeeded = this.#oldest.size < READ_AHEAD || waits.firstFor(name) !== undefined
       const [oldest] = isNeeded ? rows.range({ prefix: [name], limit: 1 }) : ['unknown' as const]
       if (oldest !== undefined) this.#oldest.set(name, oldest)
-      // Plasma 0.3.0 did not count them.
+      // Plasma 0.3.0 did not count signals, and one that it stored before a start can still reach a new run.
       if (typeof oldest === 'object' && this.#state.unread?.[name] === undefined)
         countUnread(this.#state, name, 1, oldest.value)
     }

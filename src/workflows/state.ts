@@ -21,7 +21,7 @@ export interface Owner extends Requester {
   readonly tries?: number | undefined
 }
 
-export const runState = z.object({
+const storedState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   /** Empty for a run of Plasma 0.3.0. */
   id: z.string().default(''),
@@ -35,7 +35,7 @@ export const runState = z.object({
   planning: z
     .custom<{ options: RunRetryOptions; by?: string | undefined; requester: Requester }>()
     .optional(),
-  /** See `legacy.ts`. */
+  /** True if Plasma 0.3.0 began the run. `runState` accepts such a run only after it has ended. */
   isLegacy: z.boolean().optional(),
   /** Of a child: the step that has started it. */
   owner: z.custom<Owner>().optional(),
@@ -80,7 +80,21 @@ export const runState = z.object({
   /** When the last one has arrived, if no run has started. */
   signalledMs: z.number().optional(),
 })
-export type RunState = z.output<typeof runState>
+export type RunState = z.output<typeof storedState>
+
+/**
+ * The schema of a run's state. It refuses an unfinished run that Plasma 0.3.0 began, because cancellation and children
+ * had other rules in that release, so a replay would misread the journal. No handler or timer runs on a state that its
+ * schema refuses, and a deployment's check reports that state.
+ */
+export const runState = storedState.refine(
+  (state) => !(state.isLegacy && isLive(state)),
+  'Plasma 0.3.0 began this run; let it finish or cancel it under a deployment built with Plasma 0.4.0, or delete it',
+)
+
+/** Converts a state of version 1, which Plasma 0.3.0 wrote. A key that has only received signals has no run to mark. */
+export const migrateState = (state: { readonly status: string }): object =>
+  state.status === 'none' ? state : { ...state, isLegacy: true }
 
 export interface StoredSignal extends Stored {
   readonly atMs: number
@@ -150,7 +164,7 @@ export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 const PURPOSES = ['step', 'undo', 'own-run'] as const
 export type Purpose = (typeof PURPOSES)[number]
 
-/** What comes back with the result of a step. Plasma 0.3.0 has only the first two parts. */
+/** What comes back with the result of a step. An ended run of Plasma 0.3.0 may still get a late result that has only the first two parts. */
 export const ticket = z.tuple([
   z.string(),
   z.string(),
@@ -173,6 +187,5 @@ export const ON_RUN = 'on-run'
 export const onEffect = ({ name }: { readonly name: string }): string => `ran-${name}`
 export const START_CHILD = 'start-child'
 export const CANCEL_CHILD = 'cancel-child'
-export const LEGACY_CHILD = 'as-child'
 export const RETRY_RUN = '$retry'
 export const HELD_BY = 'held-by'

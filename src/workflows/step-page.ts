@@ -3,7 +3,6 @@
 import { stringifyJson } from 'plasma-cluster/actors'
 import { excerpt, omitMembers } from './inputs.ts'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
-import { isAbbreviated } from './legacy.ts'
 import type { RunNote, StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
 import { isSetAside, type Replacements } from './tries.ts'
 import type { Stored } from './values.ts'
@@ -14,6 +13,9 @@ const PAGE_BYTES = 32_000
 const MAX_READ_LENGTH = 500_000
 
 type Change = StepStatus | StepEnd | RunNote
+
+/** Recognizes the text to which Plasma 0.3.0 shortened an object or an array. Such text may show an omitted member. */
+const isAbbreviated = (text: string): boolean => /^[[{].*…\w+$/s.test(text)
 
 export function readSteps(
   rows: JournalRows,

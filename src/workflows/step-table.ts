@@ -6,9 +6,8 @@
 import type { ResultError } from 'plasma-cluster/actors'
 import { type Command, withoutSuffix } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
-import { findDifference, omitMembers } from './inputs.ts'
+import { findDifference } from './inputs.ts'
 import { type End, isWork, STEP_TYPES, type Start } from './journal.ts'
-import { isAbbreviated, summarizeLike } from './legacy.ts'
 import type { Settings } from './settings.ts'
 import { StepError } from './step-error.ts'
 import { withoutCounters } from './step-ids.ts'
@@ -87,8 +86,7 @@ export class StepTable {
     step.waiter = fiber
     const { waits } = STEP_TYPES[command.type]
     // A message can be held up too, by a bug or a full outbox.
-    if (waits || (command.type === 'send' && !this.#scheduler.isLegacy))
-      fiber.onCancel = () => this.#interrupt(step, fiber)
+    if (waits || command.type === 'send') fiber.onCancel = () => this.#interrupt(step, fiber)
     if (waits) this.names.add(step, command.type === 'sleep')
     this.#owed.delete(id)
     if (this.#unclaimed.delete(step) || this.#kept.delete(step)) this.#match(step)
@@ -214,7 +212,7 @@ export class StepTable {
     if (command === undefined || !isWork(command)) return
     for (const start of [...Array.from(this.#kept, ({ start }) => start), ...this.#owed.values()]) {
       if (start?.type !== command.type || receiverOf(start) !== receiverOf(command)) continue
-      if (this.#differenceOf(start, command.input) !== undefined) continue
+      if (findDifference(start, command.input, this.#omit) !== undefined) continue
       this.#requireEdit(
         start.id,
         `step "${id}" would repeat step "${start.id}"`,
@@ -255,22 +253,13 @@ export class StepTable {
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
     const isFree = isExact || (step.isKept && !isWork(start))
-    const difference = isFree ? undefined : this.#differenceOf(start, command.input)
+    const difference = isFree ? undefined : findDifference(start, command.input, this.#omit)
     const advice = step.isKept ? 'retry with it as "undone" to do it again' : undefined
     if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`, advice)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end === undefined) this.waits.add(start)
     else if (step.isKept) insertByEnd(this.#reached, step)
     else this.#deliver(step, step.end)
-  }
-
-  #differenceOf(start: Start, input: unknown): string | undefined {
-    const omit = this.#omit
-    if (start.input === undefined) return findDifference(start, input, omit)
-    const sides = [start.input, summarizeLike(start.input, input)]
-    if (findDifference({ given: sides[0] }, sides[1], omit) === undefined) return undefined
-    const [given, shown] = sides.map((each) => omitMembers(each, omit, isAbbreviated))
-    return findDifference({ given }, shown, omit) ?? 'another input'
   }
 
   #endWait(step: OpenStep): void {

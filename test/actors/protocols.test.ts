@@ -71,7 +71,6 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'report-attempts.error': writeErrors,
   'take-attempts.error': writeErrors,
   'report-work.error': writeErrors,
-  'await-events.error': writeErrors,
   'change-attachments.error': writeErrors,
   'await-pushes.error': writeErrors,
   details: [{}, scalars],

@@ -181,8 +181,8 @@ function byAlphabet(page: PageName, exported: readonly Declaration[], homes: Hom
 
 function byTopic(exported: readonly Declaration[]): string[] {
   const placed = [...Object.values(OUTLINE).flat(), ...OMITTED]
-  for (const { name, comment } of exported) {
-    if (placed.includes(name) || comment.startsWith('@deprecated')) continue
+  for (const { name } of exported) {
+    if (placed.includes(name)) continue
     throw new Error(`api-actors.ts: add the export ${name} to OUTLINE or OMITTED`)
   }
   const known = [...exported, ...typesUsedBy(exported)]

@@ -100,8 +100,8 @@ function scripted(...script: (Step | Promise<Step>)[]) {
     count: () => assert.fail('not used'),
     pause: () => assert.fail('not used'),
     listPauses: () => assert.fail('not used'),
-    list: async ({ after }) =>
-      ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
+    list: async ({ from }) =>
+      ok(from ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true, next: 'c' }),
   }
   const transport: ActorTransport = {
     clock,

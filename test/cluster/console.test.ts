@@ -48,7 +48,7 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
   }
 
   it('calls an actor, shows its parts as text, and repairs its dead letters', async () => {
-    const page = await visit(`${open.node(0).http}/dashboard`)
+    const page = await visit(`${open.node(0).http}/console`)
     await press(page, 'Actors', 'link')
     await page.locator('#kinds').getByRole('link', { name: 'desk' }).click()
     await page.fill('#prefix', HOSTILE)
@@ -94,7 +94,7 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     t.after(() => client.close())
     await client.workflow(order, HOSTILE).start({ failures: 2, delayMs: 0 })
     await client.workflow(order, 'other').start({ failures: 0, delayMs: 0 })
-    const page = await visit(`${open.node(0).endpoint}/inspector#kind=order`)
+    const page = await visit(`${open.node(0).endpoint}/console#kind=order`)
     await page.selectOption('[name=index]', 'status')
     await page.fill('[name=equals]', 'running')
     await press(page, 'Search')

@@ -22,11 +22,11 @@ import { PLASMA } from '../support/program.ts'
 
 /** An election takes up to 2 s, and as long again if the vote is split. The rest is for the clients' retries. */
 const MAX_OUTAGE_MS = 5000
-/** More sessions than stay in an actor's record after the upgrade. `releases.test.ts` has a full table. */
+/** More sessions than stay in an actor's record. */
 const VISITORS = 40
-const TOO_EARLY = /until the upgrade is finalized; run plasma upgrade finalize/
-const WITH_ROLE = `import { defineDurableActor, z } from 'plasma-cluster/actors'
-export const own = defineDurableActor({ kind: 'own', role: 'limiter', state: z.object({}), handlers: {} })`
+/** Plasma 0.4.0 notes this import in its manifest, and later releases do not. See `additionsOf`. */
+const WITH_NOTED_IMPORT = `import { causesOf, defineDurableActor, z } from 'plasma-cluster/actors'
+export const own = defineDurableActor({ kind: 'own', state: z.object({}), handlers: {}, timers: { causesOf } })`
 
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
@@ -71,7 +71,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   const oldLoad = new Load(cluster, 'old', libraries, () => phase)
   const newLoad = new Load(cluster, 'new', OWN_LIBRARIES, () => phase)
   loads.push(oldLoad, newLoad)
-  const { client, page, since0_3 } = newLoad.connected
+  const { client, page, features } = newLoad.connected
   const progress = () => Promise.all(loads.map((load) => load.progress()))
 
   async function install(program: string, i: number, signal: NodeJS.Signals = 'SIGTERM') {
@@ -107,17 +107,17 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   }
   await depositOnce()
   const rounds = { written: 0, checked: 0 }
-  async function writeSince0_3(): Promise<void> {
+  async function writeFeatures(): Promise<void> {
     const n = ++rounds.written
-    for (const service of since0_3) await service.write(n)
+    for (const service of features) await service.write(n)
   }
-  async function checkSince0_3(): Promise<void> {
+  async function checkFeatures(): Promise<void> {
     while (rounds.checked < rounds.written) {
       const n = ++rounds.checked
-      for (const service of since0_3) await service.check(n)
+      for (const service of features) await service.check(n)
     }
   }
-  await writeSince0_3()
+  await writeFeatures()
   // Each group of runs goes on in another phase.
   const groupOf = (name: string) => new RunsInFlight(cluster.directory, name)
   const groups = [groupOf('mixed'), groupOf('back'), groupOf('final')] as const
@@ -135,8 +135,23 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     [true, false, false],
   )
   await assert.rejects(upgrade('finalize'), /n2, n3 cannot run cluster version/)
-  await writeSince0_3()
-  await assert.rejects(deploy('stages'), TOO_EARLY)
+  await writeFeatures()
+  const noted = join(cluster.directory, 'noted.js')
+  writeFileSync(noted, WITH_NOTED_IMPORT)
+  const tryOn = (i: number, file: string) =>
+    cluster.run([
+      'deploy',
+      file,
+      '--check',
+      'only',
+      '--remove-kinds',
+      '--endpoints',
+      cluster.node(i).endpoint,
+    ])
+  await assert.rejects(tryOn(2, noted), /pass an upgraded node as --endpoints/)
+  await tryOn(0, noted)
+  // The old release also accepts code that is bundled with this build's libraries.
+  await tryOn(2, actorFile('stages'))
   await install(PLASMA, 1, 'SIGKILL')
   // Either release coordinates a deployment on both, and for the other's command.
   await cluster.run(['deploy', changedCode, '--endpoints', cluster.node(2).endpoint])
@@ -144,13 +159,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await mixed.finish(client)
   await install(PLASMA, 2)
 
-  // Every node loads it now, but none would after a rollback.
-  const withRole = join(cluster.directory, 'role.js')
-  writeFileSync(withRole, WITH_ROLE)
-  await assert.rejects(cluster.run(['deploy', withRole]), TOO_EARLY)
-  await assert.rejects(client.actors.pause({ scope: 'all', name: '' }), TOO_EARLY)
-  await assert.rejects(client.actors.jobs.start('replay', account.kind, {}), TOO_EARLY)
-  await writeSince0_3()
+  await writeFeatures()
   await depositOnce()
   const newBackup = await backUp('new', PLASMA)
 
@@ -159,8 +168,8 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await depositOnce()
   // The old release reads what this build has written.
   await rolledBack.finish(oldClient)
-  await checkSince0_3()
-  await writeSince0_3()
+  await checkFeatures()
+  await writeFeatures()
 
   for (const i of [0, 1]) await install(PLASMA, i)
   phase = 'SIGTERM of n3'
@@ -174,14 +183,9 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await progress()
   // The old command verifies what it receives.
   await assert.rejects(backUp('finalized', old), /install a newer release/)
-  // Only a new deployment tells the nodes what a kind omits, and what its effects are called.
-  const effects = async () => (await client.actors.kinds()).flatMap(({ effects }) => effects)
-  assert.deepEqual(await effects(), [])
-  await cluster.run(['deploy', oldCode], old)
-  assert.ok((await effects()).includes('knock'))
   assert.equal(JSON.parse(await cluster.run(['deploy', oldCode], old)).isUnchanged, true)
   await deploy('stages')
-  await writeSince0_3()
+  await writeFeatures()
   writeFileSync(gate, '')
 
   phase = 'SIGKILL of n2'
@@ -203,7 +207,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   connection.close()
   await settles('the number of connections', present, 0)
   await depositOnce()
-  await checkSince0_3()
+  await checkFeatures()
   for (const load of loads) {
     await load.connected.checkOrder(0)
     await load.check()

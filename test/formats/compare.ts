@@ -25,6 +25,15 @@ function toYaml(value: unknown): string {
   return document.toString({ lineWidth: 0 })
 }
 
+/** The formats that Plasma 0.4.0 declares only for the nodes and runs of earlier releases. They may be absent. */
+const RETIRED = [
+  '(actor durable-host).(request await-events)',
+  '(actor region).(request await-events)',
+  '(actor region).(request deliver-messages)',
+  'workflow: summary of an input',
+  'run: names, from version 2 on.(by name).handlers.as-child',
+]
+
 export interface Permissions {
   /** The build has a cluster version that no release has yet. */
   readonly mayExtend: boolean
@@ -43,6 +52,7 @@ export function refusals(before: DumpFile, after: DumpFile, permissions: Permiss
   function compareByName(old: DumpFile, current: DumpFile, prefix: string): void {
     for (const key of Object.keys({ ...old, ...current })) {
       const [a, b] = [old[key], current[key]]
+      if (b === undefined && RETIRED.includes(prefix + key)) continue
       if (b === undefined) breaks(prefix + key, 'was removed')
       else if (a !== undefined) compare(a, b, prefix + key, key)
       else if (!namesOnly || !isName(key) || prefix !== '') extend(prefix + key)

@@ -100,10 +100,12 @@ function configs(t: TestContext) {
 const open = (config: ReturnType<typeof loadConfig>) =>
   new NodeMembership(config, { rejoin: false, updateSettings: false }, NOOP_LOG)
 
-test('nothing is written for a damaged file, other settings or another node', async (t) => {
+test('nothing is written for a damaged or outdated file, other settings or another node', async (t) => {
   const configOf = configs(t)
   const file = await fileOf()
+  const outdated = Buffer.concat(await collect(writeBackup(recordsOf(), undefined, 22)))
   const cases = [
+    [configOf('n1'), outdated, /version 22, .* restore it with Plasma 0\.4\.0, .* a new backup/],
     [configOf('n1'), file.subarray(0, -1), /is truncated/],
     [configOf('n1', 'access=iam'), file, /access is iam in the config, but open in the backup/],
     [configOf('n1', 'flare.enabled=false'), file, /flare.enabled is false in the config/],

@@ -1,4 +1,4 @@
-/** Actors that Plasma 0.2.0 can run. They count what happens to them, so that a test sees a loss or a repetition. */
+/** These actors count what happens to them, so that a test sees a loss or a repetition. */
 
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -46,7 +46,7 @@ function build(commit: string, directory: string): void {
   try {
     run('git', '-C', PACKAGE_ROOT, 'archive', '-o', join(cwd, 'sources.tar'), commit)
     run('tar', '-xf', 'sources.tar')
-    // Since 0.3, the libraries that the build bundles are development dependencies.
+    // The build needs the development dependencies.
     run('npm', 'ci', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit')
     run(process.execPath, '-e', "import('./build.ts').then((build) => build.buildProgram('.'))")
     // The launcher would prefer main.ts to the build.

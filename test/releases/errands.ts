@@ -1,4 +1,4 @@
-/** Adds what Plasma 0.4 has brought: a worker's effect, a reply to a signal, a view, a retry and a schedule. */
+/** Adds a worker's effect, a reply to a signal, a view, a retry and a schedule. */
 
 import { ApplicationError, declareEffect, defineEffect, z } from 'plasma-cluster/actors'
 import { defineSchedule, defineWorkflow } from 'plasma-cluster/workflows'

@@ -1,4 +1,4 @@
-/** Adds a kind with the options of Plasma 0.3. */
+/** Adds a kind with connections, an index and a history. */
 
 import { collection, defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
 

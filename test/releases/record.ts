@@ -23,10 +23,9 @@ const iam = await startIamCluster({ nodes: 1 })
 const { cluster } = iam
 const apiKey = await createFirstAdministrator(iam)
 await cluster.run(['deploy', actorFile('errands')])
-const { servicesOf, close } = connectServices(cluster, 'kept')
-const services = servicesOf(VERSIONS.max)
+const { recorded, close } = connectServices(cluster, 'kept')
 for (let n = 1; n <= RECORDED_WRITES; n++) {
-  for (const service of services) await service.write(n)
+  for (const service of recorded) await service.write(n)
   if (n !== RECORDED_WRITES / 2) continue
   // The first half is then in LevelDB's tables, and the second in the logs.
   await cluster.child(0).stop()

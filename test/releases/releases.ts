@@ -14,7 +14,7 @@ export interface Release {
   readonly isUpgradable: boolean
   /** Of the administrator in its data. */
   readonly apiKey: string
-  /** Holds `data.tar.gz`, `cluster.backup`, `formats.json.gz`, `proto.binpb.gz` and, since 0.3, `actors.export`. */
+  /** Holds `data.tar.gz`, `cluster.backup`, `formats.json.gz`, `proto.binpb.gz` and `actors.export`. */
   readonly directory: string
 }
 

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { FIRST_VERSION, VERSION_0_4 } from '../../src/base/versions.ts'
 import * as browser from '../../src/client/browser/index.ts'
 import * as chainfire from '../../src/client/chainfire/index.ts'
 import * as flare from '../../src/client/flaredb/index.ts'
@@ -83,7 +82,6 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
   const expectEntry = async (of: string, name: string) =>
     assert.equal(await client.actor(ledger, of).count(name), 1, `the count of ${name}`)
 
-  /** The recorded data of every release has these. */
   const basic: Service[] = [
     {
       name: 'Chainfire',
@@ -143,7 +141,7 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
   const connections = new Map<number, { close(): void }>()
   const noteKey = (n: number): string => `joined ${key(n)}`
 
-  const since0_3: Service[] = [
+  const features: Service[] = [
     {
       name: 'workflows',
       write: (n) => client.workflow(trip, key(n)).start(Uint8Array.of(n)),
@@ -206,7 +204,7 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     return attempt as Assignment
   }
 
-  const since0_4: Service[] = [
+  const errands: Service[] = [
     {
       name: 'retried and parked runs, and workers',
       async write(n) {
@@ -256,13 +254,9 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     placeOrder,
     checkOrder,
     common: [...basic, ...compound],
-    since0_3,
-    /** What the recorded data of a release with this cluster version has. */
-    servicesOf: (version: number) => [
-      ...basic,
-      ...(version > FIRST_VERSION ? [...compound, ...since0_3] : []),
-      ...(version >= VERSION_0_4 ? since0_4 : []),
-    ],
+    features,
+    /** The services whose writes the recorded data of a release holds. */
+    recorded: [...basic, ...compound, ...features, ...errands],
     close(): void {
       for (const each of [client, store, db, page]) each.close()
     },

@@ -1,4 +1,4 @@
-/** Adds runs that wait in each kind of step, and some that expire. The library of Plasma 0.3.0 can run them. */
+/** Adds runs that wait in each kind of step, and some that expire. */
 
 import { appendFileSync, existsSync } from 'node:fs'
 import {

@@ -269,6 +269,7 @@ it('names what is wrong with a file', async () => {
     [{ from: edited((text) => text.replace(/.*\n$/, '')) }, /is truncated/],
     [{ from: edited((text) => text.replace('purse/a', 'purse/b')) }, /is damaged/],
     [{ from: exportOf({}, VERSIONS.max + 1) }, /install a newer release/],
+    [{ from: exportOf({}, 22) }, /version 22, .* Plasma 0\.4\.0, .* export the actors again/],
     [{ from: good, actors: [other] }, /has purse\/a, but purse is not listed in actors/],
     [{ from: good, level: 'cluster' }, /from needs level: 'actor'/],
   ]

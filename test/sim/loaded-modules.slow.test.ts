@@ -23,8 +23,6 @@ const REPLACED = [
   'src/actors/durable/code/check.ts',
   // Its effects need a node's router. `jobs.test.ts` simulates it with fakes of those.
   'src/actors/durable/bulk/job.ts',
-  // For the bundles and nodes of an earlier release.
-  'src/core/durable/inferred-role.ts',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/disclosure.ts',

@@ -16,8 +16,6 @@ export const PUBLIC_PAGES: Readonly<Record<string, string>> = {
   '/readyz/disk_space': 'the same',
   '/ready': 'the same',
   '/version': 'clients select their API by it',
-  '/dashboard': 'a redirect',
-  '/inspector': 'a redirect',
   '/console': 'static files; their data comes from /cluster and /metrics',
   '/console/': 'the same',
   '/oauth/jwks': 'public keys',

@@ -39,7 +39,7 @@ const deployerProtocol = {
   done: message({ token: count, report }),
   /** Tries rows on a loaded bundle, which then stays loaded for longer. The first has no input, and finds missing secrets. */
   check: request({ hash: hashSchema, input: optional(checkInputSchema) }, { reply: report }),
-  /** Since cluster version 23. Replies once the user threads know the current pauses. */
+  /** Replies once the user threads know the current pauses. */
   'read-pauses': request({}, { reply: report }),
 }
 export type DeployerProtocol = typeof deployerProtocol

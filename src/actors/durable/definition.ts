@@ -243,9 +243,8 @@ export interface DurableActor<
   readonly state: z.ZodType<State>
   readonly collections: CollectionDefinitions
   readonly events: E
-  /** Code that was bundled with Plasma 0.2.0 lacks it. */
-  readonly broadcasts?: B
-  readonly clientBroadcasts?: readonly string[]
+  readonly broadcasts: B
+  readonly clientBroadcasts: readonly string[]
   readonly authorize?: (request: never) => unknown
   readonly onConnect?: (state: never, connection: never, context: never) => unknown
   readonly onDisconnect?: (state: never, connection: never, context: never) => unknown
@@ -263,9 +262,9 @@ export interface DurableActor<
   readonly retry: Required<RetryOptions>
   readonly iam?: ActorIam
   readonly check?: (state: never, context: never) => unknown
-  /** The first of its options that were added in Plasma 0.3. */
+  /** The first of its options that Plasma 0.3 introduced. Nodes of 0.4.0 expect it in a deployment's manifest. */
   readonly addedOption?: string | undefined
-  /** Likewise in 0.4. */
+  /** The first of its options that Plasma 0.4 introduced, which those nodes expect too. */
   readonly latestOption?: string | undefined
 }
 
@@ -361,7 +360,7 @@ export type EventOf<A extends DurableActor> = {
 }[keyof A['events']]
 
 /** An actor's broadcasts, as its connections get them. `from` is the client that has sent one, without its claims. */
-export type BroadcastOf<A extends DurableActor, B = Required<A>['broadcasts']> = {
+export type BroadcastOf<A extends DurableActor, B = A['broadcasts']> = {
   [Name in keyof B]: {
     name: Name
     data: z.output<B[Name]>
@@ -370,7 +369,7 @@ export type BroadcastOf<A extends DurableActor, B = Required<A>['broadcasts']> =
 }[keyof B]
 
 /** The name of one of an actor's broadcasts, and its data. */
-export type BroadcastArguments<A extends DurableActor, B = Required<A>['broadcasts']> = {
+export type BroadcastArguments<A extends DurableActor, B = A['broadcasts']> = {
   [Name in keyof B]: [name: Name, data: z.input<B[Name]>]
 }[keyof B]
 

@@ -161,7 +161,7 @@ export interface DurableContext<
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
   readonly collections: Collections<C>
-  /** @deprecated Use `budget.messageBytes`. Workflows that were bundled with Plasma 0.3.0 need it. */
+  /** @deprecated Use `budget.messageBytes`. This member remains because code that was deployed with Plasma 0.4.0 may read it. */
   readonly unsentBytes: number
   /**
    * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied

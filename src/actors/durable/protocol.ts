@@ -219,14 +219,6 @@ const push = struct<Push>({
   page: added(struct({ events: list(event, MAX_PUSHED_EVENTS), last: count })),
 })
 
-const noticePosition = struct({ host: count, position: count })
-
-const noticeReply = struct({
-  next: noticePosition,
-  /** Undefined if some may have been missed. */
-  notices: optional(list(struct({ actor: text(1024), lastEvent: count }), 1024)),
-})
-
 /** The scans of one round of loads. */
 export const MAX_LOADED_RANGES = 256
 
@@ -249,8 +241,6 @@ const take = { line: lineSchema, queue: queueSchema, worker: workerSchema, max: 
 const assignments = { reply: text(4 * MAX_INPUT_BYTES), error: writeError }
 /** It has one outcome, unless the report must be sent again. */
 const reported = { reply: list(optional(reportOutcome), 1), error: writeError }
-const poll = { after: optional(noticePosition), waitMs: count }
-const notices = { reply: noticeReply, error: writeError }
 
 /** A router numbers its leases. It asks for a new one after any failure, so no request is ever repeated. */
 const lease = { router: timestamp, lease: count }
@@ -263,15 +253,12 @@ const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
 export const linkProtocol = {
   /** These are idempotent, and are answered once their changes are committed. */
   'call-actors': request({ epoch, calls }, outcomes),
-  'deliver-messages': request({ epoch, deliveries }, cursors),
-  /** Has replaced `deliver-messages` between regions. Each side follows the other's clock. */
+  /** Delivers messages from one region to another. Each side follows the other's clock. */
   'deliver-with-clock': request(
     { epoch, deliveries, clock },
     { reply: struct({ cursors: cursors.reply, clock }), error: writeError },
   ),
   'report-attempts': request({ epoch, reports }, wanted),
-  /** Only routers before 0.4 send it: a long poll for the actors that have emitted events. */
-  'await-events': request({ epoch, ...poll }, notices),
   'change-attachments': request({ epoch, ...changes }, accepted),
   /** A long poll, which renews the lease. */
   'await-pushes': request({ epoch, ...lease, waitMs: count }, pushes),
@@ -319,7 +306,6 @@ const hostProtocol = {
   'call-actors': request({ region, calls }, outcomes),
   'deliver-messages': request({ region, deliveries }, cursors),
   'report-attempts': request({ region, reports }, wanted),
-  'await-events': request({ region, ...poll }, notices),
   'change-attachments': request({ region, ...changes }, accepted),
   'await-pushes': request({ region, ...lease, waitMs: count }, pushes),
   /** From `StartAttempt`. */

@@ -39,18 +39,12 @@ function headersOf(body: string) {
   }
 }
 
-const redirect = (location: string) =>
-  onlyMethod('GET', async () => ({ ...text(308, ''), headers: { location } }))
-
 export const consolePages = (directory: string): HttpRoutes => ({
   '/console': onlyMethod('GET', () => serveFile(directory, 'console.html')),
   '/console/': onlyMethod('GET', async (request) => {
     const name = request.url.pathname.slice('/console/'.length)
-    return name === '' ? redirect('../console')(request) : serveFile(directory, name)
+    return name === '' ? TO_CONSOLE : serveFile(directory, name)
   }),
-  // The two pages of Plasma 0.3.0.
-  '/dashboard': redirect('console'),
-  '/inspector': redirect('console'),
 })
 
 async function serveFile(directory: string, name: string): Promise<HttpResponse> {
@@ -69,4 +63,5 @@ async function serveFile(directory: string, name: string): Promise<HttpResponse>
   }
 }
 
+const TO_CONSOLE = { ...text(308, ''), headers: { location: '../console' } }
 const NOT_FOUND = text(404, 'the console has no such file\n')

@@ -33,12 +33,12 @@ import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { LinkAwareCaller } from '../link-aware-caller.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
-import { isWorkflow, unfinishedRuns } from './unfinished-runs.ts'
+import { unfinishedRuns } from './unfinished-runs.ts'
 
 export interface CheckOptions {
   /** The bundle that the nodes have loaded. */
   readonly hash: string
-  readonly kinds: readonly string[]
+  readonly kinds: readonly Pick<KindManifest, 'kind' | 'role'>[]
   /** Those of the code that runs now. */
   readonly current: readonly KindManifest[]
   /** Those that are asked for missing secrets. */
@@ -131,7 +131,7 @@ class Check {
     for (const output of await this.#askNodes()) if (output) this.#add(output)
     const missingSecrets = this.#findings.length
     const kinds = (await this.#hasActors()) ? this.#options.kinds : []
-    for (const kind of kinds) this.#work.set(kind, this.#workOf(kind))
+    for (const { kind, role } of kinds) this.#work.set(kind, this.#workOf(kind, role))
     while (this.#work.size > 0 && this.#mayContinue) {
       for (const [kind, work] of this.#work) {
         if (work.ranges.length === 0) await this.#refill(kind, work)
@@ -152,9 +152,10 @@ class Check {
     return !!listed && unwrap(listed).some(({ namespace }) => namespace.id === ACTORS_NAMESPACE_ID)
   }
 
-  #workOf(kind: string): Work {
+  #workOf(kind: string, role: KindManifest['role']): Work {
     const { current, isQuick } = this.#options
-    const workflow = current.find((each) => each.kind === kind && isWorkflow(each))
+    // The role is that of the new code, because a manifest that Plasma 0.3.0 stored has none.
+    const workflow = role === 'workflow' ? current.find((each) => each.kind === kind) : undefined
     const runs = workflow && isQuick ? unfinishedRuns(this.#deps, workflow) : undefined
     return { ranges: runs ? [] : [listRange(kind, '')], runs, mayHaveRuns: workflow !== undefined }
   }

@@ -2,8 +2,6 @@
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
-import { VERSION_0_4 } from '../../base/versions.ts'
-import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import type { ServiceOutcome } from '../../core/durable/operations.ts'
 import type { Pause, PauseReply, PauseRequest } from '../../core/durable/pauses.ts'
 import type { Problem } from '../../core/iam/outcome.ts'
@@ -33,9 +31,7 @@ export const pauseService = (deps: Pick<DeployDeps, 'store' | 'membership'>) => 
   ): Promise<ServiceOutcome<PauseReply>> {
     const roster = await readRoster(deps.membership)
     if (!roster.ok) return failed('unavailable', roster.problem.message)
-    const { members, clusterVersion } = roster.value
-    if (clusterVersion < VERSION_0_4)
-      return failed('invalid', `nothing can be paused ${UNTIL_FINALIZED}`)
+    const { members } = roster.value
     const pauses = await deps.store.pause(request, auditInfo)
     if (!pauses.ok) return failedWith(pauses.problem)
     const nodes = members.filter(({ state }) => state !== 'added').map(({ name }) => nodeName(name))

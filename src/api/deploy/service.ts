@@ -3,7 +3,6 @@
 import { z } from 'zod'
 import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
-import { VERSION_0_4 } from '../../base/versions.ts'
 import {
   addDeployment,
   CHUNK_BYTES,
@@ -13,7 +12,6 @@ import {
   MAX_BUNDLE_BYTES,
   MAX_FILE_LENGTH,
 } from '../../core/durable/deployments.ts'
-import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { failure, type Outcome, type Problem, success } from '../../core/iam/outcome.ts'
 import { type Method, type StreamingCall, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
@@ -104,17 +102,15 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   if (call.isClosed) return failure('unavailable', 'nothing was changed')
   const joined = roster.value.members.filter(({ state }) => state !== 'added')
   const nodes = joined.map(({ name }) => nodeName(name))
-  const { clusterVersion } = roster.value
   const isUnchanged =
-    target.value.hash === before.value.history.at(-1)?.hash &&
-    !(await lacksDetails(deps, clusterVersion))
+    target.value.hash === before.value.history.at(-1)?.hash && !(await lacksDetails(deps))
   const next = {
     ...target.value,
     after: currentNumber(before.value),
     removeKinds: request.removeKinds,
   }
   const isOnlyCheck = request.check === 'only'
-  const plan = { nodes, next, before: before.value, check: request.check, clusterVersion }
+  const plan = { nodes, next, before: before.value, check: request.check }
   const record = isUnchanged && !isOnlyCheck ? before : await loadAndCommit(deps, plan, call)
   // Also after a failure, which discards what the nodes have loaded.
   const following = askAll(
@@ -129,9 +125,8 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   return record
 }
 
-/** After an upgrade is finalized, deploying the same code again completes its manifest. */
-async function lacksDetails({ store }: DeployDeps, clusterVersion: number): Promise<boolean> {
-  if (clusterVersion < VERSION_0_4) return false
+/** A manifest that was stored before cluster version 23 has no details. Deploying the same code again must add them. */
+async function lacksDetails({ store }: DeployDeps): Promise<boolean> {
   const manifest = await store.manifest(0)
   return !manifest.ok || manifest.value?.kinds.some(({ details }) => !details) === true
 }
@@ -153,27 +148,26 @@ interface Plan {
   readonly before: Deployments
   readonly next: Parameters<DeploymentStore['commit']>[0]
   readonly check: string
-  readonly clusterVersion: number
 }
 
 /** After the check `only`, the result is the record that a commit would have written. */
 async function loadAndCommit(
   deps: DeployDeps,
-  { nodes, before, next, check, clusterVersion }: Plan,
+  { nodes, before, next, check }: Plan,
   call: DeployCall,
 ): Promise<Outcome<Deployments>> {
   const reports = await askAll(deps, nodes, { kind: 'load', hash: next.hash }, call)
-  const obstacle = obstacleToRollback([...reports.values()], clusterVersion)
-  if (obstacle !== undefined)
-    return failure('invalid', `${obstacle}, so this code is refused ${UNTIL_FINALIZED}`)
   const errors = [...reports].flatMap(([node, { error }]) => (error ? `${node}: ${error}` : []))
   if (errors.length > 0) return failure('invalid', `nothing was changed\n${errors.join('\n')}`)
-  const [manifest, ...others] = new Set([...reports.values()].map(({ manifest }) => manifest))
+  const manifests = [...reports.values()].map(
+    ({ manifest }) => manifest && withoutAdditions(manifest),
+  )
+  const [manifest, ...others] = new Set(manifests)
   if (manifest === undefined || call.isClosed) return failure('unavailable', 'nothing was changed')
   if (others.length > 0) {
     return failure(
       'invalid',
-      'the kinds differ between nodes; define them without regard to the environment',
+      'the nodes have loaded different kinds; define them without regard to the environment',
     )
   }
   const kinds: KindManifest[] = JSON.parse(manifest)
@@ -185,7 +179,7 @@ async function loadAndCommit(
     if (!current.ok) return current
     const checked = await checkDeployment(deps.membership, {
       hash: next.hash,
-      kinds: kinds.map(({ kind }) => kind),
+      kinds,
       current: current.value?.kinds ?? [],
       nodes: [...reports.keys()].sort(),
       isQuick: check !== 'all' && check !== 'only',
@@ -199,13 +193,10 @@ async function loadAndCommit(
   return deps.store.commit(next, manifest, auditInfoOf(DEPLOY_ACTION, `code/${next.hash}`, call))
 }
 
-/** Until an upgrade is finalized, the earlier release must be able to load what is deployed. */
-function obstacleToRollback(reports: readonly NodeReport[], clusterVersion: number) {
-  const kinds = reports.flatMap(({ manifest = '[]' }): KindManifest[] => JSON.parse(manifest))
-  const addition = kinds.find(({ latestAddition }) => latestAddition)?.latestAddition
-  return clusterVersion < VERSION_0_4 && addition
-    ? `Plasma 0.3.0 cannot load ${addition}`
-    : undefined
+/** Removes the two fields in which a node of Plasma 0.4.0 may differ from a later one. `additionsOf` explains them. */
+function withoutAdditions(manifest: string): string {
+  const kinds: Record<string, unknown>[] = JSON.parse(manifest)
+  return JSON.stringify(kinds.map(({ addition: _, latestAddition: __, ...kind }) => kind))
 }
 
 /** Returns the reports of the nodes that are up, and sends each to `call` as it arrives. */

@@ -3,7 +3,6 @@
 import type { KeyText } from '../../base/bytes.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 import type { IndexEntry, SearchPage } from '../../core/durable/indexes.ts'
-import { inferRole } from '../../core/durable/inferred-role.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import type { ActorOutcome } from '../../core/durable/types.ts'
 import { DurableRouter } from '../durable/router.ts'
@@ -13,9 +12,6 @@ const STATUSES = ['parked', 'running']
 const PAGE_RUNS = 1000
 /** An index that is being built must not use up the check's time. */
 const TIMEOUT_MS = 2000
-
-export const isWorkflow = (kind: KindManifest): boolean =>
-  (kind.role ?? inferRole(kind)) === 'workflow'
 
 /** Yields pages of their rows, each sorted. Returns false if it could not read all. */
 export async function* unfinishedRuns(

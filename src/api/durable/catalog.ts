@@ -2,7 +2,6 @@
 
 import { setImmediate } from 'node:timers/promises'
 import type { KindManifest } from '../../core/durable/deployments.ts'
-import { inferRole } from '../../core/durable/inferred-role.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 
 /** The kinds of the current deployment, or undefined if it still has the number `known`. */
@@ -74,8 +73,7 @@ export class Catalog {
 
   #with(deployed: readonly KindManifest[], number: number): KnownKinds {
     const kinds = new Map<string, KindManifest>()
-    for (const each of [...deployed, ...this.#configured.values()])
-      kinds.set(each.kind, { ...each, role: each.role ?? inferRole(each) })
+    for (const each of [...deployed, ...this.#configured.values()]) kinds.set(each.kind, each)
     return {
       kinds,
       deploymentOf: (kind) => (this.#configured.has(kind) ? 0 : number),

@@ -13,9 +13,6 @@ import type { Sum } from './count-reader.ts'
 export type ServedKind = KindAccess & Pick<KindManifest, 'indexIds' | 'queuedEffects' | 'details'>
 type Kinds = ReadonlyMap<string, ServedKind>
 
-/** For a workflow that was deployed without details. */
-const TIMES_OF_RUNS = ['status', 'step', 'started']
-
 const effectsOf = ({ details }: ServedKind): string[] => [
   ...new Set(Object.values(details?.effects ?? {})),
 ]
@@ -26,7 +23,7 @@ export const listKinds = (kinds: Kinds): LoadedKind[] =>
     handlers: callableHandlers(each),
     indexes: Object.keys(each.indexIds ?? {}),
     role: each.role ?? '',
-    timeIndexes: each.details?.timeIndexes ?? (each.role === 'workflow' ? TIMES_OF_RUNS : []),
+    timeIndexes: each.details?.timeIndexes ?? [],
     omit: each.details?.omit ?? [],
     effects: effectsOf(each),
   }))

@@ -10,7 +10,6 @@ import { hostedRegion } from '../../actors/durable/protocol.ts'
 import { keyBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { actorRow } from '../../core/durable/keys.ts'
-import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import {
   checkPoll,
@@ -40,7 +39,6 @@ const MATCHER_MS = 1000
 const RETRY_MS = 20
 
 const NO_ATTEMPTS = { ok: true, value: '[]' } as const
-const NOT_FINALIZED = problem('invalid', `workers are refused ${UNTIL_FINALIZED}`)
 const NO_ATTEMPT_ID = problem(
   'invalid',
   'the attempt is not the "id" of one that a poll has returned',
@@ -57,7 +55,6 @@ export interface QueueRouterOptions {
   readonly node: NodeName
   /** Of one request. */
   readonly timeoutMs: number
-  readonly isFinalized: boolean
 }
 
 interface OpenPoll {
@@ -76,10 +73,9 @@ export class QueueRouter {
   }
 
   poll(request: PollRequest, isClosed: () => boolean, done: Done<string>): void {
-    const { clients, timeoutMs, isFinalized } = this.#options
+    const { clients, timeoutMs } = this.#options
     const error = checkPoll(request)
-    if (error !== undefined || !isFinalized)
-      return void done(error ? problem('invalid', error) : NOT_FINALIZED)
+    if (error !== undefined) return void done(problem('invalid', error))
     const waitMs = Math.min(POLL_MS, Math.max(timeoutMs / 2, timeoutMs - TAKE_MS))
     const backoff = new Backoff(clients.external, waitMs)
     this.#match({ request, backoff, untilMs: clients.external.nowMs() + waitMs, isClosed, done })
@@ -90,21 +86,19 @@ export class QueueRouter {
     const id = parseAttemptId(attempt)
     if (error !== undefined) done(problem('invalid', error))
     else if (id === undefined) done(NO_ATTEMPT_ID)
-    else if (!this.#options.isFinalized) done(NOT_FINALIZED)
     else this.#report({ ...report, id }, done)
   }
 
   /** `declared` are listed even if they have neither workers nor work. */
   list(declared: readonly QueuedEffect[], done: Done<readonly QueueStatus[]>): void {
-    const { clients, timeoutMs, isFinalized } = this.#options
+    const { clients, timeoutMs } = this.#options
     const backoff = new Backoff(clients.external, timeoutMs)
     const request = { kind: 'list', declared: declared.slice(0, MAX_LISTED_QUEUES) } as const
     const ask = (): void =>
       clients.external.ask(this.#matcher, request, MATCHER_MS, (result) =>
         result.ok ? done(result) : backoff.retry(RETRY_MS, NO_MATCHER, ask, done),
       )
-    if (isFinalized) ask()
-    else done({ ok: true, value: [] })
+    ask()
   }
 
   get #matcher() {

@@ -1,6 +1,5 @@
 /** Checks calls and attachments, and makes of them what a host gets. Of a value, it looks only at the size. */
 
-import { checksumOf } from '../../actors/durable/protocol.ts'
 import { shortDigest } from '../../base/crypto.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
@@ -90,20 +89,14 @@ function checkNumbers({ id, order }: ClientCall): string | undefined {
   return `an order names at most ${MAX_EARLIER_CALLS} calls, whose numbers are below its own`
 }
 
-/** `isBefore0_4`: the host may know no order, and expect the checksum of a call with an idempotency key. */
-export function routedCall(
-  call: ClientCall,
-  definition: KindAccess | undefined,
-  isBefore0_4 = false,
-): RoutedCall {
+export function routedCall(call: ClientCall, definition: KindAccess | undefined): RoutedCall {
   const { actor, handler, input, id, principal, user, withdraws, lacksProject = false } = call
   const { order } = call
   // The node that runs the call compares this with its own definition.
   const permission = definition && permissionOf(definition, handler)
   const access = permission === undefined ? undefined : { permission, lacksProject }
-  const once = onceOf(call, clientNameOf(call), isBefore0_4)
-  const place =
-    order && !isBefore0_4 ? placeOf(order, (name) => takesTurn(definition, name)) : undefined
+  const once = onceOf(call, clientNameOf(call))
+  const place = order && placeOf(order, (name) => takesTurn(definition, name))
   return { actor, handler, input, id, access, principal, user, once, place, withdraws }
 }
 
@@ -115,14 +108,9 @@ function takesTurn(definition: KindAccess | undefined, handler: string): boolean
 }
 
 /** Each caller has its own keys, so none can read or suppress another's calls. */
-export function onceOf(
-  call: Pick<ActorCall, 'handler' | 'input' | 'idempotencyKey'>,
-  caller = '',
-  withChecksum = false,
-): RoutedCall['once'] {
+export function onceOf(call: Pick<ActorCall, 'idempotencyKey'>, caller = ''): RoutedCall['once'] {
   if (!call.idempotencyKey) return undefined
-  const checksum = withChecksum ? checksumOf(call) : ''
-  return { hash: shortDigest(`${caller}\0${call.idempotencyKey}`), checksum }
+  return { hash: shortDigest(`${caller}\0${call.idempotencyKey}`), checksum: '' }
 }
 
 /** Drops what the type does not use, so that it is neither kept in memory nor sent to a host. */

@@ -5,7 +5,6 @@
 
 import { keyBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import { parseStrictJson } from '../../base/json.ts'
 import type { AttachmentRequest } from '../../core/durable/attachments.ts'
 import { closedToUsers } from '../../core/durable/end-users.ts'
 import {
@@ -17,11 +16,10 @@ import {
 } from '../../core/durable/iam.ts'
 import type { IndexIds, SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import { actorRow } from '../../core/durable/keys.ts'
-import { UNTIL_FINALIZED } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import { actorRecord, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
-import { BULK, HISTORY } from '../../core/durable/reserved-names.ts'
+import { HISTORY } from '../../core/durable/reserved-names.ts'
 import type {
   ActorId,
   ActorPage,
@@ -62,20 +60,16 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
-  /** Whether the cluster version is below 23, so that an actor's node may know no order and no waits, and rely on this one to parse inputs. */
-  readonly isBefore0_4?: (() => boolean) | undefined
 }
 
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps, Pick<DurableRouterOptions, 'node' | 'isBefore0_4'> {
+interface Shared extends CallDeps, Pick<DurableRouterOptions, 'node'> {
   known(): KnownKinds<Kind>
   readonly events: EventReader
   readonly attachments: Attachments
 }
-
-const NO_WAITS = `no call waits ${UNTIL_FINALIZED}`
 
 export class DurableRouter {
   readonly #clients: Clients
@@ -92,7 +86,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs, isBefore0_4 } = options
+    const { node, timeoutMs } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -104,7 +98,7 @@ export class DurableRouter {
     const batcher = new CallBatcher(clients)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { node, clients, catalog, known, batcher, events, attachments, isBefore0_4 },
+      { node, clients, catalog, known, batcher, events, attachments },
       timeoutMs,
     )
   }
@@ -114,13 +108,8 @@ export class DurableRouter {
   }
 
   get queues(): QueueRouter {
-    const { clients, node, isBefore0_4 } = this.#shared
-    return new QueueRouter({
-      clients,
-      node,
-      timeoutMs: this.#timeoutMs,
-      isFinalized: !isBefore0_4?.(),
-    })
+    const { clients, node } = this.#shared
+    return new QueueRouter({ clients, node, timeoutMs: this.#timeoutMs })
   }
 
   get #known(): KnownKinds<Kind> {
@@ -150,8 +139,7 @@ export class DurableRouter {
 
   /** After any problem but `undetermined`, this request has not applied the call. */
   call(request: ClientCall, done: Done<CallAnswer>): void {
-    const { actor, handler, input, trace } = request
-    const { isBefore0_4 } = this.#shared
+    const { actor, handler, trace } = request
     const definition = this.#kinds.get(actor.kind)
     const rejection = checkCall(request, definition)
     if (rejection !== undefined) {
@@ -159,13 +147,12 @@ export class DurableRouter {
       return
     }
     const call = {
-      ...routedCall(request, definition, isBefore0_4?.()),
+      ...routedCall(request, definition),
       deployment: this.#known.deploymentOf(actor.kind) || undefined,
       trace,
     }
     const isQuery = roleOf(definition, handler) === 'query'
-    const error = this.#checkFinalized(request) ?? this.#checkJson(input)
-    this.#begin(error, done, (backoff) =>
+    this.#begin(undefined, done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
     )
   }
@@ -212,21 +199,13 @@ export class DurableRouter {
 
   /** The caller must close it. */
   attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
-    const { actor, type, name, input, user } = request
-    const noWaits = type === 'wait' && this.#shared.isBefore0_4?.() ? NO_WAITS : undefined
-    const error =
-      this.#checkRead(actor) ?? checkAttachment(request) ?? noWaits ?? this.#checkJson(input)
+    const { actor, name, user } = request
+    const error = this.#checkRead(actor) ?? checkAttachment(request)
     const access = accessOf(request, this.#kinds.get(actor.kind))
     const isPermitted = this.#watchPermission(actor.kind, name)
     const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
     this.#beginStream(actor.kind, user, error, done, () => {
-      const opened = this.#shared.attachments.open({ ...request, access }, checked)
-      const broadcast: Attachment['broadcast'] = (name, data) => {
-        const text = this.#checkJson(data)
-        if (text === undefined) opened.broadcast(name, data)
-        else onPush({ ...endedBy({ code: 'invalid', text }), type: 'refused' })
-      }
-      done({ ok: true, value: { ...opened, broadcast } })
+      done({ ok: true, value: this.#shared.attachments.open({ ...request, access }, checked) })
     })
   }
 
@@ -239,23 +218,6 @@ export class DurableRouter {
     }
     const admitted = permissions()
     return () => permissions() === admitted
-  }
-
-  /** A node of an earlier release could not read the request. */
-  #checkFinalized({ actor, withdraws }: ClientCall): string | undefined {
-    if (!this.#shared.isBefore0_4?.()) return undefined
-    if (actor.kind === BULK) return `jobs are refused ${UNTIL_FINALIZED}`
-    return withdraws === undefined ? undefined : NO_WAITS
-  }
-
-  /** Once all nodes have Plasma 0.4, only actor processes parse what clients send. */
-  #checkJson(text: string): string | undefined {
-    try {
-      if (text !== '' && this.#shared.isBefore0_4?.()) parseStrictJson(text, 'input')
-      return undefined
-    } catch (error) {
-      return `the value is invalid: ${(error as Error).message}`
-    }
   }
 
   #beginStream(

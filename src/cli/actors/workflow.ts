@@ -196,8 +196,7 @@ async function status(session: Session, kind: string, key: string) {
   return EXIT.ok
 }
 
-/** A run of Plasma 0.3.0 has no waits. */
-function factsOf({ error, view, parent, unread = {}, waits = [] }: RunStatus): string[] {
+function factsOf({ error, view, parent, unread = {}, waits }: RunStatus): string[] {
   const nameOf = ({ kind, key }: { kind: string; key: string }) => `${kind}/${key}`
   const describeWait = ({ step, type, target, heldBy }: RunWait) =>
     `step "${step}" waits for the ${type} ${target}${heldBy ? `, which is held by ${heldBy.map(nameOf).join(', ')}` : ''}`
@@ -357,7 +356,7 @@ function describe(kind: string, key: string, run: RunStatus): string {
   return escapeText([`${kind}/${key} ${status}`, detailOf(run)].filter(Boolean).join(': '))
 }
 
-function detailOf({ error, value, waitingFor, waits = [] }: RunStatus): string {
+function detailOf({ error, value, waitingFor, waits }: RunStatus): string {
   const unserved = new Set(waits.flatMap(({ queue, lacksWorker }) => (lacksWorker ? queue : [])))
   const notes = Array.from(unserved, (queue) => `; the queue ${queue} has no worker for it`)
   for (const effect of new Set(waits.flatMap(({ target, isPaused }) => (isPaused ? target : []))))

@@ -105,6 +105,11 @@ async function run(
     report(out, result, check === 'only')
   } catch (error) {
     if (checked && out.json) out.line({ check: checked })
+    // Only a node of Plasma 0.4.0 uses these words, and its own advice does not cover this cause. See `additionsOf`.
+    if (`${error}`.includes('the kinds differ between nodes'))
+      printNotice(
+        'during an upgrade, a node of Plasma 0.4.0 cannot coordinate the deployment of some bundles; pass an upgraded node as --endpoints',
+      )
     throw error
   } finally {
     if (checked) printCheck(out, checked)
@@ -164,7 +169,7 @@ async function warnOfUnserved({ actors }: PlasmaClient): Promise<void> {
 }
 
 function warnOfOtherZod(ofProject: string | undefined, ofNode: string): void {
-  if (!ofNode || !ofProject?.startsWith('4.') || ofProject === ofNode) return
+  if (!ofProject?.startsWith('4.') || ofProject === ofNode) return
   console.error(
     `plasma: warning: the nodes run this code with zod ${ofNode}, but the project has ${ofProject}, ` +
       `so its schemas may accept other values than in its tests; run npm install zod@${ofNode}`,

@@ -283,6 +283,6 @@ const formatCallId = ({ session, sequence }: CallId): string => `${session}-${se
 export function parseCallId(callId: string): CallId {
   const [, session, sequence] = /^([0-9a-f]{1,48})-(\d{1,15})$/.exec(callId) ?? []
   if (session === undefined) throw invalid(`"${callId}" is not the ID of an undetermined call`)
-  // Plasma 0.3.0 left out leading zeros.
+  // A caller that formats the ID itself may leave out the leading zeros of the session.
   return { session: session.padStart(48, '0'), sequence: Number(sequence) }
 }

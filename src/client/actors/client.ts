@@ -147,11 +147,9 @@ export class ActorClient {
     options: ListOptions = {},
   ): AsyncGenerator<string, void, void> {
     const prefix = checkKey(options.prefix ?? '')
-    for (let { after } = options, from = '', more = true; more; ) {
-      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, after, from })
+    for (let from = '', more = true; more; ) {
+      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, from })
       yield* page.keys
-      // A node before 0.4 knows no `from`.
-      after = page.keys.at(-1) ?? after
       from = page.next ?? from
       more = page.more
     }
@@ -310,7 +308,7 @@ export class ActorClient {
       const page = await this.#read('search', request)
       const entries = parseJson(page.entries) as IndexEntry[]
       yield { entries, count: page.count, groups: parseJson(page.groups ?? '[]') as EntryGroup[] }
-      after = page.next ? (parseJson(page.next) as IndexEntry) : entries.at(-1)
+      if (page.next) after = parseJson(page.next) as IndexEntry
       more = page.more
     }
   }

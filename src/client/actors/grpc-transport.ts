@@ -1,7 +1,6 @@
 /** The transport of programs: `plasma.v1.Actors`. */
 
 import type { ServiceError } from '@grpc/grpc-js'
-import { inferListedRole } from '../../core/durable/inferred-role.ts'
 import type {
   AttachRequest,
   ClientPush,
@@ -83,7 +82,7 @@ export class GrpcTransport implements ActorTransport {
       return ok(
         kinds.map(({ durable: _, ...each }) => ({
           ...each,
-          role: each.role ?? inferListedRole(each.handlers),
+          role: each.role ?? '',
         })),
       )
     },

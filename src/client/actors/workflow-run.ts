@@ -1,7 +1,6 @@
 /** The client of a workflow's run, on top of calls. */
 
 import type { Calls, StateOf } from '../../actors/durable/definition.ts'
-import { NOT_FINALIZED } from '../../core/durable/limits.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import type {
   RunError,
@@ -50,8 +49,8 @@ interface RunActor {
 const QUERY = { isQuery: true }
 const NO_RUN = 'the run was not started, or has expired'
 const POLL_MS = 500
-/** The run's library is that of Plasma 0.3.0, or the call cannot be stored, or its reply could not. */
-const CANNOT_WAIT = ['not-found', 'denied', NOT_FINALIZED, 'no-space', 'undetermined']
+/** After these errors the client polls `status`: it may not call `result`, or the call or its reply cannot be stored. */
+const CANNOT_WAIT = ['not-found', 'denied', 'no-space', 'undetermined']
 
 export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
   const own = {

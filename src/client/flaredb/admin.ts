@@ -9,7 +9,6 @@ import {
   type RecoverResponse,
   type Region,
   type ReplicaDigest,
-  ReplicaState,
   type Store,
   type StoreState,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
@@ -182,8 +181,7 @@ function isAdvancing(
   { store, state, progress }: ReplicaDigest,
   previous: DigestResponse | undefined,
 ): boolean {
-  // Before cluster version 22, a replica does not tell how much it has hashed.
-  if (progress === undefined) return state === ReplicaState.HASHING
+  if (progress === undefined) return false
   const before = previous?.replicas.find((replica) => replica.store === store)
   return state !== before?.state || progress !== before.progress
 }

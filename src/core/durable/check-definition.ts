@@ -18,7 +18,7 @@ interface StateSchema {
   }
 }
 
-/** Since 0.3. */
+/** `additionsOf` needs this list and the next exactly as Plasma 0.4.0 has them, so add a new option to `OPTIONS`. */
 export const ADDED_OPTIONS = [
   'results',
   'check',
@@ -30,7 +30,6 @@ export const ADDED_OPTIONS = [
   'history',
   'indexes',
 ]
-/** Since 0.4. */
 export const LATEST_OPTIONS = ['role', 'onWithdraw', 'timeIndexes']
 const OPTIONS = [
   'kind',

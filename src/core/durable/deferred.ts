@@ -38,7 +38,7 @@ const DELETED = failedOutcome({ reason: 'threw', ...DELETED_EARLY, isUndetermine
 export const deferredKey = ({ kind, key, id }: Omit<Requester, 'number'>): KeyText =>
   encodeLongKey([DEFERRED, id, kind, key])
 
-/** The key before cluster version 23, by which no withdrawal can find the row. */
+/** Returns the key that was used before cluster version 23. A request can wait for any length of time, so such rows may still exist. */
 export const oldDeferredKey = ({ number }: Requester): KeyText =>
   encodeLongKey(`${DEFERRED} ${number}`)
 

@@ -4,7 +4,6 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { VERSION_0_4 } from '../../base/versions.ts'
 import { dropCollections } from './collections.ts'
 import { deadLetterRow } from './keys.ts'
 import { type ActorRecord, DELETED } from './record.ts'
@@ -25,9 +24,9 @@ export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number
 /** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
 export function endLife(
   before: ActorRecord,
-  host: Pick<RowEnvironment, 'rows' | 'nowMs' | 'hasClusterVersion' | 'keepRows'>,
+  host: Pick<RowEnvironment, 'rows' | 'nowMs' | 'keepRows'>,
 ): ActorRecord {
-  const record = host.hasClusterVersion(VERSION_0_4) ? abandonRequests(before, host) : before
+  const record = abandonRequests(before, host)
   if (record !== before) host.keepRows()
   const { lastSequence, overflowTo, lastEvent } = record
   return {

@@ -3,7 +3,6 @@
 import { added, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { failure, type Outcome, success } from '../iam/outcome.ts'
 import type { KindAccess } from './iam.ts'
-import { inferRole } from './inferred-role.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
 import { pausesSchema } from './pauses.ts'
 import type { QueuedEffect } from './queues.ts'
@@ -25,16 +24,12 @@ export interface KindManifest extends KindAccess {
   /** The lowest version to which its reverse migrations lead. */
   readonly oldestVersion: number
   readonly collections: object
-  /** A deployment of Plasma 0.2.0 lacks it. */
+  /** The IDs of its indexes, by name. A kind without indexes has none. */
   readonly indexIds?: Readonly<Record<string, string>> | undefined
   /** Its effects that run in workers. */
   readonly queuedEffects?: readonly QueuedEffect[] | undefined
   /** What was deployed before the upgrade to 0.4 was finalized lacks it. */
   readonly details?: KindDetails | undefined
-  /** Nothing reads it, but nodes of Plasma 0.3.0 report it, and all nodes must agree on a manifest. */
-  readonly addition?: string | undefined
-  /** Of a deployed kind: why Plasma 0.3.0 cannot load its bundle. */
-  readonly latestAddition?: string | undefined
   /** Its part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }
 }
@@ -152,7 +147,7 @@ export function addDeployment(record: Deployments, next: NewDeployment): Outcome
 }
 
 function checkReadable(code: KindAccess, highest: Highest): string | undefined {
-  const { kind, version, iam, role = inferRole(code) } = code
+  const { kind, version, iam, role } = code
   if (version < highest.oldestVersion && role === 'workflow')
     return `${kind} has runs in the format of a later release; bundle this code again with that release`
   if (version < highest.oldestVersion) {

@@ -1,6 +1,5 @@
 /** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
 
-import { VERSION_0_4 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
@@ -13,7 +12,6 @@ import {
   replaceTask,
   setQueue,
   type TaskRows,
-  waitUntilMs,
 } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
@@ -72,18 +70,9 @@ export function renewed(task: LeasedTask, { nowMs, limits }: EffectEnvironment):
   return { ...task, dueMs, worker: { ...task.worker, renewedMs: nowMs } }
 }
 
-/** The host resumes the queue when a place is free. Before cluster version 23, a new host finds it only by its wake-ups. */
-export function block(
-  record: ActorRecord,
-  queue: string,
-  sinceMs: number,
-  environment: EffectEnvironment,
-): ActorRecord {
-  const hasBacklog = environment.hasClusterVersion(VERSION_0_4)
-  return setQueue(record, queue, {
-    wakeMs: hasBacklog ? BLOCKED : waitUntilMs(sinceMs, environment),
-  })
-}
+/** Stops the wake-ups of a queue. The host resumes the queue when a place is free. */
+export const block = (record: ActorRecord, queue: string): ActorRecord =>
+  setQueue(record, queue, { wakeMs: BLOCKED })
 
 /** Claims the effects that a handler has just created, or else queues them. */
 export function startEffects(
@@ -108,7 +97,7 @@ export function startEffects(
       task,
       claim === 'claimed' ? attempt : { ...task, dueMs: nowMs },
     )
-    if (claim === 'blocked') record = block(record, queueOf(task), nowMs, environment)
+    if (claim === 'blocked') record = block(record, queueOf(task))
   }
   return record
 }

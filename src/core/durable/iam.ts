@@ -38,7 +38,7 @@ export interface CallAccess {
 export interface RoutedCall
   extends Omit<ActorCall, 'idempotencyKey' | 'traceparent' | 'order'>,
     ClientIdentity {
-  /** Hashes of the principal with its idempotency key, and for releases before 0.4, of the handler with its input. */
+  /** `hash` covers the principal and its idempotency key. `checksum` is always empty, and only keeps its slot in the encoding. */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined

@@ -70,7 +70,7 @@ export interface SearchPage {
   readonly entries: string
   readonly count: number
   readonly more: boolean
-  /** As JSON: the entry to go on after, which need not be among them. A node before 0.4 leaves it to the last. */
+  /** As JSON: the entry to go on after, which need not be among them. */
   readonly next?: string | undefined
   /** Of a count: a list of `EntryGroup` as JSON, if the options have `isGrouped`. */
   readonly groups?: string | undefined

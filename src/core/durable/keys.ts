@@ -252,6 +252,3 @@ export const toUtf8 = (text: string): KeyText =>
 
 export const fromUtf8 = (text: KeyText): string =>
   decodeURIComponent(text.replace(/[%\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`))
-
-export const NODE_LOCAL_REMOVED =
-  'node-local actors were removed in 0.3; use a durable actor (defineDurableActor), or a module variable for a cache'

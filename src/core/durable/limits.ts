@@ -12,8 +12,8 @@ export const MAX_ACTOR_KEY_BYTES = 512
 /** Of calls, messages and effects, as JSON text. */
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
-/** A larger value never enters a record. Between actors it needs cluster version 23. */
-export const SMALL_VALUE_BYTES = 64 * KIB
+/** A larger value never enters a record. */
+const SMALL_VALUE_BYTES = 64 * KIB
 /** The input of a larger message has a row of its own, because every commit rewrites its sender's record. */
 export const INLINE_MESSAGE_BYTES = 4 * KIB
 /** Those rows, for the messages in half of an outbox. */
@@ -212,10 +212,6 @@ export function checkSize(what: string, text: string, maxBytes: number): string 
 
 export const isLarge = (text: string): boolean =>
   3 * text.length > SMALL_VALUE_BYTES && utf8Length(text) > SMALL_VALUE_BYTES
-
-/** The code of the `ApplicationError` for a call that cannot wait yet. */
-export const NOT_FINALIZED = 'not-finalized'
-export const UNTIL_FINALIZED = 'until the upgrade is finalized; run plasma upgrade finalize'
 
 /** Shortens a text to `MAX_ERROR_LENGTH` characters. */
 export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>

@@ -1,6 +1,5 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
-import { VERSION_0_4 } from '../../base/versions.ts'
 import type { ChunkRange } from './chunk-log.ts'
 import type { MissingEffect, Taker } from './effects.ts'
 import { block, leased } from './effects.ts'
@@ -231,7 +230,7 @@ export function applyQueue(
     const next = task ? applyDue(record, actor, task, environment, taker) : 'postponed'
     if (next === undefined) return record
     if (next === 'postponed') return postpone(record, dueMs)
-    if (next === 'blocked') return block(record, name, dueMs, environment)
+    if (next === 'blocked') return block(record, name)
     record = next
   }
 }
@@ -289,7 +288,7 @@ function endLease(
 function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment: Environment) {
   environment.mark('durable.request-timeout')
   const timedOut = runTask(before, actor, request, REQUEST_TIMEOUT, environment)
-  if (timedOut === undefined || !environment.hasClusterVersion(VERSION_0_4)) return timedOut
+  if (timedOut === undefined) return undefined
   const record = withdrawRequest(timedOut, request, environment)
   environment.keepRows()
   return record

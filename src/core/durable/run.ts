@@ -2,7 +2,6 @@
 
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import { VERSION_0_4 } from '../../base/versions.ts'
 import type { Broadcast } from './attachments.ts'
 import type { Requester } from './deferred.ts'
 import { deleteState, endLife, PROBE } from './deletion.ts'
@@ -246,7 +245,7 @@ export function run(
 }
 
 function asStored(sends: readonly Send[], record: ActorRecord, environment: Environment) {
-  if (sends.length === 0 || !environment.hasClusterVersion(VERSION_0_4)) return sends
+  if (sends.length === 0) return sends
   const first = nextSequence(record, environment.nowMs)
   return sends.map((send, index) => withoutInput(send, first + index))
 }

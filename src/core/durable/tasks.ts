@@ -69,7 +69,7 @@ export function readTask(record: ActorRecord, rows: TaskRows, id: number): Task 
   return value && taskRecord.decode(value)
 }
 
-/** `mayInline` needs cluster version 23. */
+/** Stores a task. With `mayInline`, a small task may be kept in the record, which saves writing its rows. */
 export function addTask(
   record: ActorRecord,
   rows: TaskRows,

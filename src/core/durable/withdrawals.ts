@@ -31,7 +31,7 @@ const WITHDRAWN_OUTCOME = failedOutcome({
   isUndetermined: true,
 })
 
-/** Call it for a request that ends without its reply, from cluster version 23 on. */
+/** Call it for a request that ends without its reply. */
 export const withdrawRequest = (record: ActorRecord, { id, peer }: Task, place: TaskPlace) =>
   addOwnTask(record, { handler: WITHDRAW, input: `${id}`, peer }, place)
 

@@ -93,7 +93,12 @@ async function readPreamble(input: Input): Promise<void> {
     throw new InvalidBackup(known?.[2] ?? 'is not a Plasma backup; "plasma backup" creates one')
   }
   const version = getUint32(await input.take(PREAMBLE_BYTES), MAGIC.length)
-  const mismatch = versionMismatch('is a backup that', version, { ...VERSIONS, min: FIRST_VERSION })
+  const mismatch = versionMismatch(
+    'is a backup that',
+    version,
+    { ...VERSIONS, min: FIRST_VERSION },
+    'restore it with Plasma 0.4.0, run plasma upgrade finalize, and take a new backup',
+  )
   if (mismatch !== undefined) throw new InvalidBackup(mismatch)
 }
 

@@ -6,7 +6,6 @@ import { RoutedRepairs } from '../../api/durable/repairs.ts'
 import { DurableRouter } from '../../api/durable/router.ts'
 import { must } from '../../base/assert.ts'
 import type { NodeName } from '../../base/ids.ts'
-import { inferRole } from '../../core/durable/inferred-role.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { manifestOf } from './manifest.ts'
 
@@ -17,9 +16,7 @@ export function jobKind(
   actors: readonly DurableActor[],
   external: () => ExternalCaller | undefined,
 ): DurableActor {
-  const kinds = actors.map((actor) =>
-    Object.assign(manifestOf(actor), { role: actor.role ?? inferRole(actor) }),
-  )
+  const kinds = actors.map(manifestOf)
   let router: DurableRouter | undefined
   const routerOf = (): DurableRouter =>
     (router ??= DurableRouter.create(must(external(), 'a job runs in a thread that is ready'), {

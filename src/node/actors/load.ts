@@ -9,22 +9,10 @@ import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
 import { BULK } from '../../core/durable/reserved-names.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
-import {
-  additionInKind,
-  additionInSource,
-  latestAdditionInKind,
-  latestAdditionInSource,
-} from '../deploy/additions.ts'
-import {
-  addBundle,
-  type Bundle,
-  type DeployedCode,
-  explainBundleError,
-  sourceOf,
-} from '../deploy/bundles.ts'
+import { addBundle, type Bundle, type DeployedCode, explainBundleError } from '../deploy/bundles.ts'
 import { runAs } from './guard.ts'
 import { explainImportError, locateText } from './import-error.ts'
-import { manifestOf } from './manifest.ts'
+import { additionsOf, manifestOf } from './manifest.ts'
 
 export interface Code {
   /** Absolute paths. */
@@ -62,15 +50,10 @@ export async function describeCode(code: Code): Promise<Description> {
     const { configured, deployed } = await loadCode(code)
     // A promise that the top level has left behind may still end the thread.
     await setImmediate()
-    const source = code.deployed ? sourceOf(code.deployed.bundle.bytes) : ''
-    const addition = deployed.map(additionInKind).find(Boolean) ?? additionInSource(source)
-    const latestAddition =
-      deployed.map(latestAdditionInKind).find(Boolean) ?? latestAdditionInSource(source)
+    const additions = additionsOf(deployed)
     return {
       configured: JSON.stringify(configured.map(manifestOf)),
-      deployed: JSON.stringify(
-        deployed.map((actor) => ({ ...manifestOf(actor), addition, latestAddition })),
-      ),
+      deployed: JSON.stringify(deployed.map((actor) => ({ ...manifestOf(actor), ...additions }))),
     }
   } catch (error) {
     if (error instanceof ConfigError) return { problems: error.problems }
@@ -79,11 +62,13 @@ export async function describeCode(code: Code): Promise<Description> {
 }
 
 export async function loadDeployed({ bundle, newer }: DeployedCode): Promise<DurableActor[]> {
-  const load = async (each: Bundle) => importActors(await addBundle(each), [], explainBundleError)
+  const load = async (each: Bundle, onlyKind?: string) =>
+    importActors(await addBundle(each), [], explainBundleError, onlyKind)
   const actors: DurableActor[] = []
   for (const actor of await load(bundle)) {
     const other = newer.get(actor.kind)
-    const highest = other && (await load(other)).find(({ kind }) => kind === actor.kind)
+    // The other kinds of that bundle never run, so they must not be refused for having an old library.
+    const [highest] = other ? await load(other, actor.kind) : []
     actors.push(highest ? withReverseMigrations(actor, highest) : actor)
   }
   return actors
@@ -94,10 +79,12 @@ async function importActors(
   file: string,
   earlier: readonly DurableActor[],
   explain: (error: unknown) => ConfigProblem,
+  onlyKind?: string,
 ): Promise<DurableActor[]> {
   try {
     const exported = await runAs({ file }, () => import(pathToFileURL(file).href))
-    const actors = durableActorsOf(Object.values(exported))
+    const isWanted = (value: unknown) => onlyKind === undefined || Object(value).kind === onlyKind
+    const actors = durableActorsOf(Object.values(exported).filter(isWanted))
     if (actors.length === 0) throw NO_ACTOR
     if (actors.some(({ kind }) => kind === BULK))
       throw new TypeError(`the kind ${BULK} is built in; rename yours`)

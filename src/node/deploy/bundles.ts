@@ -26,7 +26,7 @@ const PLACE = new RegExp(`[( ]${DEPLOYED_ROOT}(.+?:\\d+):\\d+`, 'g')
 const bundles = new Map<string, Bytes>()
 let hooks: Promise<void> | undefined
 
-export const sourceOf = (bytes: Bytes): string =>
+const sourceOf = (bytes: Bytes): string =>
   `${inflateSync(bytes, { maxOutputLength: MAX_SOURCE_BYTES })}`
 
 /** Does the part of loading that is the same for every bundle. */

@@ -13,7 +13,6 @@ import {
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
-import { VERSION_0_4 } from '../../base/versions.ts'
 import {
   currentNumber,
   type Deployments,
@@ -26,7 +25,6 @@ import type { Outcome } from '../../core/iam/outcome.ts'
 import { userShards } from '../../runtime/index.ts'
 import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import { asBefore0_4 } from '../actors/manifest.ts'
 import type { ActorProcesses } from '../actors/processes.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { Bundle, DeployedCode } from './bundles.ts'
@@ -168,8 +166,7 @@ export class DeploymentFollower {
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
     this.#staged = { ...loaded, number, untilMs: performance.now() + STAGED_MS }
-    const version = this.#deps.spec.roster.confirmed?.clusterVersion ?? 0
-    return version < VERSION_0_4 ? asBefore0_4(loaded.manifest) : loaded.manifest
+    return loaded.manifest
   }
 
   /** The result is undefined if another deployment has replaced the staged one. */

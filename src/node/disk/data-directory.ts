@@ -328,6 +328,10 @@ function checksumOf({ roster, provisional }: RosterCache): string {
 /** Parses `FORMAT` without validating it. Throws `NodeError` if it names an unsupported version. */
 function readFormat(path: string): Format | undefined {
   const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Format | undefined
+  // The previous release marks a new directory with its own lowest version until the node has a cluster. Such a
+  // directory holds no data of that version, unless a restore has filled it.
+  if (identity?.diskVersion === VERSIONS.min - 1 && !identity.cluster && !identity.restore)
+    return { ...identity, diskVersion: VERSIONS.min }
   const confirmed = identity?.cluster?.provisional?.confirmed ?? identity?.cluster?.roster
   // The roster's is lower after an interrupted finalization, which a later release cannot finish.
   for (const version of [identity?.diskVersion, confirmed?.clusterVersion]) {

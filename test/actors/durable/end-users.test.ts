@@ -18,7 +18,6 @@ import type { ClientCall } from '../../../src/api/durable/requests.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import type { ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
@@ -355,12 +354,6 @@ for (const [what, length] of [
     assert.equal(await call(undefined, 'a/count'), '9')
   })
 }
-
-test('every result is kept while a node of 0.3 could misread its absence', async () => {
-  const { world, node, call } = await createWorld({ durable: { userStoredBytes: 0 } })
-  world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion: VERSIONS.min })
-  for (const _ of [1, 2]) assert.match(await call('eve', 'a/edit', '4000', 'key'), /^"1 /)
-})
 
 test('an unexpected exception reaches a user only as an ID, which the log has with the exception', async () => {
   const { world, seen, newCall, call, attach, advance } = await createWorld()

@@ -25,7 +25,6 @@ const REQUEST = {
   task: 5,
   caller: { actor: { kind: 'peer', key: 'p' } },
 } as const
-const BEFORE_0_4 = { services: { isBefore0_4: true } }
 const [WORKED, REPLIED] = [{ onResult: 'worked' }, { onResult: 'replied' }]
 
 const verdict = (body: Body, options?: RunOptions) => verdictOf(openActor().run(body, options))
@@ -56,45 +55,17 @@ const sendCount =
 const LIMITS: readonly Limit[] = [
   ["a call's reply", KIB * KIB, (n) => () => jsonOf(n), /the reply has/],
   ["a request's reply", KIB * KIB, (n) => () => jsonOf(n), /the reply has/, REQUEST],
-  [
-    "a request's reply before an upgrade is finalized",
-    64 * KIB,
-    (n) => () => jsonOf(n),
-    /finalize/,
-    { ...REQUEST, ...BEFORE_0_4 },
-  ],
   ['a deferred reply', KIB * KIB, (n) => (c) => c.reply(REQUESTER, jsonOf(n)), /the reply has/],
-  [
-    'a deferred reply before an upgrade is finalized',
-    64 * KIB,
-    (n) => (c) => c.reply(REQUESTER, jsonOf(n)),
-    /finalize/,
-    BEFORE_0_4,
-  ],
   [
     "a message's input",
     KIB * KIB,
     (n) => (c) => c.send(peer, 'p').take(jsonOf(n)),
     /the input has/,
   ],
-  [
-    "a message's input before an upgrade is finalized",
-    64 * KIB,
-    (n) => (c) => c.send(peer, 'p').take(jsonOf(n)),
-    /finalize/,
-    BEFORE_0_4,
-  ],
   ['the number of messages', 1024, sendCount, /at most 1024 messages/],
   ['the number of messages beside a reply', 1023, sendCount, /at most 1024 messages/, REQUEST],
   ['the size of all messages', 192 * KIB, sendBytes, /196608 bytes/],
   ['the size of the messages beside a reply', 187 * KIB, sendBytes, /196608 bytes/, REQUEST],
-  [
-    'the size of the messages beside a reply before an upgrade is finalized',
-    127 * KIB,
-    sendBytes,
-    /196608 bytes/,
-    { ...REQUEST, ...BEFORE_0_4 },
-  ],
   ["an effect's input", KIB * KIB, (n) => (c) => c.run(work, jsonOf(n), WORKED), /the input has/],
   [
     "a result's data",

@@ -10,8 +10,7 @@ import type { HostProtocol } from '../../../src/actors/durable/protocol.ts'
 import { defineDurableActor, defineEffect, handler, z } from '../../../src/actors/index.ts'
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
-import { countsRecord } from '../../../src/core/durable/counts.ts'
+import { countsRecord, decodeCounts } from '../../../src/core/durable/counts.ts'
 import { Floors } from '../../../src/core/durable/floors.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
@@ -75,12 +74,11 @@ const INDEXED = define({ n: ({ n }) => (n < 0 ? assert.fail('negative') : n) })
 
 interface Options extends Partial<NodeActorDeps> {
   readonly limits?: Partial<DurableLimits>
-  readonly clusterVersion?: number
   /** The region of an earlier thread. */
   readonly after?: MemoryRegion
 }
 
-function setUp({ limits, clusterVersion = VERSIONS.max, after, ...deps }: Options = {}) {
+function setUp({ limits, after, ...deps }: Options = {}) {
   const context = new TimedContext()
   const region = new MemoryRegion(context)
   for (const [row, { value }] of after?.rows ?? []) region.put(row, value)
@@ -89,7 +87,7 @@ function setUp({ limits, clusterVersion = VERSIONS.max, after, ...deps }: Option
     { ...NODE_OPTIONS, durable: { ...DURABLE_LIMITS, ...limits } },
     {
       ...UNUSED_DEPS,
-      confirmedRoster: () => initialRoster('c', [], clusterVersion),
+      confirmedRoster: () => initialRoster('c', []),
       durableActors: [PLAIN],
       startAttempt(_claim, _host, token) {
         tokens.push(token)
@@ -465,7 +463,7 @@ test('after a split, the left part shares its entries for a while, and then swee
   assert.equal(region.commits.length, length)
 })
 
-test('what Plasma 0.3.0 has left is collected, once the cluster is finalized', () => {
+test('what Plasma 0.3.0 has left is collected', () => {
   const run = defineDurableActor({ kind: 'run', role: 'workflow', state: z.any(), handlers: {} })
   const formerLife = { lastSequence: 9, overflowTo: 0, lastEvent: 0 }
   const request = {
@@ -476,35 +474,39 @@ test('what Plasma 0.3.0 has left is collected, once the cluster is finalized', (
     createdMs: 0,
     dueMs: undefined,
   } as const
-  for (const clusterVersion of [VERSIONS.min, VERSIONS.max]) {
-    const { context, region, open, seed } = setUp({
-      clusterVersion,
-      durableActors: [PLAIN, run],
-      limits: { collectMs: 1000 },
-    })
-    seed('k/deleted', 0, { state: '', stateVersion: 0, lastSequence: 9, formerLife })
-    region.put(
-      taskRow('k/deleted', 9),
-      taskRecord.encode({ ...request, peer: { kind: 'k', key: 'a' } }),
-    )
-    seed('k/live', 1)
-    for (const n of [1, 2])
-      region.put(`k/live\0ck/${n}`, numberRecord.encode(n * 1000 * SEQUENCES_PER_MS))
-    for (const status of ['none', 'completed'])
-      seed(`run/${status}`, 0, { state: JSON.stringify({ status }) })
-    const before = region.keys()
-    region.clusterWatermarkMs = 1000
-    open()
-    context.advance(5500)
-    const withdrawal = context.requests.some(({ message }) => message.kind === 'scan-regions')
-    const left = region.keys().filter((key) => !key.startsWith('\0'))
-    if (clusterVersion === VERSIONS.min) assert.deepEqual([left, withdrawal], [before, false])
-    else
-      assert.deepEqual(
-        [left, withdrawal],
-        [['k/deleted', 'k/live', 'k/live\0ck/2', 'run/completed'], true],
-      )
-  }
+  const { context, region, open, seed } = setUp({
+    durableActors: [PLAIN, run],
+    limits: { collectMs: 1000 },
+  })
+  seed('k/deleted', 0, { state: '', stateVersion: 0, lastSequence: 9, formerLife })
+  region.put(
+    taskRow('k/deleted', 9),
+    taskRecord.encode({ ...request, peer: { kind: 'k', key: 'a' } }),
+  )
+  seed('k/live', 1)
+  for (const n of [1, 2])
+    region.put(`k/live\0ck/${n}`, numberRecord.encode(n * 1000 * SEQUENCES_PER_MS))
+  for (const status of ['none', 'completed'])
+    seed(`run/${status}`, 0, { state: JSON.stringify({ status }) })
+  region.clusterWatermarkMs = 1000
+  open()
+  context.advance(5500)
+  const withdrawal = context.requests.some(({ message }) => message.kind === 'scan-regions')
+  const left = region.keys().filter((key) => !key.startsWith('\0'))
+  assert.deepEqual(
+    [left, withdrawal],
+    [['k/deleted', 'k/live', 'k/live\0ck/2', 'run/completed'], true],
+  )
+})
+
+test('a host counts the records that were stored before cluster version 23', () => {
+  const { context, region, open, seed } = setUp()
+  region.put(headerRow(''), numberRecord.encode(1))
+  seed('k/a', 0, { deadLetters: 2 })
+  open()
+  context.advance(1000)
+  const { version, counts } = decodeCounts(region.rows.get(countsRow(''))?.value)
+  assert.deepEqual([version, [...counts]], [1, [['k/dead-letters', 2]]])
 })
 
 test('a pass follows the earlier of two clocks, and reports the oldest message', () => {

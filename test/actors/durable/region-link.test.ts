@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BUSY, NOT_READY, UNDETERMINED } from '../../../src/actors/durable/host/region-client.ts'
 import { durableCoprocessor } from '../../../src/actors/durable/host/region-link.ts'
-import { hostActor, type LinkProtocol, linkProtocol } from '../../../src/actors/durable/protocol.ts'
+import { hostActor, type LinkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { keyText } from '../../../src/base/bytes.ts'
 import { VERSIONS } from '../../../src/base/versions.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
@@ -216,17 +216,15 @@ test("a sender follows its receiver's clock", () => {
   }
 })
 
-test("a receiver follows its sender's clock first, and answers in the form of the request", () => {
+test("a receiver follows its sender's clock first, and answers with its own", () => {
   const { context, handlers, notes } = setUp()
   const caller = recordingCaller()
   const request = { epoch, deliveries: [] }
-  handlers['deliver-messages']({ kind: 'deliver-messages', ...request }, caller)
   handlers['deliver-with-clock'](
     { kind: 'deliver-with-clock', ...request, clock: OTHER_CLOCK },
     caller,
   )
-  assert.deepEqual(notes, [undefined, OTHER_CLOCK])
-  for (const value of [[1], [2]])
-    context.takeRequest(linkProtocol, 'deliver-messages').onResult({ ok: true, value })
-  assert.deepEqual(caller.answers, [[1], { cursors: [2], clock: CLOCK }])
+  assert.deepEqual(notes, [OTHER_CLOCK])
+  context.takeRequest(hostActor.protocol, 'deliver-messages').onResult({ ok: true, value: [2] })
+  assert.deepEqual(caller.answers, [{ cursors: [2], clock: CLOCK }])
 })

@@ -12,8 +12,6 @@ import {
   z,
 } from '../../../src/actors/index.ts'
 import type { Sum } from '../../../src/api/durable/count-reader.ts'
-import type { NodeName } from '../../../src/base/ids.ts'
-import { VERSION_0_4, VERSIONS } from '../../../src/base/versions.ts'
 import type { IndexEntry, SearchOptions, SearchPage } from '../../../src/core/durable/indexes.ts'
 import type { PauseTarget } from '../../../src/core/durable/pauses.ts'
 import { defineWorkflow } from '../../../src/workflows/index.ts'
@@ -144,20 +142,9 @@ test('the counts follow the runs through a split, a merge, a failover and their 
   assert.deepEqual(await counts(), statuses({ running: 5, parked: 6 }))
 })
 
-test('dead letters are counted until their actor is deleted, also those from before an upgrade', async () => {
+test('dead letters are counted until their actor is deleted', async () => {
   const { world, advance, counts } = setUp()
-  const node = world.cluster.names[0] as NodeName
-  const setVersion = (clusterVersion: number) =>
-    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
-  setVersion(VERSIONS.min)
-  await advance(100)
   for (const key of 'abcde') await world.call(`team/${key}`, 'later')
-  await advance(1000)
-  assert.equal(
-    unwrap(await world.request<Sum>((router, done) => router.readCounts(done))).isExact,
-    false,
-  )
-  setVersion(VERSION_0_4)
   await advance(5000)
   await world.call('team/a', 'later')
   assert.deepEqual(await counts(), { 'team/dead-letters': 6 })

@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { serve, serviceOf } from '../../../sim/user/endpoint.ts'
 import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import type { DurableRouter } from '../../../src/api/durable/router.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Push } from '../../../src/core/durable/attachments.ts'
 import type { DurableLimits } from '../../../src/core/durable/limits.ts'
 import type { CallAnswer } from '../../../src/core/durable/types.ts'
@@ -185,17 +184,6 @@ test('a call that is held gets one answer, whether or not its reply comes in tim
     await advance(1000)
   }
   assert.deepEqual(answers, [['reply'], ['wait']])
-})
-
-test('no call waits before an upgrade is finalized', async () => {
-  const { world } = setUp()
-  const { cluster } = world
-  await world.call('turnstile/a', 'open')
-  for (const node of cluster.names)
-    cluster.setRoster(node, { ...cluster.roster(node), clusterVersion: VERSIONS.min })
-  await cluster.world.advance(100)
-  const result = unwrap(await world.send(await world.newCall('turnstile/a', 'knock')))
-  assert.equal(result.type === 'threw' && result.code, 'not-finalized')
 })
 
 test('a query that takes longer than its router waits for an attempt runs once', async () => {

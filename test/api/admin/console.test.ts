@@ -90,8 +90,6 @@ describe('console files', () => {
   it('no other file is served', async () => {
     const redirect = await get('/console/')
     assert.deepEqual([redirect.status, redirect.headers.get('location')], [308, '../console'])
-    for (const old of ['/dashboard', '/inspector'])
-      assert.equal((await get(old)).headers.get('location'), 'console')
     for (const path of ['tsconfig.json', 'nothing.js', '..%2fpages.ts', '%2e%2e/pages.ts']) {
       assert.equal((await get(`/console/${path}`)).status, 404, path)
     }

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
@@ -150,7 +149,8 @@ test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 
     const effect = new Actor([taskOf(1, { dueMs: NOW - waitedMs })])
     effect.claim = () => 'blocked'
     assertHas(effect.advance(), { wakeMs: BLOCKED, firstMs: NOW - waitedMs })
-    effect.clusterVersion = VERSIONS.min
+    effect.claim = () => ({ missing: 'no such effect' })
+    effect.codeAgeMs = () => 0
     assertHas(effect.advance(), { wakeMs: NOW + delayMs, firstMs: NOW - waitedMs })
     const message = new Actor([taskOf(1, { type: 'message', createdMs: NOW - waitedMs })])
     message.code = () => ({ type: 'rejected', code: 'overloaded', text: '' })

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Authorizer } from '../../../src/core/durable/end-users.ts'
 import type { KeptHistory } from '../../../src/core/durable/history.ts'
 import type { HistoryEntry, RunEntry } from '../../../src/core/durable/history-entry.ts'
@@ -68,7 +67,6 @@ export class TestHost implements Environment, Authorizer {
   promiseMs = 0
   openedMs = 0
   limits: DurableLimits
-  clusterVersion = VERSIONS.max
   hasBudget = true
   recoveredMs: number | undefined
   trace: string | undefined
@@ -123,7 +121,7 @@ export class TestHost implements Environment, Authorizer {
   entries = (): HistoryEntry[] =>
     this.valuesOf('l').map((value) => JSON.parse(historyRecord.decode(value)))
 
-  hasClusterVersion = (version: number): boolean => version <= this.clusterVersion
+  hasClusterVersion = (): boolean => true
   historyOf = () => this.history
   effectNameOf = (_: string, handler: string): string => `effect of ${handler}`
   mark(): void {}

@@ -607,5 +607,3 @@ roster:
       secretAdmits: bool
       clusterVersion: count
 "workflow: digest of an input": { (sample): { (hash): 94j0wf79qv8, (shape): { (a): {}, (b): { (c): {} } } } }
-"workflow: summary of an input":
-  (sample): { (a): "1", (b): '["éééééééééééééééééééééééééééééééééééééé…1svcp6lmvefjn' }

@@ -260,52 +260,6 @@
           causes: { (added): text 65536 }
         invalid-output: { (tag): 2, message: text 500 }
   (message attempt-published): { token: count }
-  (request await-events):
-    (body):
-      region: count
-      after: { (optional): { host: count, position: count } }
-      waitMs: count
-    (reply):
-      next: { host: count, position: count }
-      notices: { (optional): { (list 1024): { actor: text 1024, lastEvent: count } } }
-    (error):
-      (sample): "0xc0"
-      (schemas):
-        - (optional):
-            (union):
-              not-leader: { (tag): 0, leader: { (optional): text 64 } }
-              epoch:
-                (tag): 1
-                regions:
-                  (list 1024):
-                    descriptor:
-                      id: count
-                      namespace: count
-                      from: bytes 16384
-                      to: bytes 16384
-                      epoch: { version: count, confVer: count }
-                      peers:
-                        (list 64):
-                          peer: count
-                          store: text 64
-                          incarnation: text 64
-                          role: { (one of): { voter: 0, learner: 1 } }
-                      recoveredMs: { (added): count }
-                    leader: { (optional): text 64 }
-              not-here: { (tag): 2 }
-              busy: { (tag): 3, retryMs: count }
-              not-ready: { (tag): 4 }
-              no-space: { (tag): 5 }
-              quota:
-                (tag): 6
-                namespace: text 64
-                limit: { (one of): { bytes: 0, keys: 1 } }
-                max: count
-              eventual-namespace: { (tag): 7 }
-              too-large: { (tag): 8 }
-              strong-namespace: { (tag): 9 }
-              mode-changes: { (tag): 10 }
-              future-version: { (tag): 11 }
   (request await-pushes):
     (body): { region: count, router: id, lease: count, waitMs: count }
     (reply):
@@ -3891,52 +3845,6 @@
               too-many-alarms: 14
 (actor region):
   (placement): key system
-  (request await-events):
-    (body):
-      epoch: { version: count, confVer: count }
-      after: { (optional): { host: count, position: count } }
-      waitMs: count
-    (reply):
-      next: { host: count, position: count }
-      notices: { (optional): { (list 1024): { actor: text 1024, lastEvent: count } } }
-    (error):
-      (sample): "0xc0"
-      (schemas):
-        - (optional):
-            (union):
-              not-leader: { (tag): 0, leader: { (optional): text 64 } }
-              epoch:
-                (tag): 1
-                regions:
-                  (list 1024):
-                    descriptor:
-                      id: count
-                      namespace: count
-                      from: bytes 16384
-                      to: bytes 16384
-                      epoch: { version: count, confVer: count }
-                      peers:
-                        (list 64):
-                          peer: count
-                          store: text 64
-                          incarnation: text 64
-                          role: { (one of): { voter: 0, learner: 1 } }
-                      recoveredMs: { (added): count }
-                    leader: { (optional): text 64 }
-              not-here: { (tag): 2 }
-              busy: { (tag): 3, retryMs: count }
-              not-ready: { (tag): 4 }
-              no-space: { (tag): 5 }
-              quota:
-                (tag): 6
-                namespace: text 64
-                limit: { (one of): { bytes: 0, keys: 1 } }
-                max: count
-              eventual-namespace: { (tag): 7 }
-              too-large: { (tag): 8 }
-              strong-namespace: { (tag): 9 }
-              mode-changes: { (tag): 10 }
-              future-version: { (tag): 11 }
   (request await-pushes):
     (body):
       epoch: { version: count, confVer: count }
@@ -4509,59 +4417,6 @@
         strong-namespace: { (tag): 9 }
         mode-changes: { (tag): 10 }
         future-version: { (tag): 11 }
-  (request deliver-messages):
-    (body):
-      epoch: { version: count, confVer: count }
-      deliveries:
-        (list 128):
-          from: { kind: text 63, key: text 512 }
-          to: { kind: text 63, key: text 512 }
-          messages:
-            (list 64):
-              sequence: count
-              handler: text 63
-              input: text 1081344
-              task: count
-              trace: { (added): text 72 }
-    (reply): { (list 128): { (optional): count } }
-    (error):
-      (sample): "0xc0"
-      (schemas):
-        - (optional):
-            (union):
-              not-leader: { (tag): 0, leader: { (optional): text 64 } }
-              epoch:
-                (tag): 1
-                regions:
-                  (list 1024):
-                    descriptor:
-                      id: count
-                      namespace: count
-                      from: bytes 16384
-                      to: bytes 16384
-                      epoch: { version: count, confVer: count }
-                      peers:
-                        (list 64):
-                          peer: count
-                          store: text 64
-                          incarnation: text 64
-                          role: { (one of): { voter: 0, learner: 1 } }
-                      recoveredMs: { (added): count }
-                    leader: { (optional): text 64 }
-              not-here: { (tag): 2 }
-              busy: { (tag): 3, retryMs: count }
-              not-ready: { (tag): 4 }
-              no-space: { (tag): 5 }
-              quota:
-                (tag): 6
-                namespace: text 64
-                limit: { (one of): { bytes: 0, keys: 1 } }
-                max: count
-              eventual-namespace: { (tag): 7 }
-              too-large: { (tag): 8 }
-              strong-namespace: { (tag): 9 }
-              mode-changes: { (tag): 10 }
-              future-version: { (tag): 11 }
   (request deliver-with-clock):
     (body):
       epoch: { version: count, confVer: count }

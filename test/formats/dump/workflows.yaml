@@ -97,7 +97,6 @@
     collections.signals: present
     collections.waiters: present
     handlers.$retry: present
-    handlers.as-child: present
     handlers.cancel: present
     handlers.cancel-child: present
     handlers.held-by: present

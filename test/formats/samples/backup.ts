@@ -1,8 +1,10 @@
+import assert from 'node:assert/strict'
 import { oneOf } from '../../../src/base/schema.ts'
 import { ExportWriter, readExport } from '../../../src/formats/actor-export.ts'
 import { readBackup } from '../../../src/formats/backup/reader.ts'
 import { type BackupRecord, RECORD_SCHEMAS } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
+import { collect } from '../../support/collect.ts'
 import { Section } from '../section.ts'
 import { key, value } from './values.ts'
 
@@ -47,26 +49,22 @@ const RECORDS: readonly BackupRecord[] = [
 ]
 
 backup.schema('frame types', oneOf(...Object.keys(RECORD_SCHEMAS)))
-backup.sample(
-  'file',
-  RECORDS,
-  async (records) => {
-    const pieces = []
-    for await (const piece of writeBackup(records)) pieces.push(piece)
-    return pieces
-  },
-  async (pieces) => {
-    const records: BackupRecord[] = []
-    await readBackup(pieces, (record) => void records.push(record))
-    return records
-  },
-)
-backup.sample(
-  'export of actors',
-  { clusterVersion: 22, timeMs: 1, rows: [['kind/k\xc3\xa9y\0t', value]] },
-  ({ rows, ...header }) => {
+
+// The dump has pinned both files with cluster versions that the readers now refuse. So each is written twice: with a
+// supported version to read it back, and with the pinned version for the dump.
+backup.output('file', async () => {
+  const records: BackupRecord[] = []
+  await readBackup(writeBackup(RECORDS), (record) => void records.push(record))
+  assert.deepEqual(structuredClone(records), RECORDS)
+  return collect(writeBackup(RECORDS, undefined, 21))
+})
+backup.output('export of actors', () => {
+  const row = ['kind/k\xc3\xa9y\0t', value] as const
+  const write = (clusterVersion: number): string => {
     const writer = new ExportWriter()
-    return writer.header(header) + writer.row(rows[0]) + writer.end()
-  },
-  readExport,
-)
+    return writer.header({ clusterVersion, timeMs: 1 }) + writer.row(row) + writer.end()
+  }
+  const expected = { clusterVersion: 23, timeMs: 1, rows: [row] }
+  assert.deepEqual(structuredClone(readExport(write(23))), expected)
+  return write(22)
+})

@@ -18,7 +18,6 @@ import type { Disk } from '../../../src/actors/raft-peer/io.ts'
 import * as install from '../../../src/actors/raft-peer/snapshot-install.ts'
 import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
-import { FIRST_VERSION } from '../../../src/base/versions.ts'
 import type { EventualState } from '../../../src/core/flaredb/eventual/types.ts'
 import { type RegionDescriptor, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { roster as rosterSchema } from '../../../src/core/membership/roster.ts'
@@ -175,7 +174,8 @@ disk.output('name of a file of large values', () =>
   new DiskSegmentFiles({ directory: 'store', sync: true }, 'values').pathOf(3),
 )
 
-const roster = { ...valueFor(rosterSchema.encode), clusterVersion: FIRST_VERSION }
+// The version is only a sample value, which the dump has pinned.
+const roster = { ...valueFor(rosterSchema.encode), clusterVersion: 21 }
 const seed = '01'.repeat(32)
 const identity = { seed, publicKey: publicKeyOf(seed), incarnation: '02'.repeat(16) }
 const cluster = {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
 import { idempotencyKeyOf } from '../../../src/actors/durable/effects/attempt.ts'
+import { checksumOf } from '../../../src/actors/durable/protocol.ts'
 import * as flare from '../../../src/actors/flaredb/system-records.ts'
 import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
 import * as iam from '../../../src/actors/iam/rows.ts'
@@ -47,7 +48,6 @@ import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
 import { recordInput } from '../../../src/workflows/inputs.ts'
-import { summarizeLike } from '../../../src/workflows/legacy.ts'
 import { Section } from '../section.ts'
 import { counting, secret, value } from './values.ts'
 
@@ -184,11 +184,10 @@ row(
   keyRecord,
 )
 records.output('durable actor: idempotency', () => ({
-  call: onceOf(
-    { handler: 'pay', input: '{"b": 1, "a": 2}', idempotencyKey: 'é' },
-    'user/ada',
-    true,
-  ),
+  call: {
+    ...onceOf({ idempotencyKey: 'é' }, 'user/ada'),
+    checksum: checksumOf({ handler: 'pay', input: '{"b": 1, "a": 2}' }),
+  },
   effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, { id: 12 }),
 }))
 records.output('durable actor: the key of named work', () =>
@@ -237,9 +236,6 @@ records.output('durable actor: entry of an index', () => {
   writeEntries(entryRows, actor, [indexed, undefined], (_, value) => rows.push(`${value}`))
   return { signature, rows }
 })
-records.output('workflow: summary of an input', () =>
-  summarizeLike({}, { a: 1, b: ['é'.repeat(100)] }),
-)
 records.output(
   'workflow: digest of an input',
   () => recordInput({ a: 1, b: [{ c: 'é'.repeat(1000) }] }).digest,

@@ -5,8 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { deflateSync } from 'node:zlib'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
-import { loadCode } from '../../../src/node/actors/load.ts'
+import { loadCode, loadDeployed } from '../../../src/node/actors/load.ts'
 import { ActorProcesses } from '../../../src/node/actors/processes.ts'
 import { loadParsedConfig, type ParsedConfig } from '../../../src/node/config/load.ts'
 import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
@@ -15,10 +16,10 @@ import { layoutOf } from '../../../src/node/config/schema.ts'
 const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-const IMPORT = "import { defineActor, defineDurableActor, field, z } from 'plasma-cluster/actors'\n"
+const IMPORT = "import { defineDurableActor, z } from 'plasma-cluster/actors'\n"
 const durable = (kind: string, more = ''): string =>
   `defineDurableActor({ kind: '${kind}', state: z.object({}), handlers: {}, ${more} })\n`
-const REMOVED = 'node-local actors were removed in 0.3; use a durable actor'
+const OUTDATED = /a\.ts:2: actor a: .* from before Plasma 0\.4\.0; .* deploy it again/
 
 /** Writes a project whose config lists all files, also those that are undefined and so missing. */
 function project(files: Record<string, string | undefined>, sets: string[] = [], linked = true) {
@@ -95,16 +96,30 @@ test('each problem is reported with its file and line', async () => {
       /a\.ts:2: TypeError: actor Bank: a kind is a lowercase/,
     ],
     [[{ 'a.ts': exported(durable('a', 'handlers: { f() {} }')) }], /f has no input schema/],
-    [[{ 'a.ts': exported('defineActor({})') }], RegExp(`a.ts:2: .*defineActor .*${REMOVED}`)],
-    [[{ 'a.ts': exported('field.text(9)') }], RegExp(`a.ts:2: .*field .*${REMOVED}`)],
-    [
-      [{ 'a.ts': exported("{ kind: 'a', ref() {}, create() {} }") }],
-      RegExp(`a.ts:2: actor a: ${REMOVED}`),
-    ],
+    [[{ 'a.ts': exported(`{ ...${durable('a')}, isWorkflow: true }`) }], OUTDATED],
+    [[{ 'a.ts': exported(`{ ...${durable('a')}, isLimiter: true }`) }], OUTDATED],
+    [[{ 'a.ts': exported("{ kind: 'a', durable: true, handlers: {} }") }], OUTDATED],
+    [[{ 'a.ts': exported("{ kind: 'a', ref() {}, create() {} }") }], OUTDATED],
   ]
   for (const [args, message] of cases) {
     await assert.rejects(loadConfiguredActors(project(...args)), { name: 'ConfigError', message })
   }
+})
+
+test('a bundle with an outdated kind is refused, but still provides the reverse migrations of another', async () => {
+  const bundleOf = (hash: string, text: string) => ({ hash, bytes: deflateSync(IMPORT + text) })
+  const migrating = durable(
+    'a',
+    'version: 2, migrations: { 1: Object }, reverseMigrations: { 1: Object }',
+  )
+  const old = bundleOf(
+    'old',
+    `export const a = ${migrating}, b = { ...${durable('b')}, isWorkflow: true }`,
+  )
+  await assert.rejects(loadDeployed({ bundle: old, newer: new Map() }), /actor b: .* from before/)
+  const bundle = bundleOf('current', `export const a = ${durable('a')}`)
+  const [actor] = await loadDeployed({ bundle, newer: new Map([['a', old]]) })
+  assert.ok(actor?.reverseMigrations[1])
 })
 
 test('the node learns of problems from the actor process, also if a file ends that', async () => {

@@ -100,7 +100,7 @@ describe('a data directory is rejected', () => {
     ],
     'of an older format': [
       write('FORMAT', '{"diskVersion":7}'),
-      /cluster version 7, .* cannot be upgraded/,
+      /cluster version 7, .* run Plasma 0\.4\.0/,
     ],
     'without its key': [remove('key'), /key is missing/],
     "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
@@ -148,19 +148,33 @@ describe('a data directory in another format is rejected and left untouched', ()
 
   for (const [name, run] of Object.entries(commands)) {
     it(`by ${name}`, async () => {
-      for (const diskVersion of [VERSIONS.min - 1, VERSIONS.max + 1]) {
+      const tooOld = /has cluster version 2[12], .* run Plasma 0\.4\.0 .* plasma upgrade finalize/
+      const unfinalized = { roster: { clusterVersion: 22 } }
+      for (const [format, message] of [
+        [{ diskVersion: 21 }, tooOld],
+        [{ diskVersion: 22, cluster: unfinalized }, tooOld],
+        [{ diskVersion: 23, cluster: unfinalized }, tooOld],
+        [{ diskVersion: 22, restore: { isFinished: true } }, tooOld],
+        [{ diskVersion: VERSIONS.max + 1 }, /has cluster version \d+, .* install a newer release/],
+      ] as const) {
         const data = initializedDirectory()
-        writeFileSync(join(data, 'FORMAT'), JSON.stringify({ diskVersion }))
+        writeFileSync(join(data, 'FORMAT'), JSON.stringify(format))
         rmSync(join(data, 'lock'))
         // A successful start would restrict this mode.
         chmodSync(data, 0o755)
         const before = snapshot(data)
-        const message = new RegExp(`has cluster version ${diskVersion}, but this release`)
         await assert.rejects(run(data), { name: 'NodeError', message })
         assert.deepEqual(snapshot(data), before)
       }
     })
   }
+})
+
+it('opens a directory in which the previous release has not joined a cluster yet', () => {
+  const data = mkdtempSync(join(root, 'new-'))
+  const waiting = { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }
+  writeFormat(data, { ...open(data, waiting).directory.identity, diskVersion: VERSIONS.min - 1 })
+  assert.equal(open(data, waiting).diskVersion, VERSIONS.min)
 })
 
 describe('a config that contradicts the data directory', () => {

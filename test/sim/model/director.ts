@@ -166,7 +166,7 @@ class Director {
   #cause(actor: ModelActor, { invocation, outcome }: Step): string {
     const { source, handler, input, id, caller } = invocation
     if (id !== undefined) {
-      const once = onceOf({ handler, input, idempotencyKey: JSON.parse(input).once })
+      const once = onceOf({ idempotencyKey: JSON.parse(input).once })
       actor.call({ actor: actor.id, handler, input, id, once })
       return outcome.type === 'answered' ? 'query' : once ? 'call with a key' : 'call'
     }

@@ -7,7 +7,6 @@
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { emittedPage, pageBytes } from '../../../core/durable/events.ts'
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
@@ -173,8 +172,7 @@ export class Audience {
     const round = this.#nextRound()
     if (before.lastEvent !== after.lastEvent) {
       round.lastEvent = after.lastEvent
-      const mayPush = this.#services.environment.hasClusterVersion(VERSION_0_4)
-      const page = mayPush && emittedPage(this.#row, before.lastEvent, after.lastEvent, batch)
+      const page = emittedPage(this.#row, before.lastEvent, after.lastEvent, batch)
       if (page && this.#reserve(round, pageBytes(page))) round.pages.push(page)
     }
     round.hasChanges ||=

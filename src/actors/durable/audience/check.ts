@@ -1,7 +1,6 @@
 /** Runs users' code for a member: whether it may stay, what its value is, and whether its broadcast is valid. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import { runQuery } from '../../../core/durable/apply-call.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import {
@@ -137,7 +136,7 @@ function admit(member: Member, checked: Checked, services: CheckServices): Grant
   const problem =
     checkStoredIam(actor.kind, definition, record) ??
     checkTarget(definition, member) ??
-    checkPermission(definition, member, services.environment)
+    checkPermission(definition, member)
   if (problem !== undefined) return rejected(problem.code, problem.text)
   const isConnection = type === 'connect'
   if (isConnection && readConnection(record, services.environment.rows, member.id) === undefined)
@@ -167,11 +166,10 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Memb
   return undefined
 }
 
-/** The query of a watch makes this check itself. A router before 0.4 names no other permission, and only its users subscribe. */
-function checkPermission(definition: DurableActor, { request }: Member, host: HostEnvironment) {
-  const { type, user, access } = request
-  const isNamed = host.hasClusterVersion(VERSION_0_4) || (type === 'subscribe' && !user)
-  if (type === 'watch' || !isNamed) return undefined
+/** Checks that the router required the same permission as this code does. The query of a watch makes this check itself. */
+function checkPermission(definition: DurableActor, { request }: Member) {
+  const { type, access } = request
+  if (type === 'watch') return undefined
   const isSame = access?.permission === permissionOfAttachment(definition, request)
   return isSame ? undefined : otherPermission(definition.kind)
 }
@@ -224,7 +222,7 @@ export function checkBroadcast(
   const label = { ...actor, handler, input: data, user: user?.id }
   const suspension = code.suspensionOf?.(label)
   if (suspension !== undefined) return rejected('unavailable', suspension)
-  const schema = code.kinds.get(actor.kind)?.broadcasts?.[name]
+  const schema = code.kinds.get(actor.kind)?.broadcasts[name]
   if (schema === undefined) return rejected('not-found', `${actor.kind} has no ${handler}`)
   const check = (): string | Rejected => {
     const parsed = applySchema(decodeFromClient(data, 'data', handler), schema, 'data', handler)

@@ -4,7 +4,6 @@ import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { parseJson } from '../../../base/json.ts'
-import { ApplicationError } from '../../../core/durable/application-error.ts'
 import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { encodeRowKey } from '../../../core/durable/collection-keys.ts'
 import type { Requester } from '../../../core/durable/deferred.ts'
@@ -40,8 +39,6 @@ import {
   MAX_TIMER_DELAY_MS,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
-  NOT_FINALIZED,
-  UNTIL_FINALIZED,
   utf8Length,
 } from '../../../core/durable/limits.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
@@ -121,8 +118,6 @@ export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly recoveredMs?: number | undefined
-  /** The cluster version is below 23, so messages are small, and no client can wait. */
-  readonly isBefore0_4?: boolean
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
   /** Gets the name of a line of the backlog. */
@@ -202,7 +197,7 @@ export class HandlerContext
     this.memory = must(active.state, 'a handler has a state').memory
     if (source === 'request') this.#requester = caller.actor && { ...caller.actor, id: task }
     this.#waiterOf = waiterOf
-    this.#outgoing = new Outgoing(this.#rows, services, source === 'request')
+    this.#outgoing = new Outgoing(this.#rows, source === 'request', services.limits)
   }
 
   get connections(): Connections {
@@ -310,7 +305,6 @@ export class HandlerContext
         ? { type: 'threw', ...exceptionOf(value) }
         : { type: 'returned', reply: boundedJson(value, 'reply', MAX_REPLY_BYTES) }
     if (requester.kind === CLIENT) return this.#replyToClient(requester, result)
-    if (result.type === 'returned') this.#outgoing.checkUpgraded('the reply', result.reply)
     const { kind, key, id } = requester
     // Also without a row, which another actor may have. The requester ignores a second reply.
     this.#add(newSend({ kind, key }, '', outcomeOf(result, 'deferred'), id))
@@ -347,8 +341,6 @@ export class HandlerContext
   ): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
-    if (effect.queue !== undefined && this.#services.isBefore0_4)
-      throw new TypeError(`${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}`)
     const queue = this.#chosenQueue(effect, options?.queue)
     const key = this.#keyOf(options?.repeats?.key ?? options?.key)
     const task = { ...this.#newTask(options, effect), ...(queue && { queue }), ...(key && { key }) }
@@ -378,14 +370,12 @@ export class HandlerContext
     // No attempt has had this outcome, so the result has no retries.
     const result = resultOf({ ...task, attempts: 0 }, outcome, this.#services.nowMs)
     this.#record = replaceTask(this.#record, rows, task, result)
-    if (task.type === 'request' && !this.#services.isBefore0_4)
+    if (task.type === 'request')
       this.#record = withdrawRequest(this.#record, task, { rows, nowMs: this.#services.nowMs })
   }
 
   readonly withdraw = (id: number): void => {
     const task = this.#readTask('withdraw', id)
-    if (this.#services.isBefore0_4)
-      throw new TypeError(`withdraw cannot be used ${UNTIL_FINALIZED}`)
     if (task?.type === 'effect') throw new TypeError('an effect cannot be withdrawn; use cancel')
     if (task?.type === 'request' && task.peer) this.#add(newSend(task.peer, WITHDRAW, `${id}`, id))
   }
@@ -456,14 +446,13 @@ export class HandlerContext
     this.#services.notes?.addStep(name, this.nowMs - step.startMs, step.error)
   }
 
-  /** A node of Plasma 0.3.0 could not read it. */
   #keyOf(key: string | undefined): string | undefined {
     if (key === undefined) return undefined
     if (typeof key !== 'string' || key === '' || !key.isWellFormed())
       throw new TypeError("an effect's key must be a non-empty string of valid Unicode")
     const error = checkSize("an effect's key", key, MAX_EFFECT_KEY_BYTES)
     if (error !== undefined) throw new RangeError(error)
-    return this.#services.isBefore0_4 ? undefined : key
+    return key
   }
 
   /** Undefined for the effect's own. */
@@ -479,14 +468,11 @@ export class HandlerContext
     if (this.#requester === undefined)
       throw new TypeError('this handler defers its reply, so it must be called or requested')
     const requester = { ...this.#requester, number }
-    const key = (this.#services.isBefore0_4 ? oldDeferredKey : deferredKey)(requester)
-    this.#rows.addOwn(deferredRows, key, JSON.stringify(requester))
+    this.#rows.addOwn(deferredRows, deferredKey(requester), JSON.stringify(requester))
     return requester
   }
 
   #deferCall(waiterOf: NonNullable<Invocation['waiterOf']>, number: number): Requester {
-    if (this.#services.isBefore0_4)
-      throw new ApplicationError(NOT_FINALIZED, `a client's call cannot wait ${UNTIL_FINALIZED}`)
     const { hasKey, ...waiter } = waiterOf()
     const id = waitId(number, hasKey)
     this.#rows.addOwn(waitRows, encodeRowKey(id), JSON.stringify(waiter))
@@ -550,7 +536,6 @@ export class HandlerContext
           throw new TypeError(`${to.kind} declares ${name}, but has no such handler; add it`)
         }
         const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, MAX_INPUT_BYTES)
-        this.#outgoing.checkUpgraded('the input', text)
         return add(newSend(to, name, text))
       }
     }
@@ -594,7 +579,7 @@ export class HandlerContext
   }
 
   #start(task: Task): number {
-    this.#record = addTask(this.#record, this.#rows.tasks, task, !this.#services.isBefore0_4)
+    this.#record = addTask(this.#record, this.#rows.tasks, task, true)
     return task.id
   }
 
@@ -625,7 +610,7 @@ export class HandlerContext
 }
 
 /** Returns the JSON text of what the broadcast's schema lets through. */
-function broadcastData({ kind, broadcasts = {} }: DurableActor, name: string, value: unknown) {
+function broadcastData({ kind, broadcasts }: DurableActor, name: string, value: unknown) {
   const schema = Object.hasOwn(broadcasts, name) ? broadcasts[name] : undefined
   if (schema === undefined)
     throw new TypeError(`${kind} has no broadcast ${name}; add it to "broadcasts"`)

@@ -4,7 +4,6 @@ import { messageRow } from '../../../core/durable/keys.ts'
 import { storedBytesOf, withoutInput } from '../../../core/durable/large-messages.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
-  checkSize,
   DURABLE_LIMITS,
   INLINE_MESSAGE_BYTES,
   MAX_INPUT_BYTES,
@@ -12,8 +11,6 @@ import {
   MAX_SEND_BYTES,
   MAX_SENDS,
   RESULT_EXTRA_BYTES,
-  SMALL_VALUE_BYTES,
-  UNTIL_FINALIZED,
 } from '../../../core/durable/limits.ts'
 import { fitsOutbox, newSend } from '../../../core/durable/outbox.ts'
 import type { ActorRecord, Send } from '../../../core/durable/record.ts'
@@ -23,28 +20,23 @@ import { boundedJson } from './values.ts'
 /** More than a message takes besides its input. */
 const HEADER_BYTES = 1024
 
-interface Services {
-  readonly isBefore0_4?: boolean | undefined
-  readonly limits?: DurableLimits | undefined
-}
-
 export class Outgoing {
   readonly sends: Send[] = []
   readonly #rows: RowAccess
-  readonly #services: Services
+  readonly #limits: DurableLimits
   /** As the record will have them. They begin with the space for the reply to a request. */
   readonly #placed: Send[] = []
   #bytes = 0
 
-  constructor(rows: RowAccess, services: Services, mustReply: boolean) {
+  constructor(rows: RowAccess, mustReply: boolean, limits = DURABLE_LIMITS) {
     this.#rows = rows
-    this.#services = services
+    this.#limits = limits
     if (mustReply) this.#place(this.#largest())
   }
 
   /** Throws a `RangeError` if the handler sends or writes too much. */
   add(send: Send): void {
-    const placed = this.#services.isBefore0_4 ? send : withoutInput(send, 0)
+    const placed = withoutInput(send, 0)
     if (!this.#fits(placed)) {
       const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
       throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
@@ -57,29 +49,21 @@ export class Outgoing {
   /** Encodes what the handler of a request has returned. */
   encodeReply(value: unknown): string {
     const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
-    this.checkUpgraded('the reply', reply)
-    if (!this.#services.isBefore0_4) this.#chargeRow(storedBytesOf(reply))
+    this.#chargeRow(storedBytesOf(reply))
     return reply
-  }
-
-  /** Throws a `RangeError` if a member of the cluster may be unable to read so large a message. */
-  checkUpgraded(what: string, json: string): void {
-    const error = this.#services.isBefore0_4 ? checkSize(what, json, SMALL_VALUE_BYTES) : undefined
-    if (error !== undefined) throw new RangeError(`${error} ${UNTIL_FINALIZED}`)
   }
 
   /** The largest input, or 0 if a message might throw, or wait for the record's outbox. */
   spaceIn(record: ActorRecord): number {
-    const { limits = DURABLE_LIMITS, isBefore0_4 } = this.#services
     const largest = this.#largest()
-    if (!this.#fits(largest) || !fitsOutbox(record, [...this.#placed, largest], limits)) return 0
-    return isBefore0_4 ? SMALL_VALUE_BYTES : MAX_INPUT_BYTES
+    if (!this.#fits(largest) || !fitsOutbox(record, [...this.#placed, largest], this.#limits))
+      return 0
+    return MAX_INPUT_BYTES
   }
 
   /** An upper bound on both sizes of a message. */
   #largest(): Send {
-    const { isBefore0_4 } = this.#services
-    const bytes = HEADER_BYTES + (isBefore0_4 ? SMALL_VALUE_BYTES : INLINE_MESSAGE_BYTES)
+    const bytes = HEADER_BYTES + INLINE_MESSAGE_BYTES
     const stored = { id: 0, bytes: MAX_INPUT_BYTES + RESULT_EXTRA_BYTES }
     return { ...newSend({ kind: '', key: '' }, '', ''), bytes, stored }
   }

@@ -3,12 +3,10 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { countsRow, headerRow } from '../../../core/durable/keys.ts'
-import { DURABLE_LIMITS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
-import type { AttemptResult } from '../../../core/durable/types.ts'
+import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
 import type {
   RegionDescriptor,
   RegionId,
@@ -41,9 +39,7 @@ import { Scheduler } from './scheduler.ts'
 import { UserUsage } from './user-usage.ts'
 import { WorkMeter } from './work-meter.ts'
 
-const UPGRADE_POLL_MS = 2000
 const RETRY_MS = 50
-const OLD_POLL_MS = 250
 /** A region without a quorum must not hold up the others until the process is retired by force. */
 const DRAIN_MS = 500
 /** Between the timeouts of a region and a host, so that the more specific error arrives first. */
@@ -100,25 +96,16 @@ class HostActor implements Actor<HostProtocol> {
       const host = this.#host(request.region, caller)
       if (host !== undefined) caller.replyNow(host.leases.change(request))
     },
-    // A router before 0.4 reads the records of its subscribers whenever it may have missed a notice.
-    'await-events': ({ after }, caller) => {
-      const answer = () => caller.replyNow({ next: { host: 0, position: 0 }, notices: undefined })
-      this.#context.createTimer(answer).start(after === undefined ? 0 : OLD_POLL_MS)
-    },
     'await-pushes': (request, caller) =>
       this.#host(request.region, caller)?.leases.poll(request, request.waitMs, caller),
     'take-attempts': (request, caller) => this.#host(request.region, caller)?.give(request, caller),
     'report-work': ({ region, report }, caller) =>
       this.#host(region, caller)?.reportWork(report, caller),
-    save: ({ token, value }, caller) => {
-      if (!this.#services.hasClusterVersion(VERSION_0_4))
-        caller.rejectNow(`nothing can be saved ${UNTIL_FINALIZED}`)
-      else this.#services.effects.save(token, value, (isSaved) => caller.replyNow(isSaved))
-    },
+    save: ({ token, value }, caller) =>
+      this.#services.effects.save(token, value, (isSaved) => caller.replyNow(isSaved)),
     'save-confirmed': (confirmation) => this.#services.effects.onSaveConfirmed(confirmation),
     'attempt-published': ({ token }) => this.#services.effects.onPublished(token),
-    'attempt-ended': ({ token, result }) =>
-      this.#services.effects.onEnded(token, this.#storable(result)),
+    'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
     'pauses-changed': () => this.#services.effects.onPausesChanged(),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
@@ -196,11 +183,6 @@ class HostActor implements Actor<HostProtocol> {
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
   }
 
-  #storable(result: AttemptResult): AttemptResult {
-    const isOld = result.type === 'threw' && !this.#services.hasClusterVersion(VERSION_0_4)
-    return isOld ? { ...result, causes: undefined } : result
-  }
-
   #handOver(): number {
     const { effects } = this.#services
     const deployer = deployerActor.ref(this.#context.self.node, '')
@@ -243,7 +225,6 @@ class HostActor implements Actor<HostProtocol> {
         onWork: (actor, us) => this.#meter.add(id, actor, us),
         onStale: reopen,
       })
-      this.#afterUpgrade(context, () => this.#open(descriptor, token, 0))
     }
     const readHeader = (): void =>
       region.get([row, countsRow(region.from), ...indexStateRows(region.from)], (rows) => {
@@ -254,15 +235,6 @@ class HostActor implements Actor<HostProtocol> {
     this.#regions.set(id, opening)
     if (afterMs === 0) readHeader()
     else context.createTimer(readHeader).start(afterMs)
-  }
-
-  /** Only a new host counts the records that were stored before. */
-  #afterUpgrade(context: Context, reopen: () => void): void {
-    const isFinalized = () => this.#services.hasClusterVersion(VERSION_0_4)
-    const timer = context.createTimer(() =>
-      isFinalized() ? reopen() : timer.start(UPGRADE_POLL_MS),
-    )
-    if (!isFinalized()) timer.start(UPGRADE_POLL_MS)
   }
 
   #close(region: RegionId): void {

@@ -4,7 +4,6 @@
  */
 
 import { type Bytes, equalBytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { type Counters, emptied, isFinished } from '../../../core/durable/floors.ts'
 import { hasEntries } from '../../../core/durable/history.ts'
@@ -83,7 +82,6 @@ export class Collector {
     const { nowMs, limits, floors } = environment
     const waitMs = floors.counters.collectedMs + limits.collectMs - nowMs
     if (waitMs > 0) this.#timer.start(Math.min(waitMs, this.#sleepMs))
-    else if (!environment.hasClusterVersion(VERSION_0_4)) this.#timer.start(this.#sleepMs)
     else if (collectorTurn.holder !== undefined) this.#timer.start(limits.retryMs)
     else {
       collectorTurn.holder = this

@@ -3,7 +3,6 @@
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Broadcast } from '../../../core/durable/attachments.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { ChunkLog } from '../../../core/durable/chunk-log.ts'
@@ -17,7 +16,7 @@ import { Floors } from '../../../core/durable/floors.ts'
 import type { KeptHistory } from '../../../core/durable/history.ts'
 import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
-import { type DurableLimits, MAX_RUNS, UNTIL_FINALIZED } from '../../../core/durable/limits.ts'
+import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { Missed, Threw, WaitChange } from '../../../core/durable/outcomes.ts'
 import type { LeasedTask } from '../../../core/durable/queues.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
@@ -196,16 +195,15 @@ export class HostEnvironment implements Environment, Authorizer {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const isBefore0_4 = !this.hasClusterVersion(VERSION_0_4)
     const report = this.reports.begin(invocation)
     const { notes } = report
     const { recoveredMs, limits } = this
-    const versions = { isBefore0_4, deployment: this.#code.deployment?.() }
+    const deployment = this.#code.deployment?.()
     const { lacksWorker } = this.#claims
     const pauses = this.#code.pauses?.()
     const conceal = (error: string) => concealed(this.errors.conceal(invocation, { error }))
     const lookups = { lacksWorker, pauses, conceal }
-    const services = { nowMs, random, recoveredMs, limits, notes, ...lookups, ...versions }
+    const services = { nowMs, random, recoveredMs, limits, notes, deployment, ...lookups }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs, notes }, run) ?? run()
     this.#lastRunUs = context.stopwatchUs() - startUs
@@ -276,7 +274,7 @@ export class HostEnvironment implements Environment, Authorizer {
   readonly checkTime: Authorizer['checkTime'] = (call) => this.usage.checkTime(call)
 
   mayStore(user: string | undefined, result: CallAnswer, ttlMs: number): boolean {
-    if (user === undefined || !this.hasClusterVersion(VERSION_0_4)) return true
+    if (user === undefined) return true
     return this.usage.store(user, resultBytes(result), ttlMs)
   }
 
@@ -376,8 +374,6 @@ export class HostEnvironment implements Environment, Authorizer {
     if (effect === undefined)
       return { missing: `${kind} has no result handler ${task.handler} for an effect` }
     const needsWorker = workerQueueOf(this.#code, effect, task.queue) !== undefined
-    if (needsWorker && !this.hasClusterVersion(VERSION_0_4))
-      return { missing: `${effect.name} cannot wait for a worker ${UNTIL_FINALIZED}` }
     const suspension = this.#code.suspensionOf?.({
       ...actor,
       handler: effect.name,

@@ -12,7 +12,6 @@
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { Heap } from '../../../base/heap.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
 import { countsAfter } from '../../../core/durable/counts.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
@@ -210,8 +209,7 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region, environment, entryRows } = this.#options
-    const floors = environment.hasClusterVersion(VERSION_0_4) ? environment.floors : undefined
-    const batch = new Batch(region.from, entryRows(), floors)
+    const batch = new Batch(region.from, entryRows(), environment.floors)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()

@@ -1,7 +1,6 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { decodeCounts } from '../../../core/durable/counts.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
@@ -134,8 +133,7 @@ export class Host {
       hasAudience: (row) => this.#audiences.attends(row),
     })
     // After an upgrade, the rebuild counts the records that were stored before.
-    const isCounted =
-      decodeCounts(options.storedCounts).version > 0 || !environment.hasClusterVersion(VERSION_0_4)
+    const isCounted = decodeCounts(options.storedCounts).version > 0
     this.#index = new WakeIndex({
       ...parts,
       indexedVersion: header && isCounted ? numberRecord.decode(header.value) : 0,

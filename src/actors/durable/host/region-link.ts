@@ -52,7 +52,6 @@ type Forwarded = MessageOf<
   | 'call-actors'
   | 'deliver-messages'
   | 'report-attempts'
-  | 'await-events'
   | 'change-attachments'
   | 'await-pushes'
   | 'take-attempts'
@@ -60,8 +59,8 @@ type Forwarded = MessageOf<
 >
 type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
 type AnyCaller = Replier<never>
-type DeliveryCaller = Replier<ReplyOf<LinkProtocol, 'deliver-messages'>>
-type Deliveries = Omit<MessageOf<LinkProtocol, 'deliver-messages'>, 'kind'>
+type DeliveryCaller = Replier<ReplyOf<LinkProtocol, 'send-messages'>>
+type Deliveries = Pick<MessageOf<LinkProtocol, 'send-messages'>, 'epoch' | 'deliveries'>
 
 /** A call, a message, a report or a change of an attachment. */
 type Carried = Pick<RoutedCall, 'input' | 'user'>
@@ -95,10 +94,6 @@ class RegionLink implements AttachedCoprocessor {
   readonly handlers: Handlers<LinkProtocol> = {
     'call-actors': ({ kind, epoch, calls }, caller) =>
       this.#forward({ kind, region: this.#id, calls }, epoch, calls, caller),
-    'deliver-messages': (request, caller) => {
-      this.#region.follow(undefined)
-      this.#deliver(request, caller)
-    },
     'deliver-with-clock': (request, caller) => {
       this.#region.follow(request.clock)
       this.#deliver(request, {
@@ -113,8 +108,6 @@ class RegionLink implements AttachedCoprocessor {
       }))
       this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
     },
-    'await-events': ({ epoch, ...poll }, caller) =>
-      this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'change-attachments': ({ epoch, ...request }, caller) => {
       const items = request.changes.map((each) =>
         'request' in each ? each.request : { input: 'data' in each ? each.data : '' },

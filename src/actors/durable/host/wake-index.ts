@@ -8,7 +8,6 @@
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
-import { VERSION_0_4 } from '../../../base/versions.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
 import { addCounts, countsOf, decodeCounts } from '../../../core/durable/counts.ts'
 import {
@@ -59,12 +58,10 @@ export class WakeIndex {
   /** Where the page that is being handled begins. */
   #polled: KeyText | undefined
   #pageRows = MIN_PAGE_ROWS
-  readonly #isCounting: boolean
 
   constructor(options: WakeIndexOptions) {
     this.#options = options
     this.indexedVersion = options.indexedVersion
-    this.#isCounting = options.environment.hasClusterVersion(VERSION_0_4)
     this.#position = wakeRange(options.region.from).from
     this.#timer = options.context.createTimer(() => this.#sleep())
   }
@@ -202,7 +199,7 @@ export class WakeIndex {
     const row = parseRow(key)
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
-      if (this.#isCounting && !record.isCounted && countsOf(row.actor, record).length > 0) {
+      if (!record.isCounted && countsOf(row.actor, record).length > 0) {
         const run: Job['run'] = (batch, actor) => batch.setRecord(actor, { ...actor.record })
         submit({ actor: row.actor, bytes: 0, isBackground: true, run, done: addWork() })
       }
@@ -234,7 +231,7 @@ export class WakeIndex {
       onIndexed()
       this.onAdded(wakeRange(region.from).from)
     }
-    this.#write(this.#header(version), onWritten, this.#isCounting ? version : undefined)
+    this.#write(this.#header(version), onWritten, version)
   }
 
   #header(version: number): RowWrites {

@@ -191,7 +191,6 @@ export const driverRequests = {
       running: bool,
     }),
   ),
-  /** From cluster version 23 on. */
   'get-watermark': driverRequest({}, watermarkReply),
 }
 export type DriverRequests = typeof driverRequests

@@ -101,7 +101,7 @@ const regionStatus = struct({
     struct({ peer, match: count, state: oneOf('probe', 'replicate', 'snapshot'), down: bool }),
     MAX_PEERS,
   ),
-  /** The rows that the latest consistency check has read. Since cluster version 22. */
+  /** The rows that the latest consistency check has read. */
   checkedRows: added(count),
 })
 

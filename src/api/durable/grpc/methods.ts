@@ -1,6 +1,5 @@
 /** `plasma.v1.Actors`: the gRPC codec of the service. */
 
-import { NODE_LOCAL_REMOVED } from '../../../core/durable/keys.ts'
 import type {
   CallRequest,
   Replies,
@@ -69,7 +68,8 @@ export function actorMethods(deps: ActorMethodDeps): readonly Method[] {
   return service(ActorsDefinition, {
     openSession: unary('openSession', (session) => ({ session: Buffer.from(session, 'hex') })),
     call,
-    callLocal: async () => statusOf('invalid', NODE_LOCAL_REMOVED),
+    callLocal: async () =>
+      statusOf('invalid', 'node-local actors were removed; use a durable actor'),
     inspect: unary('inspect', (snapshot) => ({ actor: snapshot && storedActorOf(snapshot) })),
     list: unary('list', (page) => page),
     search: unary('search', (page) => page),

@@ -70,7 +70,6 @@ export interface ReplicaMeta {
   readonly maxCommitTs: Timestamp
   /** The highest evicted session id. */
   readonly evictedSession: Timestamp
-  /** From cluster version 23 on. */
   readonly watermarks?: Watermarks | undefined
 }
 

@@ -54,13 +54,13 @@ export interface CallActorRequest {
     | string
     | undefined;
   /**
-   * Since 0.4. The call is applied after the earlier ones that it names, or fails with `early`. It is never applied after
+   * The call is applied after the earlier ones that it names, or fails with `early`. It is never applied after
    * a later call of its session. If its reply is deferred for more than a moment, the response has `wait` instead.
    */
   readonly order:
     | ActorCallOrder
     | undefined;
-  /** Since 0.4. A `wait` of this same call, to give it up. The response is its reply if that has come, or else `withdrawn`. */
+  /** A `wait` of this same call, to give it up. The response is its reply if that has come, or else `withdrawn`. */
   readonly withdraws: string;
 }
 
@@ -113,7 +113,7 @@ export interface CallActorResponse {
   readonly exception:
     | ActorException
     | undefined;
-  /** Since 0.4. The reply is deferred. Pass this to `Attach`, or the wait is withdrawn after 15 s. */
+  /** The reply is deferred. Pass this to `Attach`, or the wait is withdrawn after 15 s. */
   readonly wait: string;
 }
 
@@ -241,7 +241,7 @@ export interface ListActorsRequest {
 export interface ListActorsResponse {
   readonly keys: readonly string[];
   readonly more: boolean;
-  /** Present if there are more. Before 0.4, pass the last key as `after` instead. */
+  /** Present if there are more. */
   readonly next?: string | undefined;
 }
 
@@ -261,7 +261,7 @@ export interface SearchActorsResponse {
   readonly entries: string;
   readonly count: number;
   readonly more: boolean;
-  /** Since 0.4. The `after` of the next page. */
+  /** The `after` of the next page. */
   readonly next?:
     | string
     | undefined;
@@ -272,7 +272,7 @@ export interface SearchActorsResponse {
 export interface ExportActorsRequest {
   /** From 1 to 1000. They may overlap. */
   readonly selections: readonly ActorSelection[];
-  /** Since 0.4. Without it, a kind with `history.omit` is refused. */
+  /** Without it, a kind with `history.omit` is refused. */
   readonly withOmitted: boolean;
 }
 
@@ -307,11 +307,11 @@ export interface ListActorKindsResponse {
 
 export interface ActorKind {
   readonly kind: string;
-  /** Always true since 0.3. */
+  /** Always true. */
   readonly durable: boolean;
   readonly handlers: readonly string[];
   readonly indexes: readonly string[];
-  /** "workflow", "limiter", "schedule", or empty for any other kind. A node before 0.4 sets none of these. */
+  /** "workflow", "limiter", "schedule", or empty for any other kind. */
   readonly role?: string | undefined;
   readonly timeIndexes: readonly string[];
   readonly omit: readonly string[];
@@ -3861,7 +3861,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Always fails: node-local actors were removed in 0.3. */
+    /** This method always fails. It is still declared because the API of a release is only extended. */
     callLocal: {
       name: "CallLocal",
       requestType: CallLocalActorRequest as typeof CallLocalActorRequest,
@@ -3892,7 +3892,7 @@ export const ActorsDefinition = {
       options: {},
     },
     /**
-     * Since 0.4. Follows a query, an effect's chunks, a connection or a deferred reply, as the first request says. An idle
+     * Follows a query, an effect's chunks, a connection or a deferred reply, as the first request says. An idle
      * stream gets an empty response every 15 s. It ends with `overloaded` if its client is too far behind.
      */
     attach: {
@@ -3912,7 +3912,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Since 0.3. Reads one page of an index, in order, without the actors that the caller may not inspect. */
+    /** Reads one page of an index, in order, without the actors that the caller may not inspect. */
     search: {
       name: "Search",
       requestType: SearchActorsRequest as typeof SearchActorsRequest,
@@ -3931,7 +3931,7 @@ export const ActorsDefinition = {
       options: {},
     },
     /**
-     * Since 0.3. Streams the stored rows of actors as of one instant, without sessions, results of calls, events and
+     * Streams the stored rows of actors as of one instant, without sessions, results of calls, events and
      * history. It ends with `not-found` if a selection matches no actor, and with `fell-behind` if it outlasts its snapshot.
      */
     export: {
@@ -3942,7 +3942,7 @@ export const ActorsDefinition = {
       responseStream: true,
       options: {},
     },
-    /** Since 0.4. Takes attempts of effects for a worker, or none after up to 5 s. */
+    /** Takes attempts of effects for a worker, or none after up to 5 s. */
     poll: {
       name: "Poll",
       requestType: PollQueueRequest as typeof PollQueueRequest,
@@ -3951,7 +3951,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Since 0.4. Reports on such an attempt. It fails with `withdrawn` if the attempt is over. */
+    /** Reports on such an attempt. It fails with `withdrawn` if the attempt is over. */
     report: {
       name: "Report",
       requestType: ReportAttemptRequest as typeof ReportAttemptRequest,
@@ -3960,7 +3960,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Since 0.4. Lists the queues that are declared, or have workers or work. */
+    /** Lists the queues that are declared, or have workers or work. */
     listQueues: {
       name: "ListQueues",
       requestType: ListQueuesRequest as typeof ListQueuesRequest,
@@ -3969,7 +3969,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Since 0.4. Reads the counts of the kinds of which the caller may inspect every actor. */
+    /** Reads the counts of the kinds of which the caller may inspect every actor. */
     count: {
       name: "Count",
       requestType: CountActorsRequest as typeof CountActorsRequest,
@@ -3978,7 +3978,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Since 0.4. Begins or ends a pause of effects, and responds once the reachable nodes obey it. */
+    /** Begins or ends a pause of effects, and responds once the reachable nodes obey it. */
     pause: {
       name: "Pause",
       requestType: PauseEffectsRequest as typeof PauseEffectsRequest,
@@ -3998,7 +3998,7 @@ export const ActorsDefinition = {
   },
 } as const;
 
-/** Since 0.3. A client saves CPU time by sending concurrent calls in one request. */
+/** A client saves CPU time by sending concurrent calls in one request. */
 export type ActorBatchesDefinition = typeof ActorBatchesDefinition;
 export const ActorBatchesDefinition = {
   name: "ActorBatches",
