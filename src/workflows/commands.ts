@@ -43,7 +43,7 @@ export interface Origin {
   readonly repeats?: ResultOptions['repeats']
   /** What is left of its timeout. */
   readonly timeoutMs: number | undefined
-  /** With this run, and the places of the step's branch. */
+  /** The run's ancestors and the run itself, with the places at limiters that the step's branch holds. */
   readonly lineage: Lineage
 }
 

@@ -34,13 +34,10 @@ interface Batch {
 
 /** The tag and length of a call in the request. */
 const FIELD_BYTES = 4
-/** How long calls are sent singly after a node did not know batches. It may be upgraded. */
-const UNSUPPORTED_MS = 60_000
 
 export class CallSender {
   readonly #endpoints: Endpoints
   #open: Batch | undefined
-  #unsupportedUntilMs = 0
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints
@@ -48,7 +45,6 @@ export class CallSender {
 
   /** Makes one attempt, like `Endpoints.attempt`. */
   send(request: CallActorRequest, timeoutMs: number): Promise<CallActorResponse> {
-    if (performance.now() < this.#unsupportedUntilMs) return this.#sendAlone(request, timeoutMs)
     const encoded = unlessThrows(() => encodeMessage(CallActorRequest, request))
     // That reports why the request is invalid.
     if (encoded === undefined) return this.#sendAlone(request, timeoutMs)
@@ -74,17 +70,14 @@ export class CallSender {
 
   #flush(batch: Batch): void {
     if (this.#open === batch) this.#open = undefined
-    if (batch.calls.length === 1) this.#sendEach(batch.calls, batch)
+    const [first, second] = batch.calls
+    if (second === undefined) first?.resolve(this.#sendAlone(first.request, leftMsOf(batch)))
     else void this.#sendTogether(batch)
   }
 
   #sendAlone(request: CallActorRequest, timeoutMs: number): Promise<CallActorResponse> {
     const { fullName, methods } = ActorsDefinition
     return this.#endpoints.attempt(fullName, methods.call, request, timeoutMs)
-  }
-
-  #sendEach(calls: Iterable<Call>, batch: Batch): void {
-    for (const { request, resolve } of calls) resolve(this.#sendAlone(request, leftMsOf(batch)))
   }
 
   async #sendTogether(batch: Batch): Promise<void> {
@@ -102,10 +95,7 @@ export class CallSender {
       )
       if (waiting.size > 0) throw this.#noResult()
     } catch (error) {
-      if (error instanceof CallFailed && error.code === status.UNIMPLEMENTED) {
-        this.#unsupportedUntilMs = performance.now() + UNSUPPORTED_MS
-        this.#sendEach(waiting.values(), batch)
-      } else for (const call of waiting.values()) call.reject(error)
+      for (const call of waiting.values()) call.reject(error)
     }
   }
 

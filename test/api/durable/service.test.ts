@@ -136,15 +136,13 @@ describe('the actor service', { timeout: 120_000 }, () => {
     await assert.rejects(deposit('root', forged), /session-expired/)
   })
 
-  /** A client of another port, which records its batches. One that `isOld` does not know them. */
-  async function observe(t: TestContext, token: string, gate: Gate = node.gate, isOld = false) {
+  /** A client of another port, which records its batches. */
+  async function observe(t: TestContext, token: string, gate: Gate = node.gate) {
     const batches: TransportStream[] = []
     class Transport extends Http2Transport {
       constructor(options: TransportOptions, open: StreamHandler) {
         super(options, (stream) => {
-          if (stream.fields[':path'] !== BATCH_PATH) return open(stream)
-          batches.push(stream)
-          if (isOld) Object.assign(stream.fields, { ':path': '/plasma.v1.Unknown/Call' })
+          if (stream.fields[':path'] === BATCH_PATH) batches.push(stream)
           return open(stream)
         })
       }
@@ -212,14 +210,6 @@ describe('the actor service', { timeout: 120_000 }, () => {
     await deposit('answered')
     batches[0]?.reset('cancel')
     assert.deepEqual([await pending, seen], [1, [undefined, 'lost', 'answered', 'lost']])
-  })
-
-  it('a node that does not know batches gets single calls', async (t) => {
-    const { batches, deposit } = await observe(t, 'root', node.gate, true)
-    for (const balance of [1, 2]) {
-      assert.deepEqual(await Promise.all(['old-a', 'old-b'].map(deposit)), [balance, balance])
-    }
-    assert.equal(batches.length, 1)
   })
 
   it('a token that is rejected in a batch is replaced by a new login', async () => {
