@@ -133,8 +133,9 @@ test('a data directory is never overwritten, even if it appears during the verif
 
 test('a later restore of the same file continues above the revisions of the first', async (t) => {
   const file = await fileOf()
+  const now = t.mock.method(Date, 'now')
   const revisionAt = async (nowMs: number): Promise<number> => {
-    t.mock.method(Date, 'now', () => nowMs)
+    now.mock.mockImplementation(() => nowMs)
     const config = configs(t)('n1')
     await restoreBackup([config], passesOver(file), OPTIONS)
     const { facts } = await withStoppedNode(config, '', (store) =>

@@ -59,6 +59,17 @@ it("shows the error of a suite's hook, and not that of a case which it has cance
   assert.match(await summaryOf([file]), /Error: no cluster/)
 })
 
+it('fails the file that leaves a mock behind in a shared process', async () => {
+  const files = [
+    write('leaks', "it('a', () => { Date.now = () => 0 })"),
+    write('next', "it('b', () => {})"),
+  ]
+  assert.match(
+    await summaryOf(files),
+    /leaks.mjs did not restore Date.now.*-- leaks.mjs\n2 passed, 1 failed/s,
+  )
+})
+
 it('shows why a file did not load', async () => {
   assert.match(await summaryOf([write('broken', "import './missing.js'")]), /Cannot find module/)
 })

@@ -369,11 +369,11 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       clientAuth: 'none',
     } as const
     const endpoint = await node.listenWithTls(identity)
-    const { stdout } = await runProgram(CURL, [
+    const { stdout, stderr } = await runProgram(CURL, [
       ...['--cacert', ca, '-H', 'authorization: Bearer ada', '-d', '"x"'],
       `https://${endpoint}/v1/actors/diary/tls/note`,
     ])
-    assert.equal(stdout, '1')
+    assert.equal(stdout, '1', stderr)
     const session = connectHttp2(`https://${endpoint}`, { ca: certificates.ca })
     closers.push(() => session.destroy())
     const events = session.request({ ':path': '/v1/actors/diary/tls/events', ...bearer('ada') })
