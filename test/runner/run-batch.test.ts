@@ -61,7 +61,10 @@ it("shows the error of a suite's hook, and not that of a case which it has cance
 
 it('fails the file that leaves a mock behind in a shared process', async () => {
   const files = [
-    write('leaks', "it('a', () => { Date.now = () => 0 })"),
+    write(
+      'leaks',
+      "it('a', (t) => { for (const n of [1, 2]) t.mock.method(Date, 'now', () => n) })",
+    ),
     write('next', "it('b', () => {})"),
   ]
   assert.match(
