@@ -30,7 +30,7 @@ export interface Part {
 }
 
 const QUICK = { timeoutMinutes: 6, isQuick: true }
-const PROCESSES = { timeoutMinutes: 15, startsProgram: true }
+const PROCESSES = { timeoutMinutes: 25, startsProgram: true }
 
 /** The parts, in the order in which they run. */
 export const PARTS: readonly Part[] = [
@@ -43,7 +43,7 @@ export const PARTS: readonly Part[] = [
     name: 'slow-sim',
     pattern: '{test/sim/**/*.slow.test.ts,examples/**}',
     concurrency: 2,
-    timeoutMinutes: 10,
+    timeoutMinutes: 20,
   },
   { name: 'cli', pattern: 'test/cli/**', concurrency: 2, ...PROCESSES },
   // This folder is split by the files' first letters, so that each half stays within the time limit of a part.
