@@ -115,6 +115,12 @@ describe('all nodes are killed at once', () => {
       await registers.stop(cluster.node(0).endpoint)
       if (round > 1) await flare.db.admin.setStore(flare.nameOf(round % 3), 'up')
     })
+
+    // Some checks use access tokens, which would expire during all the rounds on a slow machine.
+    if (round === Math.min(ROUNDS, 2))
+      it('IAM has every kind of record, and every revocation', async (t) => {
+        for (const [kind, check] of iamChecks) await t.test(kind, check)
+      })
   }
 
   it('Chainfire has all acknowledged writes, with increasing revisions', async () => {
@@ -131,10 +137,6 @@ describe('all nodes are killed at once', () => {
         assert.ok(found && value.equals(found.value), key)
       }
     }
-  })
-
-  it('IAM has every kind of record, and every revocation', async (t) => {
-    for (const [kind, check] of iamChecks) await t.test(kind, check)
   })
 
   it('all moves finish and the replicas are consistent', async (t) => {

@@ -17,7 +17,7 @@ import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { parseQueueRow, queueRow } from '../../../src/core/durable/keys.ts'
-import { nextSequence } from '../../../src/core/durable/outbox.ts'
+import { sentMsOf } from '../../../src/core/durable/outbox.ts'
 import type { Task } from '../../../src/core/durable/record.ts'
 import { isFormer, type OutboxMessage, snapshotOf } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
@@ -129,9 +129,11 @@ class Director {
     this.#endFormerEffects(actor, step)
     for (const id of step.attempted) this.#startAttempt(actor, id)
     const { deadLetters } = actor.record
+    // A withdrawal has taken a number, which tells when it was sent. That time matters if the clock is set back later.
+    this.#nowMs = sentMsOf(step.lastSequence)
+    if (step.lastSequence > actor.record.lastSequence) this.#runHiddenTasks(actor)
     this.#nowMs = nowMs
-    // A withdrawal in the same millisecond has taken a number.
-    if (step.sequence > nextSequence(actor.record, nowMs)) this.#runHiddenTasks(actor)
+    this.#deliverLateReplies()
     this.#random = after.random ?? 0
     this.#expected = step
     this.kinds.push(this.#cause(actor, step))
@@ -232,8 +234,9 @@ class Director {
     for (const [pair, { message }] of this.#inFlight) {
       const receiver = this.#model.actor(message.to)
       const isOwn = pair === pairOf(message.to, message.to)
-      if (message.handler === '' && !awaitsOutcome(taskOf(receiver, message.task)))
-        this.kinds.push(this.#deliver(pair, 'late reply'))
+      const isAwaited =
+        awaitsOutcome(taskOf(receiver, message.task)) && !isFormer(receiver.record, message.task)
+      if (message.handler === '' && !isAwaited) this.kinds.push(this.#deliver(pair, 'late reply'))
       else if (message.handler === WITHDRAW) this.kinds.push(this.#deliver(pair, 'withdrawal'))
       else if (isOwn && isFormer(receiver.record, message.sequence)) this.#deliver(pair, 'dropped')
     }

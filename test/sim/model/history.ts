@@ -9,7 +9,6 @@ import { UserSuite } from '../../../sim/user/suite.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
 import { parseRow } from '../../../src/core/durable/keys.ts'
-import { nextSequence } from '../../../src/core/durable/outbox.ts'
 import { taskRecord } from '../../../src/core/durable/record.ts'
 import type { Invocation } from '../../../src/core/durable/run.ts'
 import { findQueue } from '../../../src/core/durable/tasks.ts'
@@ -22,8 +21,8 @@ export interface Step {
   readonly invocation: Invocation
   /** The time that the handler saw. */
   readonly nowMs: number
-  /** The number that the actor would give out next. */
-  readonly sequence: number
+  /** The number that the actor has given out last. */
+  readonly lastSequence: number
   readonly outcome: ReturnType<typeof outcomeOf>
   /** The actor's effects that have no outcome, before the run. */
   readonly effects: number
@@ -70,11 +69,11 @@ class RecordingSuite extends UserSuite<unknown> {
     super(sim, options, (run, result) => {
       const { invocation, nowMs } = run
       const outcome = outcomeOf(run, result)
-      const sequence = nextSequence(run.record, nowMs)
+      const { lastSequence } = run.record
       const step = {
         invocation,
         nowMs,
-        sequence,
+        lastSequence,
         outcome,
         effects: findQueue(run.record, EFFECT_QUEUE)?.count ?? 0,
         attempted: attemptedBy(run, result),
