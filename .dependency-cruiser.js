@@ -77,6 +77,7 @@ const LAYERS = {
   'src/cli': [
     'src/base',
     'src/local',
+    'src/core/durable/bulk.ts',
     'src/core/durable/reserved-names.ts',
     'src/core/iam',
     'src/formats/actors.ts',
@@ -234,6 +235,8 @@ const PACKAGES = {
   'cli-table3': ['src/cli'],
   commander: ['sim/main.ts', 'sim/commands', 'bench/main.ts', 'src/cli'],
   'csv-parse': ['src/cli'],
+  acorn: ['src/cli/deploy'],
+  'acorn-walk': ['src/cli/deploy'],
   esbuild: ['src/cli/deploy'],
   'log-update': ['src/cli'],
   'openid-client': ['src/cli'],

@@ -40,6 +40,9 @@ export const WORKFLOWS_MARKS = (
     'retried',
     'new-key',
     'kept-later',
+    'input-changed',
+    'scheduled',
+    'job-applied',
     'supplied',
   ] as const
 ).map((name) => `workflows.${name}` as const)

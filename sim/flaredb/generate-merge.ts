@@ -15,6 +15,7 @@ import {
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { generateFlareSchedule } from './generate.ts'
+import { withLateTarget } from './generate-late-target.ts'
 
 const SECOND = 1_000_000
 /** The default namespace is populated by this time. */
@@ -74,6 +75,8 @@ const REPLICAS = 3
 
 export function generateMergeSchedule(seed: number, operations = OPERATIONS): Schedule {
   const schedule = generateMerges(seed, operations)
+  const late = new Randomness(seed).stream('late-target', '')
+  if (late.below(8) === 0) return withLateTarget(schedule, late, BEGIN_US)
   // The stream labels (`absence`: long outage, `unheard`: lost responses) determine every seed.
   const random = new Randomness(seed).stream('absence', '')
   const extended = random.below(8) === 0 ? withLongOutage(schedule, random) : schedule

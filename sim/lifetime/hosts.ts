@@ -12,6 +12,7 @@ import type { RandomStream } from '../engine/world/random.ts'
 
 /** Long enough for several rounds of the collection. */
 const LATE_MS = [2500, 4000, 6000]
+const SCAN_DELAY_MS = 1500
 const BEHIND_MS = 30_000
 const IGNORED = { reply() {}, replyNow() {}, reject() {}, rejectNow() {} }
 
@@ -47,6 +48,7 @@ export class HostFaults {
       create: (parent) => {
         const get = () => parent.wallMs - (this.isActive && this.isBehind ? BEHIND_MS : 0)
         const context = Object.defineProperty(new ScopedContext(parent), 'wallMs', { get })
+        Object.assign(context, { ask: this.#delayScans(context) })
         const host = definition.create(context)
         const handlers = host.handlers as unknown as Handlers<HostProtocol>
         const deliver = this.#wrapDelivery(context, handlers['deliver-messages'])
@@ -54,6 +56,17 @@ export class HostFaults {
         return host
       },
     }
+  }
+
+  /** Delays some pages of a scan, so that their rows can change before the collector acts on them. */
+  #delayScans({ ask, createTimer }: Context): Context['ask'] {
+    return (to, message, options, onResult) =>
+      ask(to, message, options, (result) => {
+        const isScan = Object(message).query?.op === 'scan'
+        if (isScan && this.isActive && this.#random.below(3) === 0)
+          createTimer(() => onResult(result)).start(this.#random.between(100, SCAN_DELAY_MS))
+        else onResult(result)
+      })
   }
 
   #wrapDelivery(context: Context, deliver: Deliver): Deliver {

@@ -71,6 +71,11 @@ export const CHAINFIRE = [
     edit('core/raft/leader.ts', 'if (isConfirmed && core.commit', 'if (core.commit'),
   ),
   mutant(
+    'forwarded-read-before-commit',
+    "a new leader answers a follower's read only once it has committed an entry of its own term",
+    edit('core/raft/leader.ts', 'if (isConfirmed && core.commit >= noopIndex)', 'if (isConfirmed)'),
+  ),
+  mutant(
     'read-before-apply',
     'a read waits until its index is applied locally',
     edit(

@@ -60,6 +60,11 @@ export const LIFETIME = [
     ),
   ),
   mutant(
+    'collection-deletes-moved-cursor',
+    'a cursor that a message has moved since the scan is kept',
+    edit(COLLECTOR, 'if (value && this.#isPassed(value))', 'if (value)'),
+  ),
+  mutant(
     'collection-keeps-records',
     'the record of an actor that never had a state is collected',
     edit(COLLECTOR, '    batch.setRecord(actor, emptied(record))\n', ''),

@@ -48,6 +48,11 @@ export const MERGE = [
       'void ((c, t) => destroyPeer(c, t, () => {}))(context,',
     ),
   ),
+  mutant(
+    'merge-peer-without-source',
+    "a store that has destroyed a merge's source creates no peer of the target from before the merge",
+    edit('actors/flaredb/store/actor.ts', '      this.#requireMerged(source)\n', ''),
+  ),
   // The placement driver, the leader and apply each check this, so all checks must be removed.
   mutant(
     'merge-ignores-epoch',

@@ -4,6 +4,25 @@ import { edit, mutant } from './mutant.ts'
 
 export const WORKERS = [
   mutant(
+    'worker-poison-unnoticed',
+    'an input that ends its workers is given up after three',
+    edit('core/durable/lost-attempts.ts', 'MAX_LOST_WORKERS = 3', 'MAX_LOST_WORKERS = 5'),
+  ),
+  mutant(
+    'worker-suspect-not-alone',
+    'an attempt that was lost next runs by itself',
+    edit('client/workers/queue-worker.ts', 'attempt.begin(lost ?', 'attempt.begin(false ?'),
+  ),
+  mutant(
+    'worker-old-code-fails-attempt',
+    'an attempt that a worker cannot understand goes back to its queue',
+    edit(
+      'actors/durable/effects/worker-reports.ts',
+      "reason === 'busy' || reason === 'invalid-input'",
+      "reason === 'busy'",
+    ),
+  ),
+  mutant(
     'worker-late-report-counts',
     'a report of an attempt that was replaced changes nothing',
     edit('core/durable/queues.ts', 'task.attempts === id.attempt', 'true'),
@@ -22,7 +41,11 @@ export const WORKERS = [
   mutant(
     'worker-renewal-ignored',
     'a worker that renews keeps its attempt',
-    edit('actors/durable/effects/worker-reports.ts', 'renewed(task, environment))', 'task)'),
+    edit(
+      'actors/durable/effects/worker-reports.ts',
+      'renewed(this.#afterWaiting(current, effect), environment)',
+      'current.task',
+    ),
   ),
   mutant(
     'worker-takes-too-many',

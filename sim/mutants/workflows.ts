@@ -30,11 +30,7 @@ export const WORKFLOWS = [
   mutant(
     'workflows-repeat-overlaps',
     'a step is repeated only after its result',
-    edit(
-      'workflows/faults.ts',
-      'retry !== undefined && isIdle(fault) && mayHelp',
-      'retry !== undefined && mayHelp',
-    ),
+    edit('workflows/faults.ts', 'retry !== undefined && isIdle(fault)', 'retry !== undefined'),
   ),
   mutant(
     'workflows-cancelled-once',
@@ -167,5 +163,102 @@ export const WORKFLOWS = [
     'workflows-retry-skips-child',
     'a child that has failed is retried with its parent',
     edit('workflows/start.ts', 'owner.tries !== old?.tries &&', 'false &&'),
+  ),
+  mutant(
+    'workflows-key-with-other-input',
+    'a retried step keeps its key only for the same request',
+    edit(
+      'workflows/step-keys.ts',
+      'use === undefined || isSameRequest(use.start, command)',
+      'true',
+    ),
+  ),
+  mutant(
+    'workflows-parked-with-other-input',
+    'a parked step is repeated only with the same request',
+    edit('workflows/faults.ts', '!isSameRequest(start, command)', 'false'),
+  ),
+  mutant(
+    'workflows-changed-input-guessed',
+    'a step that may have been done gets a new key only from an operator',
+    edit('workflows/step-keys.ts', 'hadNoEffect || !hasKey(use.start)', 'true'),
+  ),
+  mutant(
+    'workflows-refunded-step-guessed',
+    'an operator chooses the key of an undetermined step that was compensated',
+    edit('workflows/retry-plan.ts', 'refuseGuesses(possiblyUndone(undecided, compensated))', ''),
+  ),
+  mutant(
+    'workflows-refusal-redone',
+    'a retry does not handle a signal whose sender has had its reply',
+    edit('workflows/answered-signals.ts', 'step.hasSender', 'false'),
+    edit('workflows/execution.ts', 'this.steps.verifyNotAnswered(step, isReplaced)', ''),
+  ),
+  mutant(
+    'workflows-unanswered-signal-kept',
+    'a signal that was reported as unanswered is never taken',
+    edit('workflows/signals.ts', 'value.waiter !== undefined', 'false'),
+  ),
+  mutant(
+    'workflows-late-reply-lost',
+    'a call that is repeated with its key gets the reply once there is one',
+    edit('core/durable/withdrawals.ts', 'waiter.isKept', 'false'),
+  ),
+  mutant(
+    'workflows-user-names-run',
+    "an end user never influences a step's key",
+    edit('core/durable/apply-call.ts', 'once && !user', 'once'),
+  ),
+  mutant(
+    'workflows-parking-drops-backoff',
+    'a parked step keeps its backoff',
+    edit('workflows/faults.ts', '!retry.isForced && !this.#isDue(fault)', 'false'),
+  ),
+  mutant(
+    'job-acts-on-later-run',
+    'a job acts only on the runs that it has found',
+    edit('core/durable/apply-call.ts', 'isSame && ', ''),
+  ),
+  mutant(
+    'job-acts-without-match',
+    'a job acts on a run only while that matches',
+    edit(
+      'core/durable/apply-call.ts',
+      ' && stillMatches(actor.kind, record, JSON.parse(onlyIf.where))',
+      '',
+    ),
+  ),
+  mutant(
+    'job-ignores-denial',
+    "a job has only its author's permissions",
+    edit('api/durable/repairs.ts', 'if (denials[i])', 'if (false)'),
+  ),
+  mutant(
+    'job-reports-delivery',
+    'a job reports what has happened to a run',
+    edit('api/durable/repairs.ts', 'await this.#requireProgress(job, key)', 'void 0'),
+  ),
+  mutant(
+    'schedule-pause-drops-queue',
+    'every due time is started, skipped or missed',
+    edit(
+      'workflows/schedule.ts',
+      '  backlog.planNext()\n',
+      '  backlog.planNext()\n  context.collections.waiting.clear()\n',
+    ),
+  ),
+  mutant(
+    'schedule-starts-stale-times',
+    'a schedule that cancels its runs starts only the latest due time',
+    edit(
+      'workflows/schedule.ts',
+      "overlap === 'skip' || overlap === 'cancel'",
+      "overlap === 'skip'",
+    ),
+  ),
+  mutant(
+    'pause-ignored',
+    'no attempt begins while its effect is paused',
+    edit('actors/durable/effects/effect-runner.ts', 'this.#pauses = pauses', ''),
   ),
 ]

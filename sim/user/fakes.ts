@@ -41,6 +41,8 @@ export const effectNames = (actors: readonly DurableActor[]): string[] =>
 export interface FakesOptions<Shared> extends FaultyServices {
   readonly sim: Simulation
   readonly fakes: NonNullable<SimulationOptions<Shared>['effects']>
+  /** A host has begun an attempt of the effect with this name. */
+  onAttempt(effect: string): void
   /** A fake has ended, and may have changed `shared`. */
   onEnd(): void
 }
@@ -88,6 +90,7 @@ export class Fakes<Shared> {
   start(claim: Claim, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
     const { microtasks } = sim.world
+    this.#options.onAttempt(claim.effect.name)
     const abort = runAttempt(claim, link, {
       runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,

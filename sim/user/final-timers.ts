@@ -5,6 +5,10 @@ import type { CommittedStates } from './states.ts'
 
 /** For each actor and name, besides the timers that are pending at first. */
 const MAX_RUNS = 25
+/** A parked run also wakes up between the attempts of its step, to look for a new deployment. */
+const MAX_PARKED_RUNS = 100
+
+const maxRunsOf = (name: string): number => (name === 'retry-parked' ? MAX_PARKED_RUNS : MAX_RUNS)
 
 type Timer = Pick<PendingTimer, 'name' | 'id' | 'dueMs'>
 
@@ -46,7 +50,9 @@ export class FinalTimers {
   describeLeft(): string[] {
     return [...this.#committed.busy].flatMap(([actor, { record }]) =>
       record.timers.flatMap((timer) => {
-        const why = this.#isSpent(actor, timer) ? `after ${MAX_RUNS} runs` : 'beyond stageLimitMs'
+        const why = this.#isSpent(actor, timer)
+          ? `after ${maxRunsOf(timer.name)} runs`
+          : 'beyond stageLimitMs'
         return `${actor} still had the timer ${timer.name}, which was paused ${why}`
       }),
     )
@@ -62,7 +68,7 @@ export class FinalTimers {
     const pending = () =>
       this.#committed.get(actor)?.record.timers.filter((each) => each.name === name)
     const runs = this.#runs.get(key) ?? {
-      limit: MAX_RUNS + (pending()?.length ?? 0),
+      limit: maxRunsOf(name) + (pending()?.length ?? 0),
       seen: new Set<string>(),
     }
     this.#runs.set(key, runs)

@@ -1,8 +1,11 @@
 /** The two things that a user's simulation can run on: simulated nodes, or a model of the cluster. */
 
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
+import { hostActor } from '../../src/actors/durable/protocol.ts'
+import type { ActorRouter } from '../../src/api/durable/contracts.ts'
 import type { OutboxMessage } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
+import { userShards } from '../../src/runtime/placement.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { RandomStream } from '../engine/world/random.ts'
 import type { Endpoint } from './endpoint.ts'
@@ -16,10 +19,11 @@ import { Model } from './model/model.ts'
 import { ModelRouter } from './model/router.ts'
 import { modelConnection } from './model/transport.ts'
 import { type CommittedStates, nameOf } from './states.ts'
-import { type ActorsOn, SimulatedTransport, serviceAt } from './transport.ts'
+import { type ActorsOn, routerAt, SimulatedTransport, serviceAt } from './transport.ts'
 import type { Upgrade } from './upgrade.ts'
 
 const POLL_US = 100_000
+const ROUTER_TIMEOUT_MS = 3000
 /** On nodes, a poll may have to time out before its router finds the new leader. */
 const PUSH_US = { model: 1_000_000, nodes: 8_000_000 }
 const ANY_ACTOR = { kind: 'any', key: 'any' }
@@ -33,6 +37,10 @@ export interface Level {
   accept(timing: RandomStream): Endpoint | undefined
   /** Without faults, whatever a commit or a broadcast pushes to browsers arrives within this time. */
   readonly pushUs: number
+  /** Returns a router for code that runs inside the cluster, as a job does. Undefined if no node is running. */
+  router(timing: RandomStream): ActorRouter | undefined
+  /** Tells the hosts that the effects which are paused have changed. */
+  onPausesChanged(): void
   /** Only the new code runs from now on. */
   onUpgraded(): void
   /** Cluster time in Unix milliseconds. */
@@ -75,8 +83,13 @@ export function actorLevel(options: LevelOptions): Level {
     onSaved: () => sim.world.microtasks.requestDrain(),
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
   })
-  const service = serviceOf(new ModelRouter(model, scheduler, upgrade.merged), upgrade.merged)
+  const router = new ModelRouter(model, scheduler, upgrade.merged)
+  const service = serviceOf(router, upgrade.merged)
   return {
+    router: () => router,
+    onPausesChanged() {
+      for (const actor of model.actors.values()) actor.onPausesChanged()
+    },
     start: async () => exported && loadActors(model, exported, options),
     resume: () => exported && resumeActors(model, exported),
     connect: (_, timing) => modelConnection(service, { scheduler, tasks }, timing),
@@ -111,6 +124,16 @@ export function clusterLevel(
       const { node, number, shard } = target
       const isRunning = (): boolean => sim.world.node(node).shards[number] === shard
       return { service: serviceAt(target, actorsOn), isRunning }
+    },
+    router(timing) {
+      const target = sim.pickShard(timing)
+      return target && routerAt(target, actorsOn(target.node), ROUTER_TIMEOUT_MS)
+    },
+    onPausesChanged() {
+      const { shards: workers, userThreads = 1 } = sim.schedule.cluster
+      for (const { name, shards } of sim.world.nodes.values())
+        for (const shard of userShards({ workers, userThreads }))
+          shards[shard]?.external.send(hostActor.ref(name, `${shard}`), { kind: 'pauses-changed' })
     },
     pushUs: PUSH_US.nodes,
     onUpgraded() {},

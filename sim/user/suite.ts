@@ -5,10 +5,12 @@ import { emptyMemory } from '../../src/actors/durable/code/live-state.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
+import type { ActorRouter } from '../../src/api/durable/contracts.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { ActorTransport, ClientClock } from '../../src/client/actors/transport.ts'
 import { abbreviate, MAX_STACK_BYTES } from '../../src/core/durable/limits.ts'
 import type { Rejected } from '../../src/core/durable/outcomes.ts'
+import type { PauseTarget } from '../../src/core/durable/pauses.ts'
 import type { Invocation } from '../../src/core/durable/run.ts'
 import type { RunUserCode } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
@@ -109,6 +111,7 @@ export class UserSuite<Shared> implements Suite {
   readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
+  #pauses: readonly PauseTarget[] = []
   #started = false
   /** When the latest workload returned. */
   #returnedUs = 0
@@ -149,9 +152,20 @@ export class UserSuite<Shared> implements Suite {
     })
     const services = { sim, tasks, journal, faults, runs, isUpgrading, calendar }
     const onEnd = (): void => this.#checkInvariants([])
-    const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
+    const fakes = new Fakes<Shared>({
+      ...services,
+      fakes: options.effects ?? {},
+      onEnd,
+      onAttempt: (effect) => this.onAttempt(effect),
+    })
     const { intercept, onAuthorizeThrew } = runs
-    const code = { run: this.#runUserCode, intercept, onAuthorizeThrew, stackOf: this.#stackOf }
+    const code = {
+      run: this.#runUserCode,
+      intercept,
+      onAuthorizeThrew,
+      stackOf: this.#stackOf,
+      pauses: () => this.#pauses,
+    }
     const parts = { ...services, upgrade, committed, fakes, code, exported }
     this.sim = sim
     this.#options = options
@@ -197,6 +211,19 @@ export class UserSuite<Shared> implements Suite {
       random: () => random.uint32() / 2 ** 32,
     }
     return { clock, request: this.#level.connect(name, () => random).request }
+  }
+
+  /** Is called when a host begins an attempt of the effect with this name, before any fault has delayed that. */
+  protected onAttempt(_effect: string): void {}
+
+  /** Replaces the pauses of effects on all nodes at once. */
+  protected setPauses(pauses: readonly PauseTarget[]): void {
+    this.#pauses = pauses
+    this.#level.onPausesChanged()
+  }
+
+  protected actorRouter(): ActorRouter | undefined {
+    return this.#level.router(this.#random)
   }
 
   protected anyRouter(): FlareRouter | undefined {

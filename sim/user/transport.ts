@@ -34,11 +34,22 @@ export function serviceAt({ node, shard }: ShardTarget, actorsOn: ActorsOn): Act
   const known = services.get(shard)
   if (known !== undefined) return known
   const kinds = actorsOn(node)
-  const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: kinds.map(manifestOf) }
-  const service = serviceOf(DurableRouter.create(shard.external, options), kinds)
+  const service = serviceOf(routerAt({ node, shard }, kinds, Infinity), kinds)
   services.set(shard, service)
   return service
 }
+
+export const routerAt = (
+  { node, shard }: Pick<ShardTarget, 'node' | 'shard'>,
+  kinds: ReturnType<ActorsOn>,
+  timeoutMs: number,
+) =>
+  DurableRouter.create(shard.external, {
+    node,
+    timeoutMs,
+    kinds: kinds.map(manifestOf),
+    hasNewFormats: () => true,
+  })
 
 export class SimulatedTransport implements Connection {
   /** The node of the latest attempt. */

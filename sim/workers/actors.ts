@@ -8,8 +8,17 @@ import {
   z,
 } from '../../src/actors/index.ts'
 
-/** What its attempts do after their saves. `flaky` throws in the first, and `slow` outlasts two leases. */
-export const PLANS = ['quick', 'quick', 'quick', 'slow', 'flaky', 'refuses', 'hangs'] as const
+/** What its attempts do after their saves. `flaky` throws in the first, and `slow` outlasts two leases. An old worker does not know `novel`, and `poison` ends any worker. */
+export const PLANS = [
+  'quick',
+  'quick',
+  'novel',
+  'slow',
+  'flaky',
+  'refuses',
+  'hangs',
+  'poison',
+] as const
 export const LEASE_MS = 1500
 const TIMEOUT_MS = 5000
 const ATTEMPTS = 2
@@ -26,6 +35,7 @@ const options = {
 }
 
 export const remote = declareEffect({ name: 'remote', queue: 'main', ...options })
+export const oldInput = job.refine(({ plan }) => plan !== 'novel', 'this worker is too old')
 const local = defineEffect({ name: 'local', ...options, run: () => Promise.reject() })
 
 const ended = z.object({
@@ -47,12 +57,14 @@ type Outcome =
 
 function record(
   shop: z.output<typeof state>,
-  result: Outcome & { data: string; retries?: number },
+  result: Outcome & { data: string; retries?: number; failures?: number },
 ): void {
   const { data: token, retries = 0 } = result
   const outcome = result.ok
     ? { value: result.value }
-    : { reason: result.error.code ?? result.error.reason }
+    : {
+        reason: result.failures === undefined ? (result.error.code ?? result.error.reason) : 'lost',
+      }
   shop.ended.push({ token, attempts: retries + 1, ...outcome })
 }
 

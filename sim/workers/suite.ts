@@ -12,7 +12,7 @@ import type { Simulation } from '../engine/simulation.ts'
 import { generateMixedSchedule } from '../realtime/suite.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { SimulationOptions, WorkloadContext } from '../user/types.ts'
-import { type Ended, type Job, LEASE_MS, PLANS, workshop } from './actors.ts'
+import { type Ended, type Job, LEASE_MS, oldInput, PLANS, remote, workshop } from './actors.ts'
 import { checkJobs, type JobHistory, type Sighting } from './checkers/attempts.ts'
 import { work } from './work.ts'
 import { SimWorker } from './worker.ts'
@@ -20,6 +20,8 @@ import { SimWorker } from './worker.ts'
 const SHOPS = ['a', 'b', 'c', 'd']
 /** Of the workers that run at a time. The last queue is one that calls choose. */
 const QUEUES = ['main', 'main', 'side']
+/** The worker in this place has older code than the deployment. */
+const OLD_WORKER = 1
 /** They run a fake twice within one attempt, which the checker would take for a fault. */
 const OF_FAKES: readonly ActorFault[] = ['repeat-effects', 'delay-effects', 'lose-results']
 
@@ -38,21 +40,27 @@ class Plant {
 
   startWorker(place: number): void {
     const name = `w${this.#started++}`
-    this.workers[place] = new SimWorker(
-      name,
-      QUEUES[place] as string,
-      this.connect(name),
-      this.sightings,
-    )
+    const worker = new SimWorker(name, QUEUES[place] as string, this.connect(name), (sleep) => ({
+      ...remote,
+      ...(place === OLD_WORKER && { input: oldInput }),
+      run: (job, context) => {
+        const running = work(job as Job, context, sleep, this.sightings)
+        if ((job as Job).plan !== 'poison') return running
+        worker.kill()
+        if (this.workers[place] === worker) this.startWorker(place)
+        return running
+      },
+    }))
+    this.workers[place] = worker
   }
 }
 
 type Context = WorkloadContext<Plant>
 
-async function startJob({ cluster, random, shared: { jobs } }: Context): Promise<void> {
+async function startJob({ cluster, random, shared: { jobs, isCalm } }: Context): Promise<void> {
   const job = {
     token: `j${jobs.length}`,
-    plan: random.pick(PLANS),
+    plan: random.pick(PLANS.filter((plan) => !isCalm || plan !== 'poison')),
     queue: random.pick([...QUEUES, undefined]),
   }
   const shop = random.pick(SHOPS)
@@ -118,6 +126,8 @@ const ACTIONS = [
 const optionsOf = (plant: Plant): SimulationOptions<Plant> => ({
   name: 'workers',
   actors: [workshop],
+  // Suspects run one after another.
+  stageLimitMs: 180_000,
   setup() {
     for (const place of QUEUES.keys()) plant.startWorker(place)
     return plant
@@ -126,7 +136,10 @@ const optionsOf = (plant: Plant): SimulationOptions<Plant> => ({
   async workload(context) {
     while (context.running()) await context.random.pick(ACTIONS)(context)
   },
-  invariants: { room: () => !plant.workers.some(({ isOverfull }) => isOverfull) },
+  invariants: {
+    room: () => !plant.workers.some(({ isOverfull }) => isOverfull),
+    'suspects run alone': () => !plant.workers.some(({ hasMixedSuspect }) => hasMixedSuspect),
+  },
 })
 
 export function generateWorkersSchedule(seed: number, operations = 40): Schedule {

@@ -2,6 +2,7 @@
 
 import type { Effect } from '../../src/actors/index.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { Isolation } from '../../src/client/workers/isolation.ts'
 import { QueueWorker } from '../../src/client/workers/queue-worker.ts'
 import type {
   Abort,
@@ -11,9 +12,6 @@ import type {
 import type { Assignment } from '../../src/core/durable/queues.ts'
 import { attemptOf } from '../../src/node/actors/assignment.ts'
 import { type AttemptLink, runAttempt } from '../../src/node/actors/effects.ts'
-import { type Job, remote } from './actors.ts'
-import type { Sighting } from './checkers/attempts.ts'
-import { work } from './work.ts'
 
 const CONCURRENCY = 3
 const THREAD = { runUserCode: <T>(_: unknown, run: () => T) => run(), environment: {} }
@@ -22,13 +20,22 @@ export class SimWorker {
   readonly queue: string
   /** The IDs of its attempts that take a place. */
   readonly running = new Set<string>()
+  /** True once a suspect has run beside another attempt. */
+  hasMixedSuspect = false
+  /** The ID of the latest suspect. */
+  #suspect = ''
   readonly #transport: WorkerTransport
   readonly #worker: QueueWorker
   readonly #effect: Effect
   /** While it is pending, the process does nothing. */
   #pause: Promise<void> = Promise.resolve()
 
-  constructor(name: string, queue: string, given: WorkerTransport, sightings: Sighting[]) {
+  constructor(
+    name: string,
+    queue: string,
+    given: WorkerTransport,
+    effectOf: (sleep: (ms: number) => Promise<void>) => Effect,
+  ) {
     const after = (ms: number, callback: () => void) => {
       let isCancelled = false
       const cancel = given.clock.after(ms, () => this.#pause.then(() => isCancelled || callback()))
@@ -48,12 +55,13 @@ export class SimWorker {
     const start = this.#start.bind(this)
     this.queue = queue
     this.#transport = given
-    this.#effect = { ...remote, run: (job, context) => work(job as Job, context, sleep, sightings) }
+    this.#effect = effectOf(sleep)
     this.#worker = new QueueWorker({
       transport,
       name,
       queue,
-      effects: [remote.name],
+      effects: [this.#effect.name],
+      isolation: new Isolation(transport.clock),
       concurrency: CONCURRENCY,
       log: NOOP_LOG,
       start,
@@ -81,6 +89,7 @@ export class SimWorker {
   #start(assignment: Assignment, attempt: RemoteAttempt): Abort {
     const link: AttemptLink = {
       end: (result) => void attempt.end(result),
+      rejectInput: (message) => void attempt.giveBack({ reason: 'invalid-input', message }),
       onPublished() {},
       async save(name, json) {
         const error = await attempt.save(name, json)
@@ -92,7 +101,10 @@ export class SimWorker {
       link,
       THREAD,
     )
+    // A worker has only a limited time for first losses, which its first suspect is sure to get.
+    if ((assignment.lost ?? 0) > (this.#suspect ? 1 : 0)) this.#suspect = assignment.id
     this.running.add(assignment.id)
+    this.hasMixedSuspect ||= this.running.size > 1 && this.running.has(this.#suspect)
     void attempt.finished.then(() => this.running.delete(assignment.id))
     return async (reason) => abort(reason)
   }

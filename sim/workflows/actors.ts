@@ -2,6 +2,7 @@
 
 import {
   ApplicationError,
+  declareEffect,
   defineDurableActor,
   defineEffect,
   handler,
@@ -27,20 +28,34 @@ export const LIMITS = [
 const LATER_MS = 100
 
 /** `seen` counts the steps that the run has finished, so a replay in another order parks it. */
-const work = z.object({ label: z.string(), plan: z.string(), seen: z.int() })
+const work = z.object({
+  label: z.string(),
+  plan: z.string(),
+  seen: z.int(),
+  added: z.record(z.string(), z.boolean()),
+})
 export type Work = z.output<typeof work>
 
-const effectOf = <Name extends string>(name: Name, retry: object) =>
-  defineEffect({
-    name,
-    input: work,
-    output: z.string(),
-    timeoutMs: 3000,
-    retry,
-    run: async () => '',
-  })
-const patient = effectOf('patient', { backoffMs: 1, maxBackoffMs: 20 })
-const limited = effectOf('limited', { backoffMs: 1, attempts: 2 })
+const effectOptions = { input: work, output: z.string(), timeoutMs: 3000 }
+/** Once its run is parked, its delays are longer than those of the run's own timer. */
+export const patient = defineEffect({
+  ...effectOptions,
+  name: 'patient',
+  retry: { backoffMs: 20, maxBackoffMs: 6000 },
+  run: async () => '',
+})
+export const limited = declareEffect({
+  ...effectOptions,
+  name: 'limited',
+  queue: 'main',
+  retry: { backoffMs: 1, attempts: 2 },
+})
+
+/**
+ * How often each run's code has been edited, by the run's ID. An edit stands for a deployment that adds a member to the
+ * inputs of effects, which fits every journal. Each simulation clears it.
+ */
+export const edits = new Map<string, number>()
 
 const signals = {
   red: z.int(),
@@ -86,6 +101,7 @@ export function actorsOf(isFixed: boolean) {
     signals,
     effects: [patient, limited],
     keepMs: KEEP_MS,
+    authorize: () => true,
     indexes: { view: (_, view) => view },
     *run({ rounds: [first, ...rounds], carried = null }, flow): Steps<unknown> {
       const value = [
@@ -128,10 +144,12 @@ class Interpreter {
   /** Undefined unless the node is one step of the library. */
   #single(node: Node): Step<unknown> | undefined {
     const [flow, { ledger }, { name }] = [this.#flow, this.#code, node]
+    const count = node.type === 'run' ? (edits.get(flow.id) ?? 0) : 0
     const input = {
+      added: Object.fromEntries(Array.from({ length: count }, (_, i) => [i, true])),
       label: `${flow.id}/${name}`,
       plan: 'plan' in node ? node.plan : 'ok',
-      // A retry changes the order, and would park a run whose kept step has another input.
+      // The order of results is promised only within one try, so it is checked only in runs that are never retried.
       seen: isRepaired(flow.key) ? -1 : this.#seen,
     }
     if (node.type === 'run') return flow.run(name, node.isLimited ? limited : patient, input)

@@ -19,6 +19,8 @@ const CANCELLED: Outcome = { code: 'cancelled', isCancellation: true }
 class Branch {
   /** The groups that it is within, outermost first. */
   path: readonly { readonly group: Node; readonly index: number }[] = []
+  /** The `answer` nodes whose bodies it is within. */
+  answering: readonly Node[] = []
   isCancelled = false
   protections = 0
   /** How often it has been thrown its cancellation. */
@@ -54,6 +56,10 @@ export interface Pending {
   readonly branch: Branch
   readonly isCompensation: boolean
   readonly undoes: readonly string[]
+  /** The `answer` nodes whose signals it handles or replies to. */
+  readonly answering: readonly Node[]
+  /** For a reply: what it tells the sender. */
+  readonly told: string | undefined
   readonly resume: Then
   /** Set once it has begun. */
   begun?: Begun
@@ -148,10 +154,15 @@ export class Round {
     return true
   }
 
-  #step(node: Node, type: string, name: string, branch: Branch, resume: Then): void {
+  #step(node: Node, type: string, name: string, branch: Branch, resume: Then, told?: string): void {
     const isRefusable = type !== 'race' && type !== 'reply'
     if (isRefusable && this.#refuses(name, branch)) return resume(CANCELLED)
-    const marks = { isCompensation: this.#isCompensating, undoes: this.#undoes }
+    const marks = {
+      isCompensation: this.#isCompensating,
+      undoes: this.#undoes,
+      answering: branch.answering,
+      told,
+    }
     const step: Pending = { node, type, name, seen: this.#seen, branch, ...marks, resume }
     this.pending.add(step)
     const kept = this.recall(step)
@@ -246,13 +257,18 @@ export class Round {
   #answer(node: Node, body: Node, branch: Branch, then: Then): void {
     this.#step(node, 'signal', 'ask', branch, (signal) => {
       if ('code' in signal) return then(signal)
-      const { thrown } = branch
-      this.#run(body, branch, (outcome) =>
-        this.#step(node, 'reply', 'ask:reply', branch, () => {
+      const { thrown, answering } = branch
+      branch.answering = [...answering, node]
+      this.#run(body, branch, (outcome) => {
+        const told =
+          branch.thrown > thrown ? 'interrupted' : 'value' in outcome ? 'value' : 'refused'
+        const resume = (): void => {
+          branch.answering = answering
           if ('value' in outcome) then(prefixed(signal.value, outcome))
-          else then(branch.thrown > thrown ? outcome : { value: outcome.code })
-        }),
-      )
+          else then(told === 'interrupted' ? outcome : { value: outcome.code })
+        }
+        this.#step(node, 'reply', 'ask:reply', branch, resume, told)
+      })
     })
   }
 
@@ -275,6 +291,7 @@ export class Round {
       const [part, branch] = [parts[i] as Node, new Branch()]
       branch.isBare = type === 'race' && i === 0 && BARE.includes(part.type)
       branch.path = [...parent.path, { group: node, index: i }]
+      branch.answering = parent.answering
       branches.push(branch)
       running++
       const onEnd = (outcome: Outcome): void => {

@@ -2,16 +2,26 @@
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
+import { changedTasks } from '../../src/actors/durable/code/run-entry.ts'
+import { idempotencyKeyOf } from '../../src/actors/durable/effects/attempt.ts'
 import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
 import type { Entry } from '../../src/workflows/journal.ts'
 import type { WatchRun } from '../user/runs.ts'
 import { newEntries } from '../user/story/describe-steps.ts'
-import { KEEP_MS, LIMITS } from './actors.ts'
+import { KEEP_MS, LIMITS, PLANTED, patient } from './actors.ts'
 import { GateChecker } from './gate-checker.ts'
+import type { JobChecker } from './job-checker.ts'
 import type { Program } from './program.ts'
 import { RunChecker, type Signal, type Surroundings, type Work } from './run-checker.ts'
+import type { ScheduleChecker } from './schedule-checker.ts'
 
-export type Mark = Parameters<Surroundings['mark']>[0] | 'reused' | 'expired' | 'forced'
+export type Mark =
+  | Parameters<Surroundings['mark']>[0]
+  | 'reused'
+  | 'expired'
+  | 'forced'
+  | 'scheduled'
+  | 'job-applied'
 
 interface Commit {
   readonly invocation: Invocation
@@ -19,6 +29,8 @@ interface Commit {
   readonly nowMs: number
   readonly entries: readonly Entry[]
   readonly state: string
+  /** The idempotency keys of the effects that it has started, by their tasks. */
+  readonly keys: ReadonlyMap<number, string>
 }
 
 /** What a call returns, or the code that it throws. Undefined if its reply is deferred. */
@@ -29,14 +41,29 @@ export class Observer implements Surroundings {
   readonly runs = new Map<string, RunChecker>()
   /** All that there have been, with their keys. */
   readonly history: [string, RunChecker][] = []
+  /** By their numbers. */
+  readonly jobs = new Map<number, JobChecker>()
+  readonly schedule: ScheduleChecker
+  /** The numbers of the signals that have had a value as their reply. */
+  readonly replied = new Set<number>()
+  /** The cluster time of the latest handler. */
+  nowMs = 0
   readonly mark: (name: Mark) => void
+  #keys: Commit['keys'] = new Map()
+  /** By the key of a run and the ID of a task: the earliest time at which a parked step may be tried again. */
+  readonly #backoffs = new Map<string, Map<number, number>>()
   readonly #report: (actor: string, error: Error) => void
   readonly #early = new Map<string, Signal[]>()
   readonly #gates = LIMITS.map(
     (limits) => new GateChecker('rate' in limits ? limits.rate : undefined),
   )
 
-  constructor(mark: (name: Mark) => void, report: (actor: string, error: Error) => void) {
+  constructor(
+    schedule: ScheduleChecker,
+    mark: (name: Mark) => void,
+    report: (actor: string, error: Error) => void,
+  ) {
+    this.schedule = schedule
     this.mark = mark
     this.#report = report
   }
@@ -45,25 +72,35 @@ export class Observer implements Surroundings {
     const { invocation, nowMs } = run
     const hasReturned = invocation.kind === 'job' && result.type === 'returned'
     const entries = hasReturned ? newEntries(run, result.record) : []
-    const state = (hasReturned && run.actor.state?.text) || '{}'
+    const tasks = hasReturned && result.effects.length > 0 ? changedTasks(run, result.record) : []
+    const keys = new Map(tasks.map((task) => [task.id, idempotencyKeyOf(invocation, task)]))
+    const state = (result.type === 'returned' && run.actor.state?.text) || '{}'
     return () => {
       try {
-        this.#follow({ invocation, result, nowMs, entries, state })
+        this.#follow({ invocation, result, nowMs, entries, state, keys })
       } catch (error) {
         this.#report(`${invocation.kind}/${invocation.key}`, error as Error)
       }
     }
   }
 
+  keyOfTask(task = 0): string | undefined {
+    return this.#keys.get(task)
+  }
+
   #follow(commit: Commit): void {
     const { invocation, result, nowMs } = commit
     const { kind, handler, input } = invocation
     if (result.type === 'answered') return
+    this.nowMs = nowMs
+    this.#keys = commit.keys
     if (kind === 'job') {
+      this.#followJobCall(commit)
+      this.#followBackoff(commit)
       this.#followKey(commit)
-      return
-    }
-    if (kind !== 'ledger') {
+    } else if (kind === 'timetable') this.#followSchedule(commit)
+    else if (kind === 'plasma-bulk') this.#followJob(commit)
+    else if (kind !== 'ledger') {
       assert.ok(result.type === 'returned', `${handler} has failed`)
       this.#gates[Number(kind.at(-1))]?.follow(invocation, result.sends, nowMs)
     } else if (handler === 'apply' && result.type === 'returned') {
@@ -73,6 +110,47 @@ export class Observer implements Surroundings {
         `${input} is applied twice, or has not begun`,
       )
     }
+  }
+
+  #followSchedule({ invocation, result, state, nowMs }: Commit): void {
+    // A call was delayed until all its times had passed.
+    if (result.type === 'threw' && result.code === 'invalid-schedule') return
+    assert.ok(
+      result.type === 'returned',
+      `${invocation.handler} has failed: ${Object(result).message}`,
+    )
+    this.schedule.follow(invocation, result.sends, JSON.parse(state), nowMs)
+    if (invocation.handler === 'started') this.mark('scheduled')
+  }
+
+  #followJob({ invocation: { key, handler, input }, result, state }: Commit): void {
+    assert.ok(result.type === 'returned', `${handler} has failed: ${Object(result).message}`)
+    const verdicts = (handler === 'acted' && JSON.parse(input).value) || []
+    const runs = this.history.map(([, run]) => run)
+    this.jobs
+      .get(Number.parseInt(key, 10))
+      ?.onCommit(JSON.parse(state), verdicts, runs, key.includes('cancel'))
+  }
+
+  #followJobCall({ invocation: { key, handler, input }, result }: Commit): void {
+    const number =
+      handler === 'cancel' ? JSON.parse(input || '{}').reason : handler === 'red' && input
+    const job = this.jobs.get(Number(number))
+    job?.onAction(key, this.runs.get(key), result.type === 'returned' && result.reply === 'true')
+    if (job) this.mark('job-applied')
+  }
+
+  /** Parking must not shorten a step's delays, unless an operator asks for an attempt. */
+  #followBackoff({ invocation: { key, handler, input }, result, nowMs, state }: Commit): void {
+    const earliest = this.#backoffs.get(key) ?? new Map<number, number>()
+    this.#backoffs.set(key, earliest)
+    const { id, error, retries = 0 } = handler === 'ran-patient' ? JSON.parse(input) : Object()
+    const { backoffMs, maxBackoffMs } = patient.retry
+    if (error?.message === PLANTED)
+      earliest.set(id, nowMs + Math.min(maxBackoffMs, backoffMs * 2 ** retries) / 2)
+    if (handler === 'resume' || JSON.parse(state).retry?.isForced) earliest.clear()
+    for (const task of result.type === 'returned' ? result.effects : [])
+      assert.ok(nowMs >= (earliest.get(task) ?? 0), 'a parked step has not waited for its backoff')
   }
 
   #followKey(commit: Commit): void {
@@ -93,7 +171,9 @@ export class Observer implements Surroundings {
     )
     const expected = this.#answerTo(commit, state.id)
     const answer = result.type === 'threw' ? result.code : result.reply === 'true'
-    if (expected !== undefined) assert.equal(answer, expected, `${handler} has answered ${answer}`)
+    // A one-way message has no reply.
+    if (expected !== undefined && invocation.source !== 'message')
+      assert.equal(answer, expected, `${handler} has answered ${answer}`)
     if (result.type === 'threw') return
     if (result.record.stateVersion === 0) {
       // A cancellation without a run leaves no actor.
@@ -102,6 +182,11 @@ export class Observer implements Surroundings {
     }
     const run = this.runs.get(key)
     for (const entry of entries) run?.follow(entry)
+    for (const entry of entries)
+      if (entry.entry === 'start' && entry.told === 'value')
+        this.replied.add(Object(entry.given)[0])
+    if (invocation.caller.user && answer === true)
+      assert.equal(state.origin, undefined, "an end user's key has named her run")
     const isIdle = !result.record.timers.some(({ name }) => name === 'proceed')
     // The other handlers leave the code alone.
     const hasAdvanced = entries.length > 0 || ['wake', 'proceed'].includes(handler)
@@ -124,7 +209,7 @@ export class Observer implements Surroundings {
       case 'start':
         return this.#start(key, id, input, 'never')
       case 'startWith': {
-        const started = this.#start(key, id, input.input, input.reuse)
+        const started = this.#start(key, id, input.input, input.reuse, input.signal !== undefined)
         if (typeof started === 'string' || input.signal === undefined) return started
         return this.#signal(key, { ...input.signal, atMs: nowMs })
       }
@@ -135,7 +220,7 @@ export class Observer implements Surroundings {
       case 'cancel':
         return this.#cancel(run, input?.force === true)
       case '$retry':
-        if (run) run.retryOptions = input
+        if (run) run.retryOptions = input ?? {}
         return run ? undefined : 'not-started'
       case 'start-child':
         this.#startChild(commit, id, input.input)
@@ -169,16 +254,14 @@ export class Observer implements Surroundings {
       run.retryOptions = {}
     } else {
       assert.ok(run === undefined || run.end, 'a child starts twice')
-      // One that has expired gets its ID again.
-      for (const label of this.works.keys())
-        if (label.startsWith(`${id}/`)) this.works.delete(label)
-      run = this.#begin(key, id, program, true)
+      run = this.#begin(key, id, program)
     }
     run.parent = { run: parent, step, task }
   }
 
-  #start(key: string, id: string, program: Program, reuse = 'never'): Answer {
+  #start(key: string, id: string, program: Program, reuse = 'never', hasSignal = false): Answer {
     const old = this.runs.get(key)
+    if (hasSignal && old && !old.end) return false
     const isReplaced =
       old?.end && (reuse === 'always' || (reuse !== 'never' && old.end.status !== 'completed'))
     if (old && !isReplaced)
@@ -188,10 +271,8 @@ export class Observer implements Surroundings {
     return true
   }
 
-  #begin(key: string, id: string, program: Program, isChild = false): RunChecker {
-    const isTaken = this.history.some(
-      ([other, each]) => each.id === id && !(isChild && other === key),
-    )
+  #begin(key: string, id: string, program: Program): RunChecker {
+    const isTaken = this.history.some(([, each]) => each.id === id)
     assert.ok(!isTaken, 'two runs have one ID')
     const run = new RunChecker(id, program, this.#early.get(key) ?? [], this)
     this.#early.delete(key)
@@ -213,6 +294,7 @@ export class Observer implements Surroundings {
   #cancel(run: RunChecker | undefined, force: boolean): boolean {
     if (run === undefined || run.end || (run.isCancelled && !force)) return false
     run.isCancelled = true
+    run.isStuckSinceCancelled = true
     run.isForced ||= force
     if (force) this.mark('forced')
     return true

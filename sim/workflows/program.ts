@@ -84,6 +84,9 @@ const PARENTS = [
     'onFailure',
     'onFailure',
     'answer',
+    'answer',
+    'saga',
+    'saga',
     'limit',
     'limit',
     'child',
@@ -162,6 +165,19 @@ class Generator {
       case 'onFailure': {
         const undoes = random() < 0.8 && { undoes: [`s${random.between(1, this.#count + 3)}`] }
         return { type, body: this.#compensation(depth, scope), ...undoes }
+      }
+      case 'saga': {
+        // The usual order: a compensation, the effect that it undoes, and then something that may fail.
+        const effect = this.#named({
+          type: 'run',
+          plan: random.pick(['ok', 'refuse', 'bug']),
+          isLimited: random() < 0.5,
+        })
+        const body = this.#compensation(0, scope)
+        return {
+          type: 'sequence',
+          parts: [this.#named({ type: 'onFailure', body, undoes: [effect.name] }), effect, part()],
+        }
       }
       case 'answer':
         return scope.isProtected ? this.#leaf(scope) : { type, body: part() }

@@ -1,5 +1,6 @@
 /** A naive statement of what a retry does again, and under which key. It goes by the program's tree, and not by the steps' IDs. */
 
+import assert from 'node:assert/strict'
 import type { End } from '../../src/workflows/journal.ts'
 import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
 import type { Begun, Outcome, Pending } from './model.ts'
@@ -9,8 +10,12 @@ export interface Past extends Begun {
   readonly step: Pending
   /** When the program first came to it, in any try. */
   readonly order: number
+  /** What the compensations that have begun after it undo, in any try. */
+  readonly compensated: Set<string>
   end?: End
   stopOrder?: number
+  /** Another attempt under this effect's key has succeeded, or has no known outcome. */
+  mayHaveWorked?: boolean
   /** Its receiver was asked to end it. */
   isWithdrawn?: boolean
 }
@@ -57,56 +62,135 @@ function rootsOf(all: readonly Past[], run: RunStatus, from: string | undefined)
     .filter((each) => each.id === run.error?.step || !work.some((other) => follows(other, each)))
 }
 
-/** Returns whether each replaced step gets a new key, and whether the run's cancellation stays in force. */
+type Run = RunStatus & { readonly isForced: boolean }
+
+const has = ({ step }: Past, names: Iterable<string>): boolean =>
+  [step.node, ...step.branch.path.map(({ group }) => group)].some(({ name }) =>
+    [...names].includes(name),
+  )
+
+export const hasKey = ({ step }: Past): boolean => step.type === 'run' || step.type === 'child'
+
+const isRefused = (each: Past): boolean =>
+  statusOf(each) === 'failed' && !each.end?.error?.isUndetermined && !each.mayHaveWorked
+
+/** Sorts the steps of the signals whose senders have had an answer into those that must stay, and those that go with their signal. */
+function answered(
+  all: readonly Past[],
+  run: Run,
+  from: string | undefined,
+  isUndone: (each: Past) => boolean,
+) {
+  const [kept, discarded] = [new Set<Past>(), new Set<Past>()]
+  for (const signal of all.filter(({ step, end }) => step.name === 'ask' && end)) {
+    const steps = all.filter(({ step }) => step.answering.includes(signal.step.node))
+    const told = steps.find(({ step }) => step.node === signal.step.node)?.step.told
+    const isAwaited = told === undefined && run.status === 'parked'
+    assert.ok(!isAwaited || signal.id !== from, 'a retry drops a signal whose sender waits')
+    if (isAwaited) continue
+    const last = all.findLast((each) => run.status === 'failed' && !isCompensation(each))
+    const lost = steps.filter((each) => statusOf(each) === 'completed' && isUndone(each))
+    const isHarmless =
+      told === 'refused' &&
+      lost.length === 0 &&
+      !steps.some(({ id }) => id === (run.error?.step ?? last?.id))
+    const isNeededAgain = (each: Past) =>
+      lost.length > 0 &&
+      (lost.includes(each) || statusOf(each) === 'cancelled' || each.step.type === 'limit')
+    if (signal.id === from || !(told === 'value' || isHarmless))
+      for (const each of [signal, ...steps]) discarded.add(each)
+    else for (const each of steps) if (!isNeededAgain(each)) kept.add(each)
+  }
+  for (const each of discarded) {
+    const isStanding = isWork(each) && statusOf(each) === 'completed' && !isUndone(each)
+    assert.ok(!isStanding, `a retry forgets the work of ${each.id}`)
+  }
+  return { kept: kept.difference(discarded), discarded }
+}
+
+/** What a retry does with the key of a step that it replaces. `confirmed` keeps it even for another request. */
+export type KeyChoice = 'new' | 'same' | 'confirmed'
+
+/**
+ * Returns the key of each replaced step, and whether the run's cancellation stays in force. `dormant` has the steps that were
+ * replaced under their old keys, and have not begun again. Throws if the retry should have been refused.
+ */
 export function replacedSteps(
   all: readonly Past[],
-  run: RunStatus & { readonly isForced: boolean },
-  { from, undone = [] }: RunRetryOptions,
+  dormant: readonly Past[],
+  run: Run,
+  { from, undone = [], keepKey = [] }: RunRetryOptions,
 ) {
+  const isOpen = (each: Past) => statusOf(each) === 'running' || dormant.includes(each)
+  const isConfirmed = (each: Past) =>
+    run.error?.code === 'input-changed' && hasKey(each) && isOpen(each) && has(each, keepKey)
+  const isChosen = (each: Past) => isConfirmed(each) || (isWork(each) && has(each, undone))
   const roots = rootsOf(all, run, from)
-  const staysFailed = roots[0] !== undefined && isCompensation(roots[0])
+  const first =
+    roots[0] ?? [...all, ...dormant].find((each) => each.id === run.error?.step && isChosen(each))
+  const staysFailed = first !== undefined && isCompensation(first)
   const isTrusted = (each: Past) =>
     statusOf(each) === 'completed' && run.status !== 'parked' && !run.isForced
   const declared = all
     .filter((each) => isWork(each) && isTrusted(each))
     .flatMap(({ step }) => step.undoes)
-  const has = ({ step }: Past, names: readonly string[]) =>
-    [step.node, ...step.branch.path.map(({ group }) => group)].some(({ name }) =>
-      names.includes(name),
-    )
 
   function isUndone(each: Past): boolean {
-    const status = statusOf(each)
-    const isChild = each.step.type === 'child'
-    const isRefused = status === 'failed' && !each.end?.error?.isUndetermined
     if (!isWork(each)) return false
-    if (has(each, undone) && (isChild || isRefused || status === 'completed')) return true
-    if (staysFailed || isCompensation(each) || !has(each, declared)) return false
-    return status === 'completed' || (isRefused && !isChild)
+    if (has(each, undone)) return true
+    if (staysFailed || isCompensation(each) || isOpen(each) || !has(each, declared)) return false
+    return statusOf(each) === 'completed' || (isRefused(each) && each.step.type !== 'child')
+  }
+
+  const { kept, discarded } = answered(staysFailed ? [] : all, run, from, isUndone)
+  const keyOf = (each: Past): KeyChoice => {
+    if (isUndone(each) || discarded.has(each) || (isCompensation(each) && !staysFailed))
+      return 'new'
+    return isConfirmed(each) ? 'confirmed' : 'same'
   }
 
   function isReplaced(each: Past): boolean {
     const status = statusOf(each)
-    if (staysFailed) return roots.includes(each) || (isCompensation(each) && status === 'cancelled')
-    if (isCompensation(each) || status === 'cancelled' || roots.includes(each)) return true
+    const isAgain =
+      roots.includes(each) || status === 'cancelled' || (status === 'running' && isChosen(each))
+    if (staysFailed) return isCompensation(each) && isAgain
+    if (isCompensation(each) || isAgain || discarded.has(each)) return true
     if (status !== 'failed' && isUndone(each)) return true
     const isGiven = ['signal', 'unread'].includes(each.step.type) || each.end?.isSupplied
     if (status === 'completed' && isGiven) return false
     const isOfRace = (root: Past) =>
       each.step.branch.path.some(({ group }) => group === root.step.node)
     if (from !== undefined && roots.some(isOfRace)) return true
-    return roots.some((root) => follows(each, root))
+    return roots.some((root) => !kept.has(root) && follows(each, root))
   }
 
-  const hasNewKey = (each: Past) => isUndone(each) || (isCompensation(each) && !staysFailed)
-  const steps = all.filter(isReplaced)
-  const last = all.findLast((each) => !isCompensation(each))
-  // A place is needed again if it was held while one of those began, or to the end.
-  for (const each of staysFailed ? [] : all.toReversed()) {
+  const free = all.filter((each) => !kept.has(each))
+  const steps = free.filter(isReplaced)
+  if (!staysFailed) {
+    addPlaces(
+      steps,
+      free,
+      all.findLast((each) => !isCompensation(each)),
+    )
+    for (const each of [...steps.filter((each) => statusOf(each) !== 'completed'), ...dormant]) {
+      const isUnknown = hasKey(each) && !(each.step.type === 'run' && isRefused(each))
+      const isGuess =
+        isUnknown && has(each, each.compensated) && keyOf(each) !== 'new' && !has(each, keepKey)
+      assert.ok(!isGuess, `the retry has guessed whether ${each.id} was undone`)
+    }
+  }
+  steps.push(
+    ...dormant.filter((each) => keyOf(each) !== 'same' && (!staysFailed || isCompensation(each))),
+  )
+  return { replaced: new Map(steps.map((each) => [each, keyOf(each)])), staysFailed }
+}
+
+/** A place at a limiter is needed again if it was held while a replaced step began, or to the end. */
+function addPlaces(steps: Past[], candidates: readonly Past[], last: Past | undefined): void {
+  for (const each of candidates.toReversed()) {
     const { order, stopOrder = 0 } = each
     const isHeld = (other: Past | undefined) =>
       other && order <= other.order && other.order < stopOrder
     if (!steps.includes(each) && [...steps, last].some(isHeld)) steps.push(each)
   }
-  return { replaced: new Map(steps.map((each) => [each, hasNewKey(each)])), staysFailed }
 }

@@ -7,7 +7,7 @@ import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
 import { PLANTED } from './actors.ts'
 import { type Outcome, type Pending, Round } from './model.ts'
 import { type Node, PAUSE, type Program } from './program.ts'
-import { outcomeOf, type Past, replacedSteps, statusOf } from './retries.ts'
+import { hasKey, type KeyChoice, outcomeOf, type Past, replacedSteps, statusOf } from './retries.ts'
 
 /** What has become of the work of an effect, a request or a message. */
 export interface Work {
@@ -15,13 +15,18 @@ export interface Work {
   applied: number
   /** An effect has returned or refused. */
   isDone: boolean
-  key?: string | undefined
-  /** Those that retries have replaced. */
-  readonly formerKeys: readonly string[]
+  /** The idempotency keys that an effect has had, oldest first. */
+  readonly keys: string[]
+  /** An operator has allowed it to keep its key for another request. */
+  isKeyConfirmed: boolean
+  /** The input with which it has last begun. */
+  input: unknown
+  /** What the run has learned under the latest key. */
+  outcome?: 'refused' | 'perhaps-done' | undefined
   /** How often it has begun. */
-  readonly begins: number
+  begins: number
   /** The run was told that it was not applied, or that it was. */
-  expected?: 0 | 1
+  expected?: 0 | 1 | undefined
 }
 
 export interface Signal {
@@ -33,12 +38,15 @@ export interface Signal {
 /** What a run's checker needs of the others. */
 export interface Surroundings {
   readonly works: Map<string, Work>
+  /** Returns the idempotency key of an effect that the present handler has started. */
+  keyOfTask(task: number | undefined): string | undefined
   /** All runs so far, with their keys. */
   readonly history: readonly [string, RunChecker][]
   mark(
     name:
       | 'retried'
       | 'new-key'
+      | 'input-changed'
       | 'kept-later'
       | 'supplied'
       | 'refused'
@@ -52,7 +60,7 @@ export interface Surroundings {
 
 /** Why a run may be parked: a bug of the program, or a fault of the simulator. */
 const CAUSES = new RegExp(
-  `${PLANTED}|connection was reset|no response within|every attempt ended|retry the child|has yet to end|no longer exists`,
+  `${PLANTED}|connection was reset|no response within|lost with their workers|may have taken effect|has had its reply|every attempt ended|retry the child|has yet to end|no longer exists`,
 )
 
 const nameOf = (id: string): string => id.replace(/^.*\/|#\d+$/g, '')
@@ -72,6 +80,8 @@ export class RunChecker {
   readonly outcomes: Outcome[] = []
   isCancelled = false
   isForced = false
+  /** A bug in its function has kept it parked in every handler since its cancellation. */
+  isStuckSinceCancelled = false
   /** As its clients get it. */
   end: { readonly status: string; readonly outcome: Outcome; readonly atMs: number } | undefined
   readonly #world: Surroundings
@@ -85,9 +95,9 @@ export class RunChecker {
   #state: RunStatus | undefined
   /** Of this round, in order, without what retries have replaced. */
   #events: ({ readonly began: Past } | { readonly ended: Past } | 'cancel')[] = []
-  /** By the IDs of the steps: when each has first begun, and whether one that was replaced gets a new key. */
+  /** By the IDs of the steps: when each has first begun, and the key of one that was replaced and has not begun again. */
   #orders = new Map<string, number>()
-  #redone = new Map<string, boolean>()
+  #redone = new Map<string, { readonly past: Past; readonly key: KeyChoice }>()
   /** The steps of earlier tries that the program has not come to again. */
   readonly #kept = new Set<Past>()
   #position = 0
@@ -104,6 +114,16 @@ export class RunChecker {
   /** The limiters at which it has a place. */
   get gates(): number[] {
     return this.isForced ? [] : [...this.#round.places].map((node) => Object(node).gate)
+  }
+
+  get status(): string | undefined {
+    return this.#state?.status
+  }
+
+  /** The name of the step for which an operator must choose a key. */
+  get conflict(): string | undefined {
+    const { code, step = '' } = this.#state?.error ?? {}
+    return code === 'input-changed' ? nameOf(step) : undefined
   }
 
   get isRetryable(): boolean {
@@ -133,12 +153,26 @@ export class RunChecker {
     return this.#events.flatMap((event) => Object(event).began ?? [])
   }
 
+  /** Tells whether a step with this name is in progress. */
+  awaits(name: string): boolean {
+    return (
+      this.end === undefined &&
+      this.#past.some((each) => each.step.name === name && statusOf(each) === 'running')
+    )
+  }
+
   follow(entry: Entry): void {
     this.#position++
     const past = this.#past.find(({ id }) => id === Object(entry).id)
     if (entry.entry === 'end' && past && statusOf(past) === 'running') {
       past.end = entry
       this.#events.push({ ended: past })
+      const work = this.#world.works.get(`${this.id}/${past.step.name}`)
+      if (work && past.step.type === 'run') {
+        const isRefusal = entry.error?.code !== undefined && !entry.isLaterAttempt
+        work.outcome ??= isRefusal ? 'refused' : 'perhaps-done'
+        past.mayHaveWorked = work.outcome !== 'refused'
+      }
     }
     if (entry.entry === 'start') this.#onStart(entry)
     else if (entry.entry === 'end' && !this.isForced) this.#onEnd(entry)
@@ -159,6 +193,8 @@ export class RunChecker {
     const { status, error, unread = {} } = state
     const round = this.#round
     this.#state = state
+    this.isStuckSinceCancelled &&= status === 'parked' && error?.step === undefined
+    if (this.conflict) this.#world.mark('input-changed')
     const counts = Object.entries(Object.groupBy(this.signals, ({ name }) => name))
     assert.deepEqual(
       unread,
@@ -175,8 +211,8 @@ export class RunChecker {
       assert.match(`${error?.message}`, CAUSES)
       this.#world.mark('parked')
     }
-    // A bug in its function stops all branches, and one in a step only that.
-    if (!isIdle || (status === 'parked' && error?.step === undefined)) return
+    // A bug in its function stops all branches, as does a step that cannot begin, and one in a step only that.
+    if (!isIdle || (status === 'parked' && state.waitingFor.length === 0)) return
     assert.ok(!this.isForced && round.outcome === undefined, 'it should have ended')
     const pending = [...round.pending]
     assert.deepEqual(
@@ -185,7 +221,7 @@ export class RunChecker {
       'steps have not begun',
     )
     const ids = pending.map(({ begun }) => begun?.id)
-    // After a retry, the steps that it has kept come first.
+    // No order is promised for this list. After a retry, the steps that it has kept come first.
     if (!this.#isRetried) assert.deepEqual(state.waitingFor, ids.slice(0, 10))
     else if (ids.length <= 10) assert.deepEqual(new Set(state.waitingFor), new Set(ids))
     assert.ok(
@@ -206,19 +242,28 @@ export class RunChecker {
         : [outcome.isCancellation ? 'cancelled' : 'failed', outcome.code]
     assert.deepEqual([status, status === 'completed' ? value : error?.code], expected)
     if (!this.isForced) assert.equal(view, round.view ?? this.#view)
-    if (!this.isForced && !this.#isRetried) assert.deepEqual(this.#refused, round.refused)
+    // The journal keeps the refusals of earlier tries, and the model has only those of the last.
+    const refused = this.#isRetried
+      ? round.refused.filter((name) => this.#refused.includes(name))
+      : this.#refused
+    if (!this.isForced) assert.deepEqual(refused, round.refused)
     if (this.#refused.length > 0) this.#world.mark('refused')
     if (this.signals.length > 0) this.#world.mark('unread')
     if (this.end === undefined) this.outcomes.push(outcome)
     this.end ??= { status, outcome, atMs: endedMs }
   }
 
-  #onStart({ id, type, target = '', given, atMs }: Start): void {
+  #onStart({ id, type, target = '', given, atMs, task }: Start): void {
     const name = nameOf(id)
     const step = [...this.#round.pending].find((each) => !each.begun && each.name === name)
     assert.ok(step && step.type === type && !this.isForced, `step ${id} should not begin`)
     const order = this.#orders.get(id) ?? this.#position
-    const past = { id, atMs, step, order }
+    const past = { id, atMs, step, order, compensated: new Set<string>() }
+    const redone = this.#redone.get(id)
+    this.#redone.delete(id)
+    if (['run', 'request', 'send', 'child'].includes(type))
+      for (const { compensated } of [...this.#past, ...this.#dormant])
+        for (const each of step.undoes) compensated.add(each)
     step.begun = past
     this.#orders.set(id, order)
     this.#events.push({ began: past })
@@ -229,19 +274,45 @@ export class RunChecker {
       [step.seen, -1].includes(Object(given).seen),
       `the branches came to ${id} in another order`,
     )
-    this.#beginWork(`${this.id}/${name}`, id, type)
+    const label = `${this.id}/${name}`
+    const work = this.#world.works.get(label) ?? {
+      applied: 0,
+      begins: 0,
+      isDone: false,
+      keys: [],
+      isKeyConfirmed: false,
+      input: given,
+    }
+    assert.ok(work.begins === 0 || redone !== undefined, `step ${id} begins twice`)
+    if (type === 'run')
+      this.#checkKey(id, work, redone?.key ?? 'new', given, `${this.#world.keyOfTask(task)}`)
+    work.expected = type === 'send' && work.begins === 0 ? 1 : undefined
+    this.#world.works.set(
+      label,
+      Object.assign(work, { begins: work.begins + 1, isDone: false, input: given }),
+    )
   }
 
-  #beginWork(label: string, id: string, type: string): void {
-    const { works, mark } = this.#world
-    const { applied = 0, begins = 0, key, formerKeys = [] } = works.get(label) ?? {}
-    const hasNewKey = this.#redone.get(id)
-    assert.ok(begins === 0 || hasNewKey !== undefined, `step ${id} begins twice`)
-    this.#redone.delete(id)
-    if (hasNewKey && key) mark('new-key')
-    const keys = hasNewKey && key ? { formerKeys: [...formerKeys, key] } : { key, formerKeys }
-    const expected = type === 'send' && begins === 0 && { expected: 1 as const }
-    works.set(label, { applied, begins: begins + 1, isDone: false, ...keys, ...expected })
+  #checkKey(id: string, work: Work, choice: KeyChoice, input: unknown, key: string): void {
+    const hasChanged = choice === 'same' && !isDeepStrictEqual(input, work.input)
+    assert.ok(
+      !hasChanged || work.outcome === 'refused',
+      `${id} has another input, and may have been done with the old one`,
+    )
+    const isNew = choice === 'new' || hasChanged
+    assert.ok(
+      isNew ? !work.keys.includes(key) : key === work.keys.at(-1),
+      `${id} should have ${isNew ? 'a new' : 'its old'} key`,
+    )
+    if (isNew && work.keys.push(key) > 1) this.#world.mark('new-key')
+    work.outcome = isNew || work.outcome === 'refused' ? undefined : 'perhaps-done'
+    work.isKeyConfirmed ||= choice === 'confirmed'
+  }
+
+  get #dormant(): Past[] {
+    return [...this.#redone.values()].flatMap(({ past, key }) =>
+      key !== 'new' && hasKey(past) ? past : [],
+    )
   }
 
   /** Runs the program again, and gives it what has happened to the steps that are kept. */
@@ -251,10 +322,14 @@ export class RunChecker {
     const all = this.#past.sort((a, b) => a.order - b.order)
     const { replaced, staysFailed } = replacedSteps(
       all,
+      this.#dormant,
       { ...state, isForced: this.isForced },
       this.retryOptions,
     )
-    for (const [{ id }, hasNewKey] of replaced) this.#redone.set(id, hasNewKey)
+    for (const [past, key] of replaced) this.#redone.set(past.id, { past, key })
+    // Their senders were told that the run had ended without an answer.
+    if (this.end)
+      this.signals.splice(0, Infinity, ...this.signals.filter(({ name }) => name !== 'ask'))
     this.#drop(replaced.keys(), staysFailed)
     Object.assign(this, {
       end: undefined,
@@ -363,7 +438,7 @@ export class RunChecker {
     }
     const isDecision =
       (code === 'refused' && plan === 'refuse') ||
-      (isLimited && !isCompensation) ||
+      (isLimited && !isCompensation && !error.message.includes('were lost')) ||
       // The clock may have been set back since.
       (code === 'timeout' &&
         timeoutMs < Infinity &&

@@ -62,6 +62,7 @@ export {
   type ActorMemory,
   type Connections,
   type DurableContext,
+  type EffectAttempts,
   type Handler,
   type HandlerBudget,
   handler,

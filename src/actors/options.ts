@@ -3,6 +3,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
+import type { JobCalls } from '../core/durable/bulk.ts'
 import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -78,6 +79,8 @@ export interface NodeActorDeps {
   readonly pauses?: UserCode['pauses']
   /** Starts a step of a deployment, and then sends `done` to the deployer. */
   deploy?(step: DeployStep, token: number): void
+  /** Checks a job's calls against the policy, and then sends `decided` to the job gate. */
+  authorizeJob?(calls: JobCalls, token: number): void
   /** Takes the reply to a save to the retired threads. */
   confirmSave?(confirmation: SaveConfirmation): void
   readonly fakesWorkers?: UserCode['fakesWorkers']

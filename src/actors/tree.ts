@@ -14,6 +14,7 @@ import { defineWatchHub } from './chainfire/watch-hub/actor.ts'
 import { defineWatchServer } from './chainfire/watch-server/actor.ts'
 import { watchClientPort } from './chainfire/watch-server/protocol.ts'
 import { defineDeployer } from './deployer/actor.ts'
+import { defineJobGate } from './durable/bulk/gate.ts'
 import { defineDurableHost } from './durable/host/actor.ts'
 import { durableCoprocessor } from './durable/host/region-link.ts'
 import { defineMatcher } from './durable/matcher/actor.ts'
@@ -55,12 +56,18 @@ export function defineActors(
     flare && defineDriver(options, nodeDeps, flare),
     defineMembership(options, nodeDeps),
     defineGroup(options, nodeDeps),
-    flare && defineStore(options, flare, { disk: () => nodeDeps.disk(), coprocessor }),
+    flare &&
+      defineStore(options, flare, {
+        disk: () => nodeDeps.disk(),
+        confirmedRoster: () => nodeDeps.confirmedRoster(),
+        coprocessor,
+      }),
     flare && defineRegion(options, nodeDeps, coprocessor),
     flare && defineRegionSupervisor(),
     flare && defineDurableHost(options, nodeDeps),
     flare && defineMatcher(options, nodeDeps),
     options.hasDeployer ? defineDeployer(nodeDeps) : undefined,
+    options.hasDeployer ? defineJobGate(nodeDeps) : undefined,
     audit && defineAudit(options, nodeDeps, audit),
   ].filter((definition) => definition !== undefined)
 }

@@ -114,6 +114,8 @@ export const MARKS = [
   'region.lock-wait-timeout',
   'region.lock-wait-woken',
   'region.merged',
+  'store.source-without-target',
+  'store.peer-before-merge',
   'region.mode-convert',
   'region.mode-seal',
   'region.mode-switch',

@@ -12,6 +12,9 @@ export interface VersionRange {
 /** The cluster version of Plasma 0.4.0, the oldest supported release. Every later release reads backups and exports from this version on. */
 export const FIRST_VERSION = 23
 
+/** The cluster version of Plasma 0.5. A format that 0.4.0 cannot read is written only from this version on. */
+export const VERSION_0_5 = 24
+
 /** The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. */
 export const VERSIONS: VersionRange = { min: 23, max: 24 }
 

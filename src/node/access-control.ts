@@ -6,11 +6,13 @@
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { jobGateActor } from '../actors/durable/bulk/gate.ts'
 import type { Gate } from '../api/access/gate.ts'
 import type { Check } from '../api/admin/health.ts'
 import type { AccessStats } from '../api/admin/metrics.ts'
 import { DeploymentStore } from '../api/deploy/store.ts'
 import { Catalog } from '../api/durable/catalog.ts'
+import { authorizeJobCalls } from '../api/durable/job-access.ts'
 import { iamBackupGate, withBackupGate } from '../api/gate/backup-gate.ts'
 import { IamGate } from '../api/gate/iam-gate.ts'
 import { guardMonitoringPage } from '../api/gate/monitoring.ts'
@@ -22,6 +24,7 @@ import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { replaceKeysAfterRemoval } from '../api/membership/key-replacement.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Clock, Log, Meter } from '../base/ports.ts'
+import type { JobCalls } from '../core/durable/bulk.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { memberNamed } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
@@ -81,6 +84,20 @@ function createAuditClient(
 ): AuditClient | undefined {
   if (tree.audit === undefined) return undefined
   return new AuditClient({ node: tree.node, roster, external, buffer })
+}
+
+/** Answers a request that the job gate has passed on. */
+export async function decideOnJob(
+  { tree }: NodeSpec,
+  { external }: Pick<AccessControlDeps, 'external'>,
+  access: AccessControl,
+  { calls, token }: { calls: JobCalls; token: number },
+): Promise<void> {
+  // The request comes from a process with users' code, so a malformed one must not end the node.
+  const denials = await authorizeJobCalls(access, calls).catch(() =>
+    calls.calls.map(() => "iam: denied: the job's credential is malformed"),
+  )
+  external.send(jobGateActor.ref(tree.node, ''), { kind: 'decided', token, denials })
 }
 
 /** Flushes buffered audit records. Call it after the thread's servers have closed. */

@@ -1,6 +1,7 @@
 /** Wires up and opens the client server of one thread. */
 
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
+import { hasClusterVersion } from '../actors/options.ts'
 import { consolePages } from '../api/admin/console.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
@@ -19,6 +20,7 @@ import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { clusterReport } from '../api/membership/cluster-report.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
+import { VERSION_0_5 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { HttpGuard } from '../rpc/http.ts'
@@ -34,6 +36,7 @@ import {
 } from './access-control.ts'
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
+import type { RosterAccess } from './cluster/roster-channel.ts'
 import { packageFile } from './config/own-files.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
@@ -127,6 +130,7 @@ export function actorOptions(
   spec: NodeSpec,
   { external, platform, meter, log }: ReadyShard,
   { catalog, tokens }: AccessControl,
+  rosters: Pick<RosterAccess, 'confirmedRoster'>,
 ) {
   const { tree } = spec
   return {
@@ -135,6 +139,7 @@ export function actorOptions(
       node: tree.node,
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
+      hasNewFormats: () => hasClusterVersion(rosters, VERSION_0_5),
       secrets: spec.tokens.secrets,
     }),
     endUsers: spec.users && {
@@ -157,7 +162,7 @@ export async function startClientServer(
   spec: NodeSpec,
   shard: number,
   ready: ReadyShard,
-  thread: BackupThread & { readonly memory: MemoryBudget },
+  thread: BackupThread & RosterAccess & { readonly memory: MemoryBudget },
 ): Promise<NodeClientServer> {
   const { roster } = thread
   const { tree, client } = spec
@@ -179,7 +184,7 @@ export async function startClientServer(
     tls: spec.tls?.identity,
     chainfire,
     flare,
-    ...actorOptions(spec, ready, access),
+    ...actorOptions(spec, ready, access, thread),
     tracer,
     deployRefusal: spec.deployed.refusal,
     policy,

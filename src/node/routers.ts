@@ -54,6 +54,7 @@ interface ActorServiceOptions {
   readonly node: NodeName
   readonly timeoutMs: number
   readonly hasFlare: boolean
+  readonly hasNewFormats?: () => boolean
   readonly secrets: readonly string[]
   readonly catalog: Catalog
 }
@@ -62,10 +63,10 @@ export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets } = options
+  const { node, timeoutMs, catalog, secrets, hasNewFormats } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, hasNewFormats })
       : undefined,
     catalog,
     secrets,

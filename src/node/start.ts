@@ -8,6 +8,7 @@ import { DeploymentStore } from '../api/deploy/store.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
+import type { JobCalls } from '../core/durable/bulk.ts'
 import { nodesOf } from '../core/membership/roster.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
@@ -18,7 +19,12 @@ import { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { WorkerModule } from '../runtime/threads/pool.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
-import { type AccessControl, closeAudit, maintainCredentials } from './access-control.ts'
+import {
+  type AccessControl,
+  closeAudit,
+  decideOnJob,
+  maintainCredentials,
+} from './access-control.ts'
 import { ActorProcesses } from './actors/processes.ts'
 import { backupDeps, scheduleBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
@@ -117,7 +123,9 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const started = Promise.withResolvers<DeploymentFollower>()
   const deploy = (step: DeployStep, token: number): void =>
     void started.promise.then((follower) => follower.step(step, token))
-  const deployer = { deploy, confirmSave: processes.confirmSave.bind(processes) }
+  const authorizeJob = (calls: JobCalls, token: number): void =>
+    void started.promise.then(() => decideOnJob(spec, shards, access, { calls, token }))
+  const deployer = { deploy, authorizeJob, confirmSave: processes.confirmSave.bind(processes) }
   const thread = setUpThread(spec, 0, rosterAccess, deployer, telemetry)
   const shards = await startShards(spec, thread, processes)
   shards.attach(links)
@@ -144,6 +152,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     spec,
     shards,
     store: new DeploymentStore(access.policy.store),
+    confirmedRoster: rosterAccess.confirmedRoster,
     processes,
   })
   started.resolve(follower)

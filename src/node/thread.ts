@@ -58,7 +58,7 @@ export function setUpThread(
   shard: number,
   rosterAccess: RosterAccess,
   /** Only on the main thread. */
-  deployer?: Pick<NodeActorDeps, 'deploy' | 'confirmSave'>,
+  deployer?: Pick<NodeActorDeps, 'deploy' | 'confirmSave' | 'authorizeJob'>,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec

@@ -12,7 +12,7 @@ import {
 import { stackOf } from '../node/actors/guard.ts'
 import { NodeUserLog } from '../node/actors/user-log.ts'
 import type { Implementation } from './implement.ts'
-import type { ToThread } from './messages.ts'
+import { type Claim, type ToThread, winClaim } from './messages.ts'
 
 interface Running {
   readonly abort: ReturnType<typeof runAttempt>
@@ -33,12 +33,18 @@ export class Attempts {
     this.#thread = { runUserCode: (_, run) => run(), environment: process.env, userLog, stackOf }
   }
 
-  start(queue: string, assignment: Assignment): void {
+  start(queue: string, assignment: Assignment, claim: Claim): void {
+    if (!winClaim(claim)) {
+      this.#post({ type: 'free' })
+      return
+    }
     const { id } = assignment
     const effect = this.#effects.get(assignment.effect) as Implementation
     const publish = (text: string): void => this.#post({ type: 'publish', id, text })
     const link: AttemptLink = {
       end: (result) => this.#running.delete(id) && this.#post({ type: 'end', id, result }),
+      rejectInput: (message) =>
+        this.#running.delete(id) && this.#post({ type: 'reject-input', id, message }),
       onPublished() {},
       save: (name, json) => this.#save(id, name, json),
     }

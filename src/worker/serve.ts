@@ -69,7 +69,7 @@ export async function serve(options: ServeOptions, ...effects: Implementation[])
   ]
   try {
     for await (const [message] of on(port, 'message') as AsyncIterable<[ToMain]>) {
-      if (message.type === 'start') attempts.start(message.queue, message.assignment)
+      if (message.type === 'start') attempts.start(message.queue, message.assignment, message.claim)
       else if (message.type === 'saved') attempts.onSaved(message.id, message.error)
       else if (message.type === 'abort') attempts.abort(message.id, message.reason)
       else if (message.type === 'log') log[message.level](message.fields, message.text)

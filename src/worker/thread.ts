@@ -5,10 +5,14 @@ import type { LogLevel } from '../base/ports.ts'
 import { GrpcTransport } from '../client/actors/grpc-transport.ts'
 import { ATTEMPT_MS } from '../client/actors/transport.ts'
 import { Endpoints } from '../client/endpoints.ts'
+import { Isolation } from '../client/workers/isolation.ts'
 import { QueueWorker } from '../client/workers/queue-worker.ts'
 import type { Abort, RemoteAttempt } from '../client/workers/remote-attempt.ts'
 import type { Assignment } from '../core/durable/queues.ts'
-import type { ThreadData, ToMain, ToThread } from './messages.ts'
+import { newClaim, type ThreadData, type ToMain, type ToThread, winClaim } from './messages.ts'
+
+/** An attempt goes back to its queue if the main thread has not begun it within this share of its timeout, or within `maxMs`. */
+const BEGIN = { share: 0.1, minMs: 20, maxMs: 1000 }
 
 const { port, ...data } = workerData as ThreadData & { readonly port: MessagePort }
 const post = (message: ToMain): void => port.postMessage(message)
@@ -23,17 +27,37 @@ const log = {
 
 const running = new Map<string, { readonly attempt: RemoteAttempt; onAborted(): void }>()
 let { token } = data
+let freed: PromiseWithResolvers<void> | undefined
 
 function start(assignment: Assignment, attempt: RemoteAttempt): Abort {
   const { id } = assignment
   const aborted = Promise.withResolvers<void>()
   running.set(id, { attempt, onAborted: aborted.resolve })
-  void attempt.finished.then(() => running.delete(id))
-  post({ type: 'start', queue: attempt.queue, assignment })
+  const claim = newClaim()
+  const beginMs = Math.min(BEGIN.maxMs, Math.max(BEGIN.minMs, BEGIN.share * assignment.timeoutMs))
+  const timer = setTimeout(() => winClaim(claim) && onBlocked(attempt), beginMs)
+  void attempt.finished.then(() => {
+    clearTimeout(timer)
+    running.delete(id)
+  })
+  post({ type: 'start', queue: attempt.queue, assignment, claim })
   return (reason) => {
     post({ type: 'abort', id, reason })
     return aborted.promise
   }
+}
+
+function onBlocked(attempt: RemoteAttempt): void {
+  const message =
+    'another attempt blocks its main thread; for code that computes, set concurrency to 1'
+  freed ??= Promise.withResolvers()
+  for (const worker of workers) worker.onBlocked(freed.promise)
+  void attempt.giveBack({ reason: 'busy', message })
+}
+
+function onFree(): void {
+  freed?.resolve()
+  freed = undefined
 }
 
 const endpoints = new Endpoints({
@@ -43,9 +67,11 @@ const endpoints = new Endpoints({
   timeoutMs: ATTEMPT_MS,
 })
 const transport = new GrpcTransport(endpoints)
+const isolation = new Isolation(transport.clock)
 const workers = Array.from(
   data.queues,
-  ([queue, effects]) => new QueueWorker({ ...data, transport, queue, effects, log, start }),
+  ([queue, effects]) =>
+    new QueueWorker({ ...data, transport, isolation, queue, effects, log, start }),
 )
 
 function stop(): void {
@@ -56,6 +82,9 @@ port.on('message', async (message: ToThread) => {
   const { attempt, onAborted } = ('id' in message && running.get(message.id)) || {}
   if (message.type === 'publish') attempt?.publish(message.text)
   else if (message.type === 'end') await attempt?.end(message.result)
+  else if (message.type === 'reject-input')
+    await attempt?.giveBack({ reason: 'invalid-input', message: message.message })
+  else if (message.type === 'free') onFree()
   else if (message.type === 'aborted') onAborted?.()
   else if (message.type === 'token') token = message.token
   else if (message.type === 'stop') stop()

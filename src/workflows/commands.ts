@@ -9,7 +9,7 @@ import {
 } from 'plasma-cluster/actors'
 import { replyForUser } from './end-users.ts'
 import type { Outcome } from './fiber.ts'
-import type { Lineage, Start, StepType } from './journal.ts'
+import type { Lineage, Start, StepType, Told } from './journal.ts'
 import type { Limiter } from './limiter.ts'
 import {
   CANCEL_CHILD,
@@ -52,8 +52,10 @@ export interface Command {
   readonly name: string
   readonly type: StepType
   readonly target?: string
-  /** The one that it has chosen for its effect. */
-  readonly queue?: string | undefined
+  /** For a reply: what it tells the signal's sender. */
+  readonly told?: Told
+  /** For an effect that runs in workers: the queue that the step has chosen, or null for the effect's own. */
+  readonly queue?: string | null | undefined
   readonly input?: unknown
   /** Of its value. */
   readonly schema?: z.ZodType
@@ -122,7 +124,7 @@ export const effectCommand = (
   name,
   type: 'run',
   target: effect.name,
-  queue,
+  queue: effect.queue === undefined ? undefined : (queue ?? null),
   input,
   schema: effect.output,
   begin: (context, { data, repeats, key }) => ({

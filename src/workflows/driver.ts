@@ -19,9 +19,11 @@ import {
   type Entry,
   type Input,
   lineOf,
+  type Refusal,
   STEP_TYPES,
   type Start,
 } from './journal.ts'
+import { count } from './older-nodes.ts'
 import { finish, outcomeToKeep } from './outcome.ts'
 import { errorOfBug, errorOfFault, park, RETRY, unpark } from './parking.ts'
 import type { Settings } from './settings.ts'
@@ -180,7 +182,7 @@ class Driver {
     }
     this.#faults.review({
       hasSpaceFor: () => !this.#obstacleTo(undefined) && context.budget.messageBytes > 0,
-      repeat: (step, repeats) => this.#beginWork(step, repeats),
+      repeat: (step, repeats) => this.#beginWork(step, { repeats }),
     })
   }
 
@@ -235,7 +237,7 @@ class Driver {
     const obstacle = this.#obstacleTo(isReleased && step.waiter ? undefined : step)
     if (obstacle !== undefined) return obstacle
     const atMs = this.#context.nowMs
-    if (refusal !== undefined) this.#record({ entry: 'refused', atMs, ...refusal })
+    if (refusal !== undefined) this.#refuse(refusal)
     else if (step === undefined) return this.#endFirstWait()
     else if (step.start === undefined) this.#begin(step)
     else if (pendingTask(step) !== undefined && !isReleased) return 'later'
@@ -244,12 +246,22 @@ class Driver {
     return 'acted'
   }
 
+  /** Code that has caught its cancellation usually expects its next step to run, so operators must learn that it did not. */
+  #refuse(refusal: Refusal): void {
+    const { id: step, type, isRepeated } = refusal
+    const { log, nowMs: atMs } = this.#context
+    this.#record({ entry: 'refused', atMs, ...refusal })
+    log[isRepeated ? 'warn' : 'info']('a step was refused after a cancellation', { step, type })
+    count(this.#context, 'refused-steps')
+  }
+
   #begin(step: OpenStep): void {
-    const { id, command } = step as Required<OpenStep>
-    const { type, target, input, timeoutMs } = command
+    const { id, command, waiter } = step as Required<OpenStep>
+    const { type, target, input, timeoutMs, told } = command
     const atMs = this.#context.nowMs
     this.#execution.verifyNew(step)
-    const begun = this.#beginWork(step)
+    const keyTry = this.#execution.keys.renewalFor(id, command)
+    const begun = this.#beginWork(step, { keyTry })
     const { isCompensating, undoes } = this.#execution
     const marks = isCompensating && ({ isCompensation: true, undoes } as const)
     const start = {
@@ -259,6 +271,9 @@ class Driver {
       type,
       target,
       timeoutMs,
+      keyTry,
+      answers: waiter?.answering.at(-1),
+      told,
       ...recordInput(input),
       ...marks,
     } as const
@@ -269,7 +284,7 @@ class Driver {
     } else this.#record({ ...start, ...begun, ...(isLarge && { isLarge }) })
   }
 
-  #beginWork(step: OpenStep, repeats?: Origin['repeats']) {
+  #beginWork(step: OpenStep, { repeats, keyTry }: Pick<Origin, 'repeats'> & Pick<Start, 'keyTry'>) {
     const { id, command, waiter } = step as Required<OpenStep>
     const { id: run, journal, unread, tries } = this.#state
     const { lineage, isCompensating } = this.#execution
@@ -282,7 +297,7 @@ class Driver {
         data: tries
           ? [journal, id, purpose, deployment, tries]
           : [journal, id, purpose, deployment],
-        ...this.#execution.keyOf(id),
+        ...this.#execution.keys.keyOf(id, keyTry),
         run,
         unread,
         repeats,

@@ -1,11 +1,12 @@
 /** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
 
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
-import type { Command, Origin } from './commands.ts'
+import type { Command } from './commands.ts'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
 import {
   type Entry,
+  hasKey,
   type Input,
   JournalReader,
   type Lineage,
@@ -16,6 +17,7 @@ import { PastSteps } from './past-steps.ts'
 import type { Settings } from './settings.ts'
 import type { Purpose, RunRows, RunState } from './state.ts'
 import { StepError } from './step-error.ts'
+import { StepKeys } from './step-keys.ts'
 import { type OpenStep, StepTable } from './step-table.ts'
 import { isSetAside, Replacements, TryFilter } from './tries.ts'
 import { load } from './values.ts'
@@ -44,6 +46,7 @@ export class Execution {
   /** The runs to which it has sent a start. */
   readonly #started = new Set<string>()
   #filter: TryFilter | undefined
+  #keys: StepKeys | undefined
   #past: PastSteps | undefined
   #root: Fiber | undefined
   #flow: RunFlow | undefined
@@ -119,19 +122,21 @@ export class Execution {
     return this.isCompensating ? 'undo' : 'step'
   }
 
-  /** What the step's idempotency key follows from. */
-  keyOf(step: string): Pick<Origin, 'key' | 'hasOldKey'> {
-    const replacements = this.#filter?.replacements
-    return {
-      key: `${this.#identity.journal}.${replacements?.keyTryOf(step) || ''}/${step}`,
-      hasOldKey: replacements?.hasOldKey(step) === true,
-    }
+  /** The names of the members that no message may show. */
+  get omit(): readonly string[] {
+    return this.#workflow.history?.omit ?? []
   }
 
-  /** Throws if a step that is about to begin for the first time is one that a retry has kept, under another name. */
+  get keys(): StepKeys {
+    if (this.#keys === undefined) throw new Error('a step has begun before the replay')
+    return this.#keys
+  }
+
+  /** Throws if a step that is about to begin would repeat work that a retry has kept, or would contradict a reply. */
   verifyNew(step: OpenStep): void {
-    if (this.isCompensating || this.#filter?.replacements.has(step.id, 0)) return
-    this.steps.verifyNotRenamed(step)
+    const isReplaced = this.#filter?.replacements.has(step.id, 0) === true
+    this.steps.verifyNotAnswered(step, isReplaced)
+    if (!this.isCompensating && !isReplaced) this.steps.verifyNotRenamed(step)
     if (this.failure !== undefined) throw this.failure
   }
 
@@ -149,6 +154,7 @@ export class Execution {
     const replacements = this.#filter?.replacements ?? Replacements.read(this.#identity, rows)
     if (replacements === undefined) return 'missed'
     this.#filter ??= new TryFilter(replacements)
+    this.#keys ??= new StepKeys(this.#identity.journal, this.#filter, this.omit)
     const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
     if (this.failure !== undefined || reader.row === journal.count()) return 'done'
     for (const entries of reader.read(journal)) {
@@ -166,6 +172,7 @@ export class Execution {
   apply(recorded: Entry, log?: Logger): void {
     const entry = this.#filter ? this.#filter.pass(recorded) : recorded
     if (this.failure !== undefined || entry === undefined) return
+    this.#keys?.follow(recorded)
     this.#log = log
     this.#runAfter(() => this.#dispatch(entry))
     if (recorded.entry === 'start' && recorded !== entry) this.#onReplaced(recorded)
@@ -187,8 +194,7 @@ export class Execution {
   }
 
   #onReplaced(start: Start): void {
-    const hasKey = start.type === 'run' || start.type === 'child'
-    if (hasKey && this.keyOf(start.id).hasOldKey) this.steps.expectAgain(start)
+    if (hasKey(start) && this.keys.keyOf(start.id).hasOldKey) this.steps.expectAgain(start)
   }
 
   #dispatch(entry: Entry): void {

@@ -7,7 +7,9 @@ import type { ResultError } from 'plasma-cluster/actors'
 import type { Origin } from './commands.ts'
 import type { Execution } from './execution.ts'
 import type { End } from './journal.ts'
+import { scheduleReview } from './parking.ts'
 import type { Fault, RunContext, RunState } from './state.ts'
+import { INPUT_CHANGED, isSameRequest, KeyConflict } from './step-keys.ts'
 import type { OpenStep, StepTable } from './step-table.ts'
 
 /** The rows that one handler looks at. */
@@ -92,7 +94,7 @@ export class Faults {
 
   /** Drops the faults that no longer matter, and repeats the others if that is due. It does not advance the code. */
   review(repeater: Repeater): void {
-    const { collections, nowMs: atMs, deployment } = this.#context
+    const { collections, nowMs: atMs } = this.#context
     const { faults } = collections
     const { retry } = this.#state
     const page = faults.count() > 0 ? faults.range({ from: retry?.from ?? 0, limit: PAGE }) : []
@@ -100,16 +102,38 @@ export class Faults {
       const step = this.#stepOf({ ...fault, task })
       const error = this.#errorOf({ ...fault, task })
       if (error !== undefined) this.ends.push({ entry: 'end', id: fault.step, atMs, error })
-      const mayHelp = retry?.isForced || fault.deployment !== deployment
       if (!this.#steps.needs(fault.step, task) || error !== undefined) this.#drop(task, fault)
-      else if (step !== undefined && retry !== undefined && isIdle(fault) && mayHelp) {
-        if (!repeater.hasSpaceFor()) return
-        repeater.repeat(step, { id: task, retries: fault.retries, key: fault.key })
-        faults.put(task, { ...fault, repeatedMs: atMs })
+      else if (step !== undefined && retry !== undefined && isIdle(fault)) {
+        if (!retry.isForced && !this.#isDue(fault)) this.#awaitBackoff(fault)
+        else if (repeater.hasSpaceFor()) faults.put(task, this.#repeat(step, task, fault, repeater))
+        else return
       }
       if (retry !== undefined) retry.from = task + 1
     }
     if (retry !== undefined && page.length < PAGE) this.#state.retry = undefined
+  }
+
+  #isDue({ deployment, dueMs = Infinity }: Fault): boolean {
+    return deployment !== this.#context.deployment || dueMs <= this.#context.nowMs
+  }
+
+  #awaitBackoff({ dueMs }: Fault): void {
+    if (this.#state.status === 'parked') scheduleReview(this.#state, this.#context, dueMs)
+  }
+
+  /** Begins the step again, unless a deployment has changed the input that its key stands for. Returns the updated fault. */
+  #repeat(step: Required<OpenStep>, task: number, fault: Fault, repeater: Repeater): Fault {
+    const { start, command } = step
+    const { retries, failures, key } = fault
+    if (start.type === 'run' && !isSameRequest(start, command)) {
+      const { message } = new KeyConflict(start, command, this.#execution.omit)
+      return {
+        ...fault,
+        error: { reason: 'threw', code: INPUT_CHANGED, message, isUndetermined: true },
+      }
+    }
+    repeater.repeat(step, { id: task, retries, failures, key })
+    return { ...fault, repeatedMs: this.#context.nowMs }
   }
 
   /** After a retry, another task may have its step. */

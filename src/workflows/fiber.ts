@@ -26,6 +26,8 @@ export class Scheduler {
   isCompensating = false
   /** The names of the steps that the present one undoes. */
   undoes: readonly string[] | undefined
+  /** The groups in progress, by their IDs. */
+  readonly groups = new Map<string, { admit(branch: string): boolean }>()
   #current: Fiber | undefined
   readonly #ready: [Fiber, Outcome][] = []
 
@@ -41,6 +43,13 @@ export class Scheduler {
 
   enqueue(fiber: Fiber, outcome: Outcome): void {
     this.#ready.push([fiber, outcome])
+  }
+
+  /** Starts the branch of a step that is in the journal, if only a group's `concurrency` holds it back. Returns whether it did. */
+  admitBranchOf(step: string): boolean {
+    const parts = step.split('/')
+    const groupAt = (depth: number) => this.groups.get(parts.slice(0, depth).join('/'))
+    return parts.some((branch, depth) => depth % 2 === 1 && groupAt(depth)?.admit(branch))
   }
 
   /** Runs until every fiber waits. */
@@ -97,6 +106,8 @@ export class Fiber {
   isLoneRacer = false
   /** Hashes of the limiters' keys at which it, or a branch around it, has a place. */
   places: readonly string[] = []
+  /** The IDs of the signal steps whose handlers it is within, outermost first. */
+  answering: readonly string[] = []
   /** How often it has been thrown its cancellation. */
   interruptions = 0
   /** Interrupts what it waits for. */

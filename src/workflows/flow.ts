@@ -70,8 +70,6 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   readonly #onCheckpoint: (ending: Ending) => void
   readonly #compensations: { steps: () => Steps; undoes: readonly string[] | undefined }[] = []
   readonly #changes = new Map<string, unknown>()
-  /** The signals whose senders wait. */
-  #unanswered = 0
 
   constructor(
     { workflow, key, id, journal, log }: Run,
@@ -312,15 +310,19 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const name = `${command.name}:reply`
     const taken = yield* this.#ask(command)
     const value = yield SUSPENSION
-    const { interruptions } = fiber
-    this.#unanswered++
+    const { interruptions, answering } = fiber
+    fiber.answering = [...answering, taken.id]
     const outcome = yield* settle(() => handle(value))
-    this.#unanswered--
+    const isInterrupted = fiber.interruptions > interruptions
+    const told = isInterrupted ? 'interrupted' : outcome.ok ? 'value' : 'refused'
     const reply = outcome.ok
       ? { ok: outcome.ok, value: this.#parse(name, schema, this.#copy(name, outcome.value)) }
       : outcome
-    yield* this.#shield(() => this.#perform(replyCommand(name, taken.end?.waiter, reply)))
-    if (!outcome.ok && fiber.interruptions > interruptions) throw outcome.error
+    yield* this.#shield(() =>
+      this.#perform({ ...replyCommand(name, taken.end?.waiter, reply), told }),
+    )
+    fiber.answering = answering
+    if (!outcome.ok && isInterrupted) throw outcome.error
     return outcome
   }
 
@@ -440,8 +442,8 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   *#checkpoint(input: unknown): Steps<void> {
-    const { path, shields, places } = this.#scheduler.current
-    const isOutermost = path === '' && shields + places.length + this.#unanswered === 0
+    const { path, shields, places, answering } = this.#scheduler.current
+    const isOutermost = path === '' && shields + places.length + answering.length === 0
     this.#require(isOutermost, 'checkpoint', 'is within a branch; return from that first')
     yield* this.#refuseIfCancelled({ name: 'checkpoint', type: 'checkpoint' })
     const { input: schema } = this.#workflow

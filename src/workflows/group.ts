@@ -38,16 +38,32 @@ export class Group {
       isCancelled = !this.#isStopping
       this.#stop(parent.dueCancellation ?? '')
     }
+    this.#scheduler.groups.set(this.#options.id, this)
     this.#proceed()
     yield SUSPENSION
+    this.#scheduler.groups.delete(this.#options.id)
     if (!isCancelled || !this.#isCutShort) return
     const mayHaveRun = (each: Outcome) => each.ok || (each.error as StepError).isUndetermined
     throw parent.interrupt(this.#options.id, this.outcomes.some(mayHaveRun))
   }
 
-  #proceed(): void {
+  /**
+   * Starts the branches up to this one, beyond the limit of concurrency. A replay needs that if the run has begun them under
+   * a higher limit. Returns false if no such branch is waiting.
+   */
+  admit(escapedName: string): boolean {
+    const { branches } = this.#options
+    for (let index = this.#started; !this.#isStopping && index < branches.length; index++) {
+      if (escapeName(branches[index]?.name ?? '') !== escapedName) continue
+      this.#proceed(index + 1)
+      return true
+    }
+    return false
+  }
+
+  #proceed(minStarted = 0): void {
     const { id, branches, concurrency } = this.#options
-    while (!this.#isStopping && this.#running.size < concurrency) {
+    while (!this.#isStopping && (this.#running.size < concurrency || this.#started < minStarted)) {
       const index = this.#started
       if (branches[index] === undefined) break
       const { name, steps, isLoneRacer } = branches[index]
@@ -55,6 +71,7 @@ export class Group {
       const fiber = new Fiber(this.#scheduler, `${id}/${escapeName(name)}/`, steps(), onEnd)
       fiber.isLoneRacer = isLoneRacer
       fiber.places = this.#parent.places
+      fiber.answering = this.#parent.answering
       this.#running.add(fiber)
       this.#started++
     }

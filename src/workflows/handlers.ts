@@ -15,7 +15,7 @@ import { errorForUser } from './end-users.ts'
 import { viewOf } from './indexes.ts'
 import type { Lineage } from './journal.ts'
 import { answerWaiters, outcomeFor, scheduleExpiry, storedValue } from './outcome.ts'
-import { scheduleRetry } from './parking.ts'
+import { restartReviews } from './parking.ts'
 import { resultHandlersOf } from './results.ts'
 import { continueRetry, onRetry, resume, retryOptions } from './retry.ts'
 import { MIN_KEEP_MS, type Settings } from './settings.ts'
@@ -38,6 +38,9 @@ import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
 import { Replacements } from './tries.ts'
 import type { StartOptions } from './types.ts'
+
+/** A call of `result` is kept for its repeat only while the run has fewer waiters than this. */
+const MAX_KEPT_WAITERS = 1000
 
 type Reader = QueryContext<typeof collections>
 
@@ -142,7 +145,7 @@ export function timersOf(workflow: Settings) {
     },
     'retry-parked'(state: RunState, _: string, context: RunContext): void {
       if (state.status !== 'parked') return
-      scheduleRetry(state, context)
+      restartReviews(state, context)
       state.retry ??= { from: 0, isForced: false }
       advance(workflow, state, context)
     },
@@ -174,7 +177,7 @@ function onStartWith(
     workflow,
     state,
     context,
-    { given: given.input, input, id: id ?? context.callDigest },
+    { given: given.input, input, id: id ?? context.callDigest, hasSignal: signal !== undefined },
     reuse,
   )
   if (signal !== undefined) {
@@ -280,7 +283,8 @@ function status(workflow: Settings, state: RunState, _: unknown, context: Reader
   const { lastEvent, caller, self } = context
   const { status, id, waitingFor, owner, unread, error, startedMs, endedMs } = state
   const values = { view: viewOf(workflow, state), value: storedValue(state, context), unread }
-  const common = { status, id, ...values, startedMs, endedMs, lastEvent }
+  const cancelling = isLive(state) && state.isCancelled && { isCancelling: true }
+  const common = { status, id, ...cancelling, ...values, startedMs, endedMs, lastEvent }
   if (caller.user) return { ...common, waitingFor: [], waits: [], error: errorForUser(state, self) }
   const parent = owner && { kind: owner.kind, key: owner.key }
   return {
@@ -312,7 +316,10 @@ function steps(
 function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {
   if (state.status === 'none') throw notStarted(context)
   if (!isLive(state)) return outcomeFor(context.caller.user !== undefined, state, context)
-  addWaiter(state, context, context.defer())
+  // A kept waiter stays until the run ends, so a caller who polls could otherwise leave any number behind.
+  const keepForRepeat =
+    !context.caller.user && context.collections.waiters.count() < MAX_KEPT_WAITERS
+  addWaiter(state, context, context.defer({ keepForRepeat }))
   return undefined
 }
 

@@ -81,6 +81,10 @@ function project(value: unknown, shape: Shape): unknown {
   return Object.fromEntries(kept)
 }
 
+/** Tells whether `input` is exactly the recorded one. Unlike `findDifference`, it also notices added members. */
+export const isSameInput = ({ given, digest }: RecordedInput, input: unknown): boolean =>
+  digest === undefined ? canonical(given) === canonical(input) : hashOf(input) === digest.hash
+
 /** Says how `input` differs. It shows no value of the members `omit`. */
 export function findDifference(
   { given, digest }: RecordedInput,

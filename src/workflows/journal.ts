@@ -41,6 +41,17 @@ export type StepType = keyof typeof STEP_TYPES
 export const isWork = ({ type }: { readonly type: StepType }): boolean =>
   STEP_TYPES[type].worksElsewhere || type === 'send'
 
+/** Tells whether a step has an idempotency key, which makes it safe to repeat. */
+export const hasKey = ({ type }: { readonly type: StepType }): boolean =>
+  type === 'run' || type === 'child'
+
+/** What a signal's sender was told. `interrupted` means that a cancellation has reached the handler. */
+export type Told = 'value' | 'refused' | 'interrupted'
+
+/** Returns the ID of the signal step that a step handles or replies to. In a journal of Plasma 0.4.0, only a reply's own ID tells that. */
+export const signalOf = ({ type, id, answers }: Start): string | undefined =>
+  answers ?? (type === 'reply' ? id.replace(/:reply(?=(#\d+)?$)/, '') : undefined)
+
 export interface Start extends RecordedInput {
   readonly entry: 'start'
   readonly id: string
@@ -58,6 +69,12 @@ export interface Start extends RecordedInput {
   /** It is within `onFailure`, which may have named the steps that it undoes. */
   readonly isCompensation?: true
   readonly undoes?: readonly string[] | undefined
+  /** The current try, if the step has got a new key because its request has changed. See `step-keys.ts`. */
+  readonly keyTry?: number | undefined
+  /** The ID of the signal step, if this step is within the handler of a `flow.answer`, or is its reply. */
+  readonly answers?: string | undefined
+  /** Only a reply has this. */
+  readonly told?: Told | undefined
   /** The message to send if it is stopped. */
   readonly onStop?: ActorId & { readonly handler: string; readonly input?: unknown }
 }
@@ -69,9 +86,15 @@ export interface End extends Stored {
   readonly error?: ResultError
   /** Of a signal that has a reply. */
   readonly waiter?: number
+  /** The effect has refused only in a later attempt, so an earlier one may have done the work. */
+  readonly isLaterAttempt?: true
   /** An operator has given this result. */
   readonly isSupplied?: true
 }
+
+/** Tells whether a step has certainly done nothing since its latest start. */
+export const isCertainRefusal = ({ error, isLaterAttempt }: End): boolean =>
+  error !== undefined && !error.isUndetermined && !isLaterAttempt
 
 /** A step that a cancellation has kept from beginning. `isRepeated`: its branch had been thrown that before. */
 export interface Refusal {

@@ -6,11 +6,14 @@ import type { Entry } from './journal.ts'
 import type { Settings } from './settings.ts'
 import type { Fault, RunContext, RunState } from './state.ts'
 import { type RunError, STEP_FAULT } from './status.ts'
+import { INPUT_CHANGED, KeyConflict } from './step-keys.ts'
 import { shorten } from './values.ts'
 
 export const MAX_MESSAGE_LENGTH = 1000
 /** A parked run is tried again after this share of the time that it has waited. */
 export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+
+const REVIEW_MS_PER_FAULT = 10
 
 export function park(workflow: Settings, state: RunState, context: RunContext, error: RunError) {
   const { message, stack = '', step } = error
@@ -18,33 +21,57 @@ export function park(workflow: Settings, state: RunState, context: RunContext, e
   const wasParked = state.status === 'parked'
   Object.assign(state, { status: 'parked', error })
   state.parkedMs ??= context.nowMs
-  if (!wasParked) scheduleRetry(state, context)
+  if (!wasParked) restartReviews(state, context)
   if (!isNew) return
   const text = `the run is parked ${step === undefined ? '' : `at step "${step}" `}by ${message}`
   context.reportError(Object.assign(new Error(text), { stack }, step && { name: STEP_FAULT }))
   if (workflow.authorize) logConcealed(state, context)
 }
 
-export function scheduleRetry({ parkedMs = 0 }: RunState, context: RunContext): void {
-  const delayMs = RETRY.share * (context.nowMs - parkedMs)
-  context.setTimer('retry-parked', Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs)))
+/** Returns the delay before a parked run is tried again, unless its step has a backoff of its own. */
+export function parkedDelayMs({ parkedMs }: RunState, nowMs: number): number {
+  const delayMs = RETRY.share * (nowMs - (parkedMs ?? nowMs))
+  return Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs))
+}
+
+/**
+ * Makes sure that the run looks at its code and its faults by `dueMs`, and in any case often enough to notice a deployment. A
+ * review reads all faults, so a run with many of them lets several come due in between.
+ */
+export function scheduleReview(state: RunState, context: RunContext, dueMs = Infinity): void {
+  const { nowMs, collections } = context
+  const spacingMs = REVIEW_MS_PER_FAULT * collections.faults.count()
+  const delayMs = Math.min(parkedDelayMs(state, nowMs), Math.max(spacingMs, dueMs - nowMs))
+  if (nowMs + delayMs >= (state.reviewMs ?? Infinity)) return
+  state.reviewMs = nowMs + delayMs
+  context.setTimer('retry-parked', delayMs)
+}
+
+/** Sets the timer of a parked run, when no earlier one is pending. */
+export function restartReviews(state: RunState, context: RunContext): void {
+  state.reviewMs = undefined
+  scheduleReview(state, context)
 }
 
 /** Returns the note for the journal. */
 export function unpark(state: RunState, context: RunContext): Entry {
   const { parkedMs: atMs = 0, error: { message = '' } = {} } = state
   Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
+  state.reviewMs = undefined
   context.cancelTimer('retry-parked')
   return { entry: 'parked', atMs, endedMs: context.nowMs, message }
 }
 
 export function errorOfBug(error: Error): RunError {
+  if (error instanceof KeyConflict)
+    return { code: INPUT_CHANGED, message: error.message, step: error.step }
   const causes = causesInRun(error)
   const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
   return { message, stack: causes[0]?.stack ?? '', causes }
 }
 
-export function errorOfFault({ step, error: { message, causes } }: Fault): RunError {
+export function errorOfFault({ step, error: { code, message, causes } }: Fault): RunError {
+  if (code === INPUT_CHANGED) return { code, message, step }
   const { name, stack } = causes?.[0] ?? {}
   const hasName = name !== undefined && name !== message
   return { message: hasName ? `${name}: ${message}` : message, step, stack, causes }

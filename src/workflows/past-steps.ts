@@ -1,18 +1,39 @@
 /** What has become of each step of a round. It reads the journal without its values, and runs no code. */
 
-import { type End, type Entry, JournalReader, type JournalRows, type Start } from './journal.ts'
+import {
+  type End,
+  type Entry,
+  hasKey,
+  isCertainRefusal,
+  isWork,
+  JournalReader,
+  type JournalRows,
+  type Start,
+  signalOf,
+} from './journal.ts'
 import { isSetAside, type Replacements, TryFilter } from './tries.ts'
 
 /** The characters that one handler reads. */
 const SLICE_LENGTH = 500_000
 
 export interface PastStep
-  extends Pick<Start, 'id' | 'type' | 'target' | 'task' | 'isCompensation' | 'undoes'> {
+  extends Pick<
+    Start,
+    'id' | 'type' | 'target' | 'task' | 'isCompensation' | 'undoes' | 'answers' | 'told'
+  > {
+  /** The position of its latest start. */
+  readonly position: number
+  /** The try in which it has last begun. */
+  readonly tries: number
+  /** True for a signal whose sender has asked for a reply. */
+  hasSender?: boolean
   /** The position of its first start, in any try. */
   readonly order: number
   status: 'running' | 'completed' | 'failed' | 'cancelled'
-  /** It has failed or was cancelled, and no attempt of it can be in progress. */
+  /** It has failed or was cancelled, and no attempt of it has done its work or can be in progress. */
   isRefused?: boolean
+  /** An earlier try of this effect may have done the work under the same key. */
+  readonly hasUsedKey: boolean
   isSupplied?: boolean | undefined
   /** It has begun after the run was cancelled, so it is protected. */
   readonly followsCancellation?: true
@@ -24,9 +45,10 @@ export interface PastStep
 
 export class PastSteps {
   readonly reader = new JournalReader()
+  /** For each name that a compensation `undoes`, the position at which the latest such compensation has begun, in any try. */
+  readonly compensated = new Map<string, number>()
   readonly #filter: TryFilter
   readonly #steps = new Map<string, PastStep>()
-  readonly #orders = new Map<string, number>()
   #position = 0
   #isCancelled = false
 
@@ -38,9 +60,18 @@ export class PastSteps {
     return this.#filter.replacements
   }
 
-  /** Those that count, in order. */
+  /** The steps that count, in order. */
   get all(): PastStep[] {
-    return [...this.#steps.values()].sort((a, b) => a.order - b.order)
+    const steps = this.#steps.values().filter(({ id, tries }) => !this.replacements.has(id, tries))
+    return [...steps].sort((a, b) => a.order - b.order)
+  }
+
+  /** The steps that an earlier retry has replaced under their old keys, and that the code has not begun again. */
+  get dormant(): PastStep[] {
+    const { replacements } = this
+    const isDormant = ({ id, tries }: PastStep) =>
+      replacements.has(id, tries) && tries >= replacements.keyTryOf(id)
+    return [...this.#steps.values().filter(hasKey).filter(isDormant)]
   }
 
   /** Reads a slice of the rows. Returns whether it has come to their end. */
@@ -54,23 +85,22 @@ export class PastSteps {
     return reader.row === journal.count()
   }
 
-  #add(recorded: Entry): void {
+  #add(entry: Entry): void {
     const position = this.#position++
-    if (recorded.entry === 'start' && !this.#orders.has(recorded.id))
-      this.#orders.set(recorded.id, position)
-    const entry = this.#filter.pass(recorded)
-    this.#isCancelled ||= entry?.entry === 'cancel'
-    if (entry === undefined || !('id' in entry) || isSetAside(entry.id)) return
+    if (this.#filter.pass(entry)?.entry === 'cancel') this.#isCancelled = true
+    if (!('id' in entry) || isSetAside(entry.id)) return
     const step = this.#steps.get(entry.id)
     if (entry.entry === 'start') {
-      const { id, type, target, task, isCompensation, undoes } = entry
-      const order = this.#orders.get(id) ?? position
+      const { id, type, target, task, isCompensation, undoes, told } = entry
       const marks = isCompensation && { isCompensation, undoes }
+      if (isWork(entry)) for (const name of undoes ?? []) this.compensated.set(name, position)
       this.#steps.set(id, {
-        id,
-        type,
-        target,
-        order,
+        ...{ id, type, target, told, position },
+        hasUsedKey:
+          step?.type === 'run' && !step.isRefused && step.tries >= this.replacements.keyTryOf(id),
+        order: step?.order ?? position,
+        tries: this.#filter.tries,
+        answers: signalOf(entry),
         status: 'running',
         ...(task && { task }),
         ...marks,
@@ -85,10 +115,15 @@ export class PastSteps {
 }
 
 function outcomeOf(
-  { error, isSupplied }: End,
-  { isWithdrawn }: PastStep,
-): Pick<PastStep, 'status' | 'isRefused' | 'isSupplied'> {
-  if (error === undefined) return { status: 'completed', isSupplied }
+  end: End,
+  { isWithdrawn, hasUsedKey }: PastStep,
+): Pick<PastStep, 'status' | 'isRefused' | 'isSupplied' | 'hasSender'> {
+  const { error, isSupplied, waiter } = end
+  if (error === undefined)
+    return { status: 'completed', isSupplied, hasSender: waiter !== undefined }
   const isCancelled = error.reason === 'withdrawn' || (isWithdrawn && error.code === 'cancelled')
-  return { status: isCancelled ? 'cancelled' : 'failed', isRefused: !error.isUndetermined }
+  return {
+    status: isCancelled ? 'cancelled' : 'failed',
+    isRefused: isCertainRefusal(end) && !hasUsedKey,
+  }
 }

@@ -2,6 +2,7 @@
 
 import { type Effect, type Result, type ResultError, resultHandler, z } from 'plasma-cluster/actors'
 import { advance } from './driver.ts'
+import { parkedDelayMs, scheduleReview } from './parking.ts'
 import type { Settings } from './settings.ts'
 import {
   isLive,
@@ -19,7 +20,19 @@ import { Replacements } from './tries.ts'
 import { type Stored, unwrapOutput } from './values.ts'
 
 type StepResult = Result<unknown, Ticket>
-type Verdict = Stored | { readonly error: ResultError } | { readonly fault: ResultError }
+type Verdict =
+  | Stored
+  | { readonly error: ResultError; readonly isLaterAttempt?: true }
+  | FaultVerdict
+
+interface FaultVerdict {
+  readonly fault: ResultError
+  /** The delay before the next attempt, without jitter. Infinite if the step waits for an operator or a deployment. */
+  readonly backoffMs?: number
+}
+
+/** The names of the causes with which a host ends an effect whose own code has not failed. */
+const HOST_CAUSES = ['HandlerUnavailable', 'AttemptsLost']
 
 export function resultHandlersOf(workflow: Settings): Record<string, unknown> {
   const handlerFor = (source: Effect | z.ZodType, judge: (result: StepResult) => Verdict) =>
@@ -47,7 +60,7 @@ function onResult(
   result: StepResult,
   judge: (result: StepResult) => Verdict,
 ): void {
-  const { id: task, data, retries = 0, key } = result
+  const { id: task, data, retries = 0, failures, key } = result
   const [journal, id, purpose, deployment, tries = 0] = data
   const isStopped = !result.ok && result.error.reason === 'cancelled'
   if (journal !== state.journal || !isLive(state) || isStopped) return
@@ -59,30 +72,44 @@ function onResult(
   // The message that would have started that run has met a bug too.
   const mayBeDue = earlier !== undefined || purpose === 'own-run'
   const isConsequence = mayBeDue && !result.ok && result.error.code === 'not-started'
-  const verdict = isConsequence ? { fault: result.error } : judge(result)
+  const verdict: Verdict = isConsequence ? { fault: result.error } : judge(result)
   if ('fault' in verdict) {
-    const { fault: error } = verdict
-    // The work is done, so the same code would only do it again.
-    const code = error.reason === 'invalid-output' && { deployment }
-    faults.put(task, { step: id, error, retries, key, ...code })
+    const dueMs = nextAttemptMs(verdict, state, context)
+    faults.put(task, { step: id, error: verdict.fault, retries, failures, key, deployment, dueMs })
     context.keepSaved()
     advance(workflow, state, context)
+    if (state.status === 'parked') scheduleReview(state, context, dueMs)
     return
   }
   if (earlier !== undefined) faults.delete(task)
   advance(workflow, state, context, { entry: 'end', id, atMs: context.nowMs, ...verdict })
 }
 
+/** As before the run was parked, jitter takes up to half of an effect's backoff. */
+function nextAttemptMs(
+  { backoffMs }: FaultVerdict,
+  state: RunState,
+  { nowMs, random }: RunContext,
+) {
+  if (backoffMs === Infinity) return undefined
+  if (backoffMs === undefined) return nowMs + parkedDelayMs(state, nowMs)
+  return nowMs + Math.ceil(backoffMs * (1 - random() / 2))
+}
+
 function judgeEffect(effect: Effect, result: StepResult): Verdict {
   const [, , purpose] = result.data
   if (result.ok) return unwrapOutput(result.value) ?? { given: result.value }
   const { error, retries = 0 } = result
-  if (error.code !== undefined) return { error }
-  const hasRun =
-    error.reason !== 'invalid-output' && error.causes?.[0]?.name !== 'HandlerUnavailable'
-  const isExhausted = effect.limitsAttempts && retries + 1 >= effect.retry.attempts
+  if (error.code !== undefined) return retries > 0 ? { error, isLaterAttempt: true } : { error }
+  // The same code would only repeat work that is done, or end another worker.
+  if (error.reason === 'invalid-output' || result.failures !== undefined)
+    return { fault: error, backoffMs: Infinity }
+  if (HOST_CAUSES.includes(error.causes?.[0]?.name ?? '')) return { fault: error }
+  const { attempts, backoffMs, maxBackoffMs } = effect.retry
+  const isExhausted = effect.limitsAttempts && retries + 1 >= attempts
   // Nothing would undo a compensation that gave up.
-  return hasRun && isExhausted && purpose !== 'undo' ? { error } : { fault: error }
+  if (isExhausted && purpose !== 'undo') return { error }
+  return { fault: error, backoffMs: Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(retries, 40)) }
 }
 
 function judgeReply(result: StepResult): Verdict {

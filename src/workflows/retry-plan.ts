@@ -6,20 +6,27 @@
  * 3. the steps that were cancelled;
  * 4. the places at limiters that any of those need.
  *
- * A step keeps its key unless it was undone. Even a refusal may have followed the work, in that attempt or an earlier one.
+ * The steps that have led to a signal's reply are an exception, which `answered-signals.ts` describes.
+ *
+ * A replaced step gets a new key if it was undone. Otherwise it keeps its key for as long as its request stays the same, which
+ * `step-keys.ts` checks later. Where the journal does not tell whether a step's work still stands, the operator must say so.
  */
 
 import { ApplicationError } from 'plasma-cluster/actors'
-import { isWork } from './journal.ts'
-import type { PastStep } from './past-steps.ts'
+import { answeredSteps } from './answered-signals.ts'
+import { hasKey, isWork } from './journal.ts'
+import type { PastStep, PastSteps } from './past-steps.ts'
 import type { RunState } from './state.ts'
 import type { RetriedStep, RunRetryOptions } from './status.ts'
 import { levelsOf, namesOf, SHOWN_NAMES } from './step-ids.ts'
-import { declaredUndone, namedUndone } from './undone-steps.ts'
+import { INPUT_CHANGED } from './step-keys.ts'
+import { declaredUndone, namedSteps, possiblyUndone } from './undone-steps.ts'
 
 export interface PlannedStep extends PastStep {
   readonly reason: RetriedStep['reason']
   readonly hasNewKey: boolean
+  /** The operator has chosen that it keeps its key although its input has changed. */
+  readonly isKeyConfirmed?: boolean
 }
 
 export interface Plan {
@@ -31,40 +38,116 @@ export interface Plan {
 type Run = Pick<RunState, 'status' | 'error' | 'forced'>
 type Placed = Pick<PastStep, 'id' | 'order'>
 
+type Past = Pick<PastSteps, 'all' | 'dormant' | 'compensated'>
+
+/** The steps for which the operator has chosen a key. */
+interface Choices {
+  readonly undone: ReadonlySet<PastStep>
+  readonly keepKey: ReadonlySet<PastStep>
+  /** The unfinished ones of `keepKey`, if the run is parked because an input has changed. */
+  readonly confirmed: ReadonlySet<PastStep>
+}
+
 /** Undefined if a parked run only needs to be tried again. Throws an `ApplicationError` if the options do not suffice. */
 export function planRetry(
-  all: readonly PastStep[],
+  { all, dormant, compensated }: Past,
   run: Run,
   options: RunRetryOptions,
 ): Plan | undefined {
+  const past = { all, dormant, compensated }
   const roots = options.from === undefined ? failedSteps(all, run) : chosenSteps(all, options.from)
-  const named = namedUndone(all, options.undone ?? [])
-  if (roots[0]?.isCompensation) {
-    const isAgain = (step: PastStep) =>
-      roots.includes(step) || (step.isCompensation && step.status === 'cancelled')
-    const steps = all.filter(isAgain).map((step) => planned(step, named.has(step)))
-    return { steps, staysFailed: true }
-  }
-  const isIdle = roots.length === 0 && !options.undone?.length
+  const choices = choicesOf(past, run, options)
+  const chosen = choices.undone.union(choices.confirmed)
+  const isIdle = roots.length === 0 && !options.undone?.length && chosen.size === 0
   if (isIdle && run.status === 'parked') return undefined
   if (isIdle && run.status === 'completed')
     throw new ApplicationError('no-step', 'the run has completed; choose the step to go on from')
+  const first = roots[0] ?? chosen.values().find(({ id }) => id === run.error?.step)
+  const staysFailed = first?.isCompensation === true
+  const steps = staysFailed
+    ? planCompensations(past, roots, choices)
+    : planSteps(past, run, options, roots, choices)
+  return { steps, staysFailed }
+}
+
+function choicesOf({ all, dormant }: Past, run: Run, options: RunRetryOptions): Choices {
+  const undone = namedSteps([...all, ...dormant], options.undone ?? [])
+  const keepKey = namedSteps([...all, ...dormant], options.keepKey ?? [])
+  const both = [...undone.intersection(keepKey)]
+  if (both.length > 0)
+    throw new ApplicationError(
+      'unclear',
+      `${namesOf(both)} cannot be in both "undone" and "keepKey"; to choose for one of several steps with a name, give its ID, such as "charge#1"`,
+    )
+  const hasConflict = run.status === 'parked' && run.error?.code === INPUT_CHANGED
+  const unfinished = [...all.filter(({ status }) => status === 'running'), ...dormant]
+  const confirmed = new Set(hasConflict ? unfinished.filter(hasKey) : []).intersection(keepKey)
+  return { undone, keepKey, confirmed }
+}
+
+function planCompensations(
+  { all, dormant }: Past,
+  roots: readonly PastStep[],
+  { undone, confirmed }: Choices,
+): PlannedStep[] {
+  const isChosen = (step: PastStep) => undone.has(step) || confirmed.has(step)
+  const isAgain = (step: PastStep) =>
+    roots.includes(step) ||
+    step.status === 'cancelled' ||
+    (step.status === 'running' && isChosen(step))
+  return [...all.filter(isAgain), ...dormant.filter(isChosen)]
+    .filter((step) => step.isCompensation)
+    .map((step) => ({ ...planned(step, undone.has(step)), isKeyConfirmed: confirmed.has(step) }))
+}
+
+function planSteps(
+  { all, dormant, compensated }: Past,
+  run: Run,
+  options: RunRetryOptions,
+  roots: readonly PastStep[],
+  { undone, keepKey, confirmed }: Choices,
+): PlannedStep[] {
+  const { from } = options
   const declared = declaredUndone(all, run.status !== 'parked' && run.forced === undefined)
-  const isUndone = (step: PastStep) => named.has(step) || declared.steps.has(step)
-  const isLater = laterSteps(roots, options.from)
+  // A name in `keepKey` also fits its steps that are known to be refunded, and those must still be done again.
+  const isUndone = (step: PastStep) => undone.has(step) || declared.steps.has(step)
+  const { kept, discarded } = answeredSteps(all, { run, from, isUndone })
+  const isLater = laterSteps(from ? roots : roots.filter((step) => !kept.has(step)), from)
   const failures = all.filter(
     (step) => step.status === 'failed' && (step.id === run.error?.step || isLater(step)),
   )
   if (options.undone === undefined) refuseDoubts(all, failures, declared.doubtful)
+
   const isReplaced = (step: PastStep) =>
     step.isCompensation ||
     step.status === 'cancelled' ||
     (isUndone(step) && step.status !== 'failed') ||
+    confirmed.has(step) ||
+    discarded.has(step) ||
     isLater(step)
-  const steps = withPlaces(all, isReplaced).map((step) =>
-    planned(step, isUndone(step) || step.isCompensation === true),
+  const hasNewKey = (step: PastStep) =>
+    isUndone(step) || discarded.has(step) || step.isCompensation === true
+  const steps = withPlaces(all, isReplaced, kept)
+  const undecided = [...steps.filter(({ status }) => status !== 'completed'), ...dormant].filter(
+    (step) => !hasNewKey(step) && !keepKey.has(step),
   )
-  return { steps, staysFailed: false }
+  refuseGuesses(possiblyUndone(undecided, compensated))
+
+  return [...steps, ...dormant.filter((step) => hasNewKey(step) || confirmed.has(step))].map(
+    (step) => ({
+      ...planned(step, hasNewKey(step)),
+      ...(discarded.has(step) && { reason: 'discarded' }),
+      isKeyConfirmed: confirmed.has(step),
+    }),
+  )
+}
+
+function refuseGuesses(steps: readonly PastStep[]): void {
+  if (steps.length === 0) return
+  throw new ApplicationError(
+    'unclear',
+    `${namesOf(steps)} had no known outcome when it was compensated, so ask its provider; if its work was taken back or never done, name it in "undone" to give it a new idempotency key, and if the work still stands, name it in "keepKey"`,
+  )
 }
 
 function planned(step: PastStep, hasNewKey: boolean): PlannedStep {
@@ -123,10 +206,15 @@ function refuseDoubts(
 }
 
 /** Adds the places that were given back after a replaced step had begun, or after the last step. */
-function withPlaces(all: readonly PastStep[], isReplaced: (step: PastStep) => boolean): PastStep[] {
+function withPlaces(
+  all: readonly PastStep[],
+  isReplaced: (step: PastStep) => boolean,
+  kept: ReadonlySet<PastStep>,
+): PastStep[] {
   const steps: PastStep[] = []
   let nextOrder = all.findLast((step) => !step.isCompensation)?.order ?? 0
   for (const step of all.toReversed()) {
+    if (kept.has(step)) continue
     if (!isReplaced(step) && (step.stopOrder ?? 0) <= nextOrder) continue
     steps.push(step)
     nextOrder = Math.min(nextOrder, step.order)

@@ -3,27 +3,32 @@
 import { ApplicationError, z } from 'plasma-cluster/actors'
 import { advance } from './driver.ts'
 import { Execution } from './execution.ts'
-import { append, isWork, lineOf } from './journal.ts'
+import { append, hasKey, isWork, lineOf } from './journal.ts'
 import { unpark } from './parking.ts'
 import type { PastStep, PastSteps } from './past-steps.ts'
 import { type Plan, type PlannedStep, planRetry } from './retry-plan.ts'
 import type { Settings } from './settings.ts'
-import { nameOf, type RunContext, type RunState } from './state.ts'
+import { discardUnanswered } from './signals.ts'
+import { isLive, nameOf, type RunContext, type RunState } from './state.ts'
 import type { RetriedStep, RetryPlan, RunRetryOptions } from './status.ts'
 import { CANCELLATION } from './tries.ts'
 import { accepts, describeIssue, type Stored, shorten, sizeOf, store } from './values.ts'
 
 const SHOWN_STEPS = 200
+const TELLING_MS = 500
 /** Of the row that lists the replaced steps. */
 const MAX_REPLACED_BYTES = 1_000_000
 /** It may wait in the state. */
 const MAX_RESULT_BYTES = 65_536
 const NO_STEPS: RetryPlan = { steps: [], count: 0 }
 
+const stepNames = z.array(z.string().min(1).max(500)).max(50)
+
 export const retryOptions = z
   .strictObject({
     from: z.string().min(1).max(500).optional(),
-    undone: z.array(z.string().min(1).max(500)).max(50).optional(),
+    undone: stepNames.optional(),
+    keepKey: stepNames.optional(),
     result: z
       .unknown()
       .refine((value) => sizeOf(value) <= MAX_RESULT_BYTES, 'it exceeds 64 KiB')
@@ -56,7 +61,7 @@ export function onRetry(
   const plan = retry(workflow, state, context, options, by)
   if (plan !== undefined) return plan
   if (state.planning) throw new ApplicationError('busy', 'another retry is being planned')
-  state.planning = { options, by, requester: context.defer() }
+  state.planning = { options, by, requester: context.defer({ keepForRepeat: true }) }
   context.setTimer('plan', 0)
   return undefined
 }
@@ -71,7 +76,9 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
     if (!(error instanceof ApplicationError)) throw error
     reply = error
   }
-  if (reply === undefined) context.setTimer('plan', 0)
+  // Without the delay, it would spin while a full outbox holds up the replies to the waiters.
+  const isTelling = !isLive(state) && context.collections.waiters.count() > 0
+  if (reply === undefined) context.setTimer('plan', isTelling ? TELLING_MS : 0)
   else {
     context.reply(requester, reply)
     state.planning = undefined
@@ -90,7 +97,7 @@ export function retryChild(workflow: Settings, state: RunState, context: RunCont
   throw new Error(`retry the child ${nameOf(context.self)} first: ${problem}`)
 }
 
-/** Returns undefined until the journal is read. It throws an `ApplicationError` only before it has changed anything. */
+/** Returns undefined if it needs another handler, as for a long journal. It throws an `ApplicationError` only before the next try has begun. */
 function retry(
   workflow: Settings,
   state: RunState,
@@ -103,14 +110,20 @@ function retry(
   if (past === undefined) return undefined
   const { all } = past
   if (options.result !== undefined) return supply(workflow, state, context, all, options)
-  const plan = planRetry(all, state, options)
+  const plan = planRetry(past, state, options)
   if (plan === undefined) {
     const parked = all.filter(({ id }) => id === state.error?.step)
     // It would lose what it has read if it missed a row now.
     if (!options.preview) resumeLater(state, context)
     return describe(parked.map((step) => ({ ...step, reason: 'unfinished', hasNewKey: false })))
   }
-  if (!options.preview) beginTry(state, context, past, plan, by)
+  if (!options.preview) {
+    // Each sender must first be told of the end, and what it is told must then stay true.
+    const hasTold = () => context.collections.waiters.count() === 0
+    if (!isLive(state) && !(hasTold() && discardUnanswered(workflow, state, context)))
+      return undefined
+    beginTry(state, context, past, plan, by)
+  }
   return describe(plan.steps.filter((step) => plan.staysFailed || !step.isCompensation))
 }
 
@@ -216,7 +229,7 @@ function describe(planned: readonly PlannedStep[]): RetryPlan {
     hasNewKey,
   }: PlannedStep): RetriedStep => ({
     ...{ id, type, target, reason },
-    ...((type === 'run' || type === 'child') && { key: hasNewKey ? 'new' : 'same' }),
+    ...(hasKey({ type }) && { key: hasNewKey ? 'new' : 'same' }),
     isUndetermined: status !== 'completed' && !isRefused,
   })
   return { steps: steps.slice(0, SHOWN_STEPS).map(shown), count: steps.length }

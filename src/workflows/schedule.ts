@@ -1,12 +1,13 @@
-/** Starts a workflow's runs at set times: one actor per key, which knows its next time and its runs in progress. */
+/**
+ * Starts a workflow's runs at set times. A schedule is one actor for each key. Its due times first join a backlog
+ * (`schedule-backlog.ts`), and this file then decides, oldest first, whether each is started, skipped or missed.
+ */
 
 import {
   type ActorIam,
   ApplicationError,
   causesOf,
-  collection,
   type DurableActor,
-  type DurableContext,
   defineDurableActor,
   handler,
   query,
@@ -14,8 +15,17 @@ import {
   type Result,
   z,
 } from 'plasma-cluster/actors'
+import { lastTimeOf, type TimeRange } from './due-times.ts'
 import type { Method } from './method.ts'
+import { count } from './older-nodes.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
+import {
+  Backlog,
+  type ScheduleContext as Context,
+  collections,
+  type ScheduleState as State,
+  scheduleState,
+} from './schedule-backlog.ts'
 import type { RunOutcome } from './status.ts'
 import type { Workflow } from './types.ts'
 import { byteLength } from './values.ts'
@@ -27,7 +37,10 @@ export interface ScheduleOptions<Input = unknown> {
   readonly workflow: Workflow<Input>
   /** Returns the input of the run for this key and time, in Unix milliseconds. Default: none. */
   readonly input?: (run: { readonly key: string; readonly atMs: number }) => NoInfer<Input>
-  /** If a run is in progress at the next time: `skip` that time, and all but the last after an outage, `queue` it, `cancel` the run and then start, or `allow` both. Default: `skip`. */
+  /**
+   * What to do if a run is in progress at the next time: `skip` that time, `queue` it, `cancel` the run and then start, or
+   * `allow` both. With `skip` and `cancel`, only the latest of several due times starts. Default: `skip`.
+   */
   readonly overlap?: 'skip' | 'queue' | 'cancel' | 'allow'
   /** How late a run may start, after an outage or in the queue. Default: a day. */
   readonly catchUpMs?: number
@@ -45,8 +58,11 @@ export interface ScheduleStatus {
   readonly running: readonly string[]
   /** The run that has ended last. */
   readonly last?: { readonly key: string; readonly status: string } | undefined
-  /** The times that overlapped, and how often some were beyond `catchUpMs`. */
+  /** The number of times, including triggers, whose run has been started. */
+  readonly started: number
+  /** The number of times that got no run because of `overlap` or a pause. Those of a pause are added when it ends. */
   readonly skipped: number
+  /** The number of times that could not start within `catchUpMs`. */
   readonly missed: number
   /** Why the last run could not be started. After a bug, it is tried again. */
   readonly error?: string | undefined
@@ -58,7 +74,7 @@ export type Schedule = DurableActor<
   {
     /** Sets the times. An interval counts from 1970, so `everyMs: 3_600_000` is on the hour. The same again changes nothing. */
     set: Method<Repeat, void>
-    /** The times until `resume` are left out. Runs in progress go on. */
+    /** The times until `resume` are skipped. Runs in progress go on, and times that are already queued wait. */
     pause: Method<void, void>
     resume: Method<void, void>
     /** Starts a run now, also while it is paused, and returns its key. Fails with `overlap` if one is in progress, unless that is allowed. */
@@ -99,23 +115,6 @@ const repeatSchema = z.union(
   "it must be { cron: '0 3 * * *', timeZone: 'Europe/Paris' }, or { everyMs } of at least 100",
 )
 
-const scheduleState = z.object({
-  repeat: z.custom<Repeat>().optional(),
-  isPaused: z.boolean().default(false),
-  nextMs: z.number().optional(),
-  last: z.object({ key: z.string(), status: z.string() }).optional(),
-  skipped: z.int().default(0),
-  missed: z.int().default(0),
-  error: z.string().optional(),
-})
-type State = z.output<typeof scheduleState>
-
-/** By their times. */
-const collections = {
-  running: collection(z.object({ isCancelled: z.boolean() }), { key: z.int() }),
-}
-type Context = DurableContext<'tick', typeof collections>
-
 /** Defines a kind of schedule. Export it like an actor, and call `set` for each key. Throws a `TypeError` if an option is invalid. */
 export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
   checkOptions(`schedule ${given?.kind}`, scheduleOptions, given)
@@ -123,9 +122,7 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
   const pause = (isPaused: boolean) => (state: State, _: unknown, context: Context) => {
     const isUnused = !(state.repeat ?? state.last) && context.collections.running.count() === 0
     if (isUnused && !isPaused) return context.deleteSelf()
-    if (state.isPaused === isPaused) return
-    state.isPaused = isPaused
-    startOver(options, state, context)
+    if (state.isPaused !== isPaused) change(options, state, context, { isPaused })
   }
   return defineDurableActor({
     kind: options.kind,
@@ -138,10 +135,11 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
       pause: handler(z.void(), pause(true)),
       resume: handler(z.void(), pause(false)),
       trigger: handler(z.void(), (_, _input, context) => trigger(options, context)),
-      remove: handler(z.void(), (_, _input, context) => context.deleteSelf()),
-      status: query(z.void(), (state, _, { collections, self }) => {
+      remove: handler(z.void(), (state, _, context) => remove(state, context)),
+      status: query(z.void(), ({ dueUntilMs: _, ...state }, _input, { collections, self }) => {
         const running = collections.running.range({ limit: SHOWN_RUNS })
-        return { ...state, running: running.map(({ key }) => runKey(self, key)) }
+        const nextMs = collections.waiting.range({ limit: 1 })[0]?.key ?? state.nextMs
+        return { ...state, nextMs, running: running.map(({ key }) => runKey(self, key)) }
       }),
     },
     results: {
@@ -181,19 +179,35 @@ function set(options: ScheduleOptions, state: State, repeat: Repeat, context: Co
   } catch (error) {
     throw new ApplicationError('invalid-schedule', (error as Error).message)
   }
-  state.repeat = repeat
-  startOver(options, state, context)
+  change(options, state, context, { repeat })
 }
 
-function startOver(options: ScheduleOptions, state: State, context: Context): void {
-  const { repeat, isPaused } = state
-  state.nextMs = repeat && !isPaused ? context.nextTime(repeat, context.nowMs) : undefined
+/** Pauses, resumes or edits the schedule. The times up to now still follow the old settings. */
+function change(
+  options: ScheduleOptions,
+  state: State,
+  context: Context,
+  settings: Partial<Pick<State, 'repeat' | 'isPaused'>>,
+): void {
+  const backlog = new Backlog(state, context)
+  backlog.collectDue()
+  Object.assign(state, settings)
+  backlog.planNext()
   tick(options, state, context)
+}
+
+/** The counters go with the schedule, but the log and the metrics still get the times that were queued. */
+function remove(state: State, context: Context): void {
+  const backlog = new Backlog(state, context)
+  backlog.collectDue()
+  for (const { value } of context.collections.waiting.range({ limit: BATCH }))
+    backlog.drop(value, 'removed')
+  context.deleteSelf()
 }
 
 function trigger(options: ScheduleOptions, context: Context): string {
   const { running } = context.collections
-  if (options.overlap !== 'allow' && running.count() > 0)
+  if (isBusy(options, context))
     throw new ApplicationError('overlap', 'a run is in progress; wait for it, or cancel it')
   let atMs = context.nowMs
   while (running.get(atMs) !== undefined) atMs++
@@ -201,44 +215,73 @@ function trigger(options: ScheduleOptions, context: Context): string {
   return runKey(context.self, atMs)
 }
 
-/** Deals with the times that have come, in order. */
+/** Deals with the times that have come, in order, and sets the timer for the rest. */
 function tick(options: ScheduleOptions, state: State, context: Context): void {
-  let waitMs: number | undefined = 0
-  for (let count = 0; waitMs === 0 && count < BATCH && context.budget.messageBytes > 0; count++)
-    waitMs = takeTurn(options, state, context)
-  if (waitMs === undefined) context.cancelTimer('tick')
-  else context.setTimer('tick', context.budget.messageBytes > 0 ? waitMs : Math.max(waitMs, 1000))
+  const backlog = new Backlog(state, context)
+  backlog.collectDue()
+  const backlogMs = state.isPaused ? Infinity : workOff(options, state, context, backlog)
+  const nextMs = (state.nextMs ?? Infinity) - context.nowMs
+  // A new time would only join the end of a queue that is stuck, and each such visit adds a row.
+  const isQueueing = backlogMs === RETRY_MS && !startsOnlyLatest(options)
+  const waitMs = backlog.continueCounting()
+    ? 1
+    : Math.min(backlogMs, isQueueing ? Infinity : nextMs)
+  if (waitMs === Infinity) context.cancelTimer('tick')
+  else context.setTimer('tick', waitMs)
 }
 
-/** Returns how long to wait before the next turn, or undefined if there is none. */
-function takeTurn(options: ScheduleOptions, state: State, context: Context): number | undefined {
-  const { overlap = 'skip', catchUpMs = DAY_MS } = options
-  const { repeat, nextMs } = state
-  const { nowMs, collections } = context
-  if (repeat === undefined || nextMs === undefined) return undefined
-  if (nextMs > nowMs) return nextMs - nowMs
-  if (nextMs < nowMs - catchUpMs) {
-    state.missed++
-    state.nextMs = context.nextTime(repeat, nowMs - catchUpMs - 1)
-    context.log.warn('a schedule has missed runs', { fromMs: nextMs, toMs: nowMs - catchUpMs })
-    return 0
+const startsOnlyLatest = ({ overlap = 'skip' }: ScheduleOptions): boolean =>
+  overlap === 'skip' || overlap === 'cancel'
+
+/** Starts or drops waiting times. Returns how long to wait before looking at those that are left. */
+function workOff(
+  options: ScheduleOptions,
+  state: State,
+  context: Context,
+  backlog: Backlog,
+): number {
+  for (let turn = 0; turn < BATCH; turn++) {
+    const { oldest } = backlog
+    const { messageBytes, write } = context.budget
+    if (oldest === undefined) return Infinity
+    if (messageBytes === 0) return 1000
+    if (write.rows <= 16 || write.bytes <= 1_200_000) break
+    const unwanted = unwantedTimes(options, context, oldest)
+    if (unwanted !== undefined)
+      backlog.drop(backlog.take(oldest, unwanted.untilMs), unwanted.reason)
+    else if (isBusy(options, context)) {
+      if (options.overlap === 'cancel') cancelRuns(options, context)
+      return RETRY_MS
+    } else if (tryToStart(options, state, context, oldest.fromMs))
+      backlog.take(oldest, oldest.fromMs)
+    else return RETRY_MS
   }
-  const isBusy = overlap !== 'allow' && collections.running.count() > 0
-  if (isBusy && overlap === 'cancel') cancelRuns(options, context)
-  if (isBusy && overlap !== 'skip') return RETRY_MS
-  const followingMs = context.nextTime(repeat, nextMs)
-  const isSkipped = isBusy || (overlap === 'skip' && (followingMs ?? Infinity) <= nowMs)
-  if (!isSkipped && !tryToStart(options, state, context, nextMs)) return RETRY_MS
-  // After an error it comes to the same times again.
-  if (isSkipped && state.error === undefined) state.skipped++
-  state.nextMs = followingMs
-  return context.budget.write.rows > 16 && context.budget.write.bytes > 1_200_000 ? 0 : 1
+  return 1
+}
+
+const isBusy = ({ overlap }: ScheduleOptions, { collections }: Context): boolean =>
+  overlap !== 'allow' && collections.running.count() > 0
+
+/** Tells up to which time the oldest range gets no runs, and why. Returns undefined if its first time is to start. */
+function unwantedTimes(options: ScheduleOptions, context: Context, oldest: TimeRange) {
+  const { overlap = 'skip', catchUpMs = DAY_MS } = options
+  const { running, waiting } = context.collections
+  const { fromMs, toMs } = oldest
+  const lateMs = Math.ceil(context.nowMs - catchUpMs) - 1
+  if (fromMs <= lateMs) return { untilMs: lateMs, reason: 'late' } as const
+  if (overlap === 'skip' && isBusy(options, context))
+    return { untilMs: toMs, reason: 'overlap' } as const
+  // A trigger in the same millisecond has taken the run's key.
+  if (running.get(fromMs) !== undefined) return { untilMs: fromMs, reason: 'overlap' } as const
+  if (!startsOnlyLatest(options)) return undefined
+  const untilMs = waiting.count() > 1 ? toMs : lastTimeOf(oldest, context) - 1
+  return untilMs >= fromMs ? ({ untilMs, reason: 'superseded' } as const) : undefined
 }
 
 /** A timer that threw would become a dead letter, and end the schedule. */
 function tryToStart(options: ScheduleOptions, state: State, context: Context, atMs: number) {
   try {
-    if (context.collections.running.get(atMs) === undefined) start(options, context, atMs)
+    start(options, context, atMs)
     return true
   } catch (error) {
     const message = causesOf(error)[0]?.message
@@ -265,6 +308,8 @@ function onStarted(
   const atMs = result.data
   if (result.ok) {
     state.error = undefined
+    state.started++
+    count(context, 'started-times')
     awaitEnd(options, context, atMs)
     return
   }
@@ -273,10 +318,15 @@ function onStarted(
     context.reportError(new Error(`a run could not be started: ${message}`))
   state.error = message
   context.collections.running.delete(atMs)
-  // After a bug, go back to that time.
-  if (code === undefined && state.nextMs !== undefined) state.nextMs = Math.min(state.nextMs, atMs)
-  if (code === undefined) context.setTimer('tick', RETRY_MS)
-  else tick(options, state, context)
+  const [backlog, time] = [new Backlog(state, context), { fromMs: atMs, toMs: atMs }]
+  if (code === undefined) {
+    // After a bug, the time waits for the fix.
+    backlog.add(time)
+    context.setTimer('tick', RETRY_MS)
+  } else {
+    backlog.drop(time, 'refused')
+    tick(options, state, context)
+  }
 }
 
 function awaitEnd({ workflow }: ScheduleOptions, context: Context, atMs: number): void {

@@ -81,7 +81,11 @@ const workflowOptions = z.strictObject({
 export function settingsOf(options: WorkflowOptions, definition: () => Workflow): Settings {
   checkOptions(`workflow ${options?.kind}`, workflowOptions, options)
   const { keepMs = WEEK_MS, signals = {}, effects = [] } = options
-  const copyOf = (effect: Effect) => ({ ...effect, output: storingOutput(effect.output) })
+  const copyOf = (effect: Effect) => ({
+    ...effect,
+    output: storingOutput(effect.output),
+    declaredOutput: effect.output,
+  })
   return {
     ...options,
     keepMs,

@@ -1,6 +1,7 @@
 /** What the state says of the steps in progress, for the status and the index `step`. Every step writes it, so it is terse. */
 
 import type { Effect, QueryContext } from 'plasma-cluster/actors'
+import { attemptsOf } from './older-nodes.ts'
 import type { RunContext, RunState } from './state.ts'
 import type { RunWait } from './status.ts'
 import { MAX_NAMES, stepNamesOf } from './step-names.ts'
@@ -47,7 +48,10 @@ function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
   state.sinceMs = shown.map(({ start }) => start?.atMs ?? nowMs)
   state.awaited = shown.map(({ command, start }) => {
     const { type = '', target = start?.dueMs, queue } = command ?? {}
-    if (target !== undefined && queue !== undefined) return [type, target, queue]
+    // The status reads these tasks, and ten large inputs would exceed what a query may read.
+    const task = start?.isLarge && shown.length > 1 ? undefined : start?.task
+    if (target !== undefined && queue !== undefined)
+      return task === undefined ? [type, target, queue] : [type, target, queue, task]
     return target === undefined ? [type] : [type, target]
   })
   const isDerived = all.length <= SHOWN_STEPS && steps.names.size <= MAX_NAMES
@@ -70,10 +74,10 @@ export function hideWaits(state: RunState): void {
 export function waitsOf(
   { waitingFor, sinceMs, awaited, heldBy }: RunState,
   effects: readonly Effect[],
-  context: Pick<QueryContext, 'lacksWorker' | 'isPaused'>,
+  context: Pick<QueryContext, 'lacksWorker' | 'isPaused' | 'attemptsOf'>,
 ): RunWait[] {
   return waitingFor.map((step, i) => {
-    const [type = '', detail, chosen] = awaited?.[i] ?? []
+    const [type = '', detail, chosen, task] = awaited?.[i] ?? []
     const common = { step, type, sinceMs: sinceMs?.[i] ?? 0 }
     if (typeof detail !== 'string') return { ...common, dueMs: detail }
     const effect = type === 'run' ? effects.find(({ name }) => name === detail) : undefined
@@ -85,8 +89,11 @@ export function waitsOf(
     if (effect === undefined) return wait
     const queue = chosen ?? effect.queue
     const lacksWorker = queue === undefined ? undefined : context.lacksWorker(effect, { queue })
+    const attempts = task === undefined ? undefined : attemptsOf(context, task)
     return {
       ...wait,
+      lostAttempts: attempts?.lost || undefined,
+      lastError: attempts?.lastError,
       queue,
       lacksWorker,
       isPaused: context.isPaused(effect, { queue }) || undefined,

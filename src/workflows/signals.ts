@@ -14,6 +14,7 @@ const MAX_SIGNAL_BYTES = 65_536
 /** The names of which it does so although no step waits for them yet. */
 const READ_AHEAD = 16
 const CHECKED_SIGNALS = 16
+const DISCARDED_PER_HANDLER = 16
 const MAX_UNREAD_BYTES = 64 * 1024 * 1024
 
 export interface Signal {
@@ -64,7 +65,7 @@ export function addWaiter(
 /** Undefined for a one-way message. */
 function deferIfAsked(context: RunContext): Requester | undefined {
   try {
-    return context.defer()
+    return context.defer({ keepForRepeat: true })
   } catch (error) {
     if (context.sender === undefined || !(error instanceof TypeError)) throw error
     return undefined
@@ -77,6 +78,33 @@ function countUnread(state: RunState, name: string, sign: 1 | -1, signal: Stored
   const isEmpty = Object.keys(unread).length === 0
   state.unread = isEmpty ? undefined : unread
   state.unreadBytes = isEmpty ? undefined : (state.unreadBytes ?? 0) + sign * sizeOf(signal)
+}
+
+/**
+ * Deletes the unread signals whose senders were told `unanswered` when the run ended, so that a retry cannot apply them.
+ * Returns false if another handler must go on with that.
+ */
+export function discardUnanswered(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+): boolean {
+  const { signals } = context.collections
+  let limit = DISCARDED_PER_HANDLER
+  for (const name of Object.keys(state.unread ?? {})) {
+    if (workflow.signals.get(name)?.reply === undefined) continue
+    const after: Row['key'] = [name, state.discardedUpTo?.[name] ?? 0]
+    for (const { key, value } of signals.range({ prefix: [name], after, limit })) {
+      state.discardedUpTo = { ...state.discardedUpTo, [name]: key[1] }
+      // The sender of a one-way message was told nothing.
+      if (value.waiter !== undefined) {
+        signals.delete(key)
+        countUnread(state, name, -1, value)
+      }
+      if (--limit === 0) return false
+    }
+  }
+  return true
 }
 
 /** Logs the signals that no step has taken, and returns the note for the journal. */

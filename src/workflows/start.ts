@@ -19,6 +19,8 @@ export interface Start {
   /** The run's ID follows from it. Without it, that is random. */
   readonly id: string | undefined
   readonly lineage?: Lineage | undefined
+  /** True if the start carries a signal. Its input then matters only if there is no run to take that. */
+  readonly hasSignal?: boolean
 }
 
 /** Returns false if the key has such a run. The caller must advance a new one. */
@@ -34,6 +36,7 @@ export function start(
     beginRun(workflow, state, context, request)
     return true
   }
+  if (request.hasSignal && isLive(state)) return false
   // A deployment may have changed what the schema makes of the same input.
   const known = [state.inputHash, state.givenHash]
   if (hashesOf(request).some((hash) => known.includes(hash))) return false

@@ -40,9 +40,12 @@ const storedState = z.object({
   /** Of a child: the step that has started it. */
   owner: z.custom<Owner>().optional(),
   waitingFor: z.custom<string[]>().default(() => []),
-  /** For each of those: when it has begun, and its type with its target or its due time, and a chosen queue. */
+  /** When each of those steps has begun. */
   sinceMs: z.custom<number[]>().optional(),
-  awaited: z.custom<[type: string, detail?: string | number, queue?: string][]>().optional(),
+  /** What each of them waits for. `detail` is its target or its due time. Only an effect that runs in workers has the last two. */
+  awaited: z
+    .custom<[type: string, detail?: string | number, queue?: string | null, task?: number][]>()
+    .optional(),
   /** By the names of the limiters that have stopped giving out places. */
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
   /** The values of the index `step`, if those are not all the steps in progress. */
@@ -73,7 +76,11 @@ const storedState = z.object({
   replay: z.object({ row: z.int(), losses: z.int() }).optional(),
   /** The faults from this task on are to be tried again. `isForced`: also those that need other code. */
   retry: z.object({ from: z.int(), isForced: z.boolean() }).optional(),
+  /** When the timer `retry-parked` is due. */
+  reviewMs: z.number().optional(),
   lastSignal: z.int().default(0),
+  /** By signal name, the number up to which a retry has discarded the signals that were reported as unanswered. */
+  discardedUpTo: z.record(z.string(), z.int()).optional(),
   /** The number of signals that no step has taken, by name, and their size. */
   unread: z.record(z.string(), z.int()).optional(),
   unreadBytes: z.int().optional(),
@@ -119,8 +126,12 @@ export interface Fault {
   readonly key?: string | undefined
   /** When it has begun again, if it has had no result since. */
   readonly repeatedMs?: number
-  /** If only other code can help: the deployment that has begun it. */
+  /** The attempts that count towards its effect's limit, if it was given up because it has ended its workers. */
+  readonly failures?: number | undefined
+  /** The deployment that has begun it. Under any other, it is tried again at once. */
   readonly deployment?: number | undefined
+  /** When that deployment tries it again. Undefined if the same code would only do more harm. */
+  readonly dueMs?: number | undefined
 }
 
 export type EndedRun = Pick<
@@ -129,7 +140,7 @@ export type EndedRun = Pick<
 >
 
 /** The entries of this step before the try `since` no longer count, and it has the key of the try `keyTry`. */
-export type Replaced = [step: string, since: number, keyTry: number]
+export type Replaced = [step: string, since: number, keyTry: number, isKeyConfirmed?: true]
 
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),

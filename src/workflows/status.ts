@@ -37,6 +37,10 @@ export interface RunWait {
   /** Of an effect that runs in workers: its queue, and whether no worker of that runs it. */
   readonly queue?: string | undefined
   readonly lacksWorker?: boolean | undefined
+  /** How many attempts in a row were lost because their worker died or went silent. The third parks the run. */
+  readonly lostAttempts?: number | undefined
+  /** Why a worker has last failed an attempt, or has given it back. */
+  readonly lastError?: string | undefined
   /** An operator has paused its effect. */
   readonly isPaused?: boolean | undefined
   /** The oldest holders of a limiter that has stopped giving out places. */
@@ -48,6 +52,8 @@ export interface RunStatus<Value = unknown, View = unknown> {
   readonly status: 'none' | 'running' | 'parked' | RunOutcome['status']
   /** It differs for each run of a key. */
   readonly id: string
+  /** True if the run was cancelled but has not ended yet, for example because it compensates, or a bug has parked it. */
+  readonly isCancelling?: boolean | undefined
   /** The IDs of the first ten steps in progress, and what each waits for. An end user gets none. */
   readonly waitingFor: readonly string[]
   readonly waits: readonly RunWait[]
@@ -67,6 +73,8 @@ export interface RunRetryOptions {
   readonly from?: string | undefined
   /** The names or IDs of steps whose work no longer stands, besides those that compensations have named with `undoes`. */
   readonly undone?: readonly string[] | undefined
+  /** The names or IDs of steps that keep their idempotency keys, although they were compensated or their input has changed. */
+  readonly keepKey?: readonly string[] | undefined
   /** Ends the step at which the run is parked with this value, instead of running it. `null` also stands for none. */
   readonly result?: unknown
   /** Changes nothing. */
@@ -78,9 +86,12 @@ export interface RetriedStep {
   readonly id: string
   readonly type: string
   readonly target?: string | undefined
-  /** `later`: it is the chosen step, or follows that in its branch. `unfinished`: it was cancelled, or is parked. */
-  readonly reason: 'failed' | 'undone' | 'unfinished' | 'later'
-  /** Of an effect or a child. The others have no key, and are applied again. */
+  /**
+   * `later` means that it is the chosen step, or follows that in its branch. `unfinished` means that it was cancelled, or is
+   * parked. `discarded` means that it has handled a signal whose sender has had an answer, so it runs only for a new signal.
+   */
+  readonly reason: 'failed' | 'undone' | 'unfinished' | 'later' | 'discarded'
+  /** Only effects and children have keys, and other steps are applied again. `same` holds only if the step's input stays the same. */
   readonly key?: 'same' | 'new' | undefined
   /** No attempt has reported its outcome, so its work may have been done. */
   readonly isUndetermined: boolean

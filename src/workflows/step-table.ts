@@ -7,7 +7,7 @@ import type { ResultError } from 'plasma-cluster/actors'
 import { type Command, withoutSuffix } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
 import { findDifference } from './inputs.ts'
-import { type End, isWork, STEP_TYPES, type Start } from './journal.ts'
+import { type End, isWork, STEP_TYPES, type Start, signalOf } from './journal.ts'
 import type { Settings } from './settings.ts'
 import { StepError } from './step-error.ts'
 import { withoutCounters } from './step-ids.ts'
@@ -151,7 +151,9 @@ export class StepTable {
 
   onStart(start: Start, isKept: boolean): void {
     const { id } = start
-    while (!this.#open.has(id) && this.#passChange(id)) this.#scheduler.run()
+    // A kept step waits for its branch's turn, because a retry may have replaced steps of the branches before it.
+    const admit = () => !isKept && this.#scheduler.admitBranchOf(id)
+    while (!this.#open.has(id) && (admit() || this.#passChange(id))) this.#scheduler.run()
     if (this.#passed.has(id)) this.mismatch(`a step just before "${id}" is missing`, 'keep it')
     const step = this.#open.get(id) ?? this.#add(id)
     step.start = start
@@ -221,6 +223,26 @@ export class StepTable {
     }
   }
 
+  /**
+   * Halts the run if a step would do work for a signal whose sender has had its reply, as when a retry has changed what the
+   * handler decides on. Only work that was promised, and that the retry has replaced, may be done again.
+   */
+  verifyNotAnswered({ id, command, waiter }: OpenStep, isReplaced: boolean): void {
+    if (command === undefined || !isWork(command) || !waiter?.answering.length) return
+    for (const { start } of this.#kept) {
+      const signal = start?.type === 'reply' ? signalOf(start) : undefined
+      if (signal === undefined || !waiter.answering.includes(signal)) continue
+      if (!isReplaced || start?.told !== 'value') this.#contradict(signal, `run step "${id}"`)
+    }
+  }
+
+  #contradict(signal: string | undefined, action: string): void {
+    this.mismatch(
+      `the sender of "${signal}" has had its reply, but the code would now ${action}`,
+      'retry from that signal to wait for a new one, or restore the code',
+    )
+  }
+
   mismatch(problem: string, advice = ADVICE): void {
     const error = Object.assign(new Error(`${problem}; ${advice}`), { name: 'JournalMismatch' })
     this.#scheduler.halt(withoutStack(error))
@@ -251,6 +273,8 @@ export class StepTable {
     const mayDiffer = step.isKept && start.type === 'race'
     if (command.type !== start.type || (command.target !== start.target && !mayDiffer))
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
+    if (start.told === 'refused' && command.told === 'value')
+      this.#contradict(start.answers, 'accept what it has refused')
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
     const isFree = isExact || (step.isKept && !isWork(start))
     const difference = isFree ? undefined : findDifference(start, command.input, this.#omit)

@@ -33,16 +33,21 @@ export class Replacements {
     return this.#byStep.get(step)?.[2] ?? 0
   }
 
-  /** Whether an earlier try has begun the step under its present key. */
-  hasOldKey(step: string): boolean {
-    return this.has(step, this.keyTryOf(step))
+  /** Tells whether an operator has chosen that the step keeps its key although its input has changed. */
+  isKeyConfirmed(step: string): boolean {
+    return this.#byStep.get(step)?.[3] === true
   }
 
   /** The row for the try `since`. */
-  with(steps: readonly { id: string; hasNewKey: boolean }[], since: number): Replaced[] {
+  with(
+    steps: readonly { id: string; hasNewKey: boolean; isKeyConfirmed?: boolean }[],
+    since: number,
+  ): Replaced[] {
     const all = new Map(this.#byStep)
-    for (const { id, hasNewKey } of steps)
-      all.set(id, [id, since, hasNewKey ? since : this.keyTryOf(id)])
+    for (const { id, hasNewKey, isKeyConfirmed } of steps) {
+      const keyTry = hasNewKey ? since : this.keyTryOf(id)
+      all.set(id, isKeyConfirmed ? [id, since, keyTry, true] : [id, since, keyTry])
+    }
     return [...all.values()]
   }
 }

@@ -2,24 +2,42 @@
 
 import { ApplicationError } from 'plasma-cluster/actors'
 import { escapeName } from './fiber.ts'
-import { isWork } from './journal.ts'
+import { hasKey, isWork } from './journal.ts'
 import type { PastStep } from './past-steps.ts'
 import { levelsOf, namesOf, withoutCounters } from './step-ids.ts'
 
-/** An undetermined step may yet be done, so it is never undone. */
+/** Tells whether a step is over. Any other may still take effect after its compensation has run. */
 const isSettled = ({ status, isRefused }: PastStep): boolean =>
   status === 'completed' || (status === 'failed' && isRefused === true)
 
-/** A name stands for every step or group that has it. Throws for one that none has. */
-export function namedUndone(all: readonly PastStep[], names: readonly string[]): Set<PastStep> {
+/** Returns the work that an operator has named. A name stands for every step or group that has it. Throws for one that none has. */
+export function namedSteps(all: readonly PastStep[], names: readonly string[]): Set<PastStep> {
   const steps = names.flatMap((name) => {
     const found = [...occurrencesOf(name, all).values()].flat()
     if (found.length > 0) return found
     const text = `no step has the name "${name}"; the run has ${namesOf(all.filter(isWork))}`
     throw new ApplicationError('no-step', text)
   })
-  // A child with a new key is another run, so the end of the old one does not matter.
-  return new Set(steps.filter((step) => isWork(step) && (isSettled(step) || step.type === 'child')))
+  return new Set(steps.filter(isWork))
+}
+
+/**
+ * Returns those of the steps that may have done their work before a compensation named them. Neither key is safe for such
+ * a step. Under the old one, a provider may answer with a charge that was refunded. Under a new one, it charges twice if the
+ * refund has arrived before the charge.
+ */
+export function possiblyUndone(
+  steps: readonly PastStep[],
+  compensated: ReadonlyMap<string, number>,
+): PastStep[] {
+  const mayHaveWorked = steps.filter(
+    (step) => hasKey(step) && !step.isCompensation && !(step.type === 'run' && step.isRefused),
+  )
+  return [...compensated].flatMap(([name, position]) =>
+    [...occurrencesOf(name, mayHaveWorked).values()]
+      .flat()
+      .filter((step) => step.position < position),
+  )
 }
 
 /** `doubtful` has the compensations that do not tell. Those of a run that has not finished with them never do. */

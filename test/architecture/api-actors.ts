@@ -15,6 +15,7 @@ export const OUTLINE = {
     'defineEffect',
     'EffectOptions',
     'EffectContext',
+    'EffectAttempts',
     'RetryOptions',
     'declareEffect',
     'DeclaredEffectOptions',

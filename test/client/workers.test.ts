@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { Problem } from '../../src/client/actors/transport.ts'
+import { Isolation } from '../../src/client/workers/isolation.ts'
 import { QueueWorker } from '../../src/client/workers/queue-worker.ts'
 import type { RemoteAttempt, WorkerTransport } from '../../src/client/workers/remote-attempt.ts'
 import type { Assignment, WorkerReport } from '../../src/core/durable/queues.ts'
@@ -59,6 +60,7 @@ async function setUp(t: TestContext) {
   const aborts: string[] = []
   const log = recordingLog()
   const worker = new QueueWorker({
+    isolation: new Isolation(clock),
     transport: { clock, request: answer } as WorkerTransport,
     ...{ queue: 'q', name: 'w', effects: ['e'], concurrency: 1, log },
     start(_, attempt) {

@@ -181,6 +181,25 @@ test('each action needs its own permission, and is audited', async () => {
       ),
     )
     await cluster.run(['iam', 'guardrail', 'rm', 'keep'])
+    const keys = Array.from({ length: 100 }, (_, i) => `absent-${i}`)
+    let slow = ''
+    await becomes('the guardrail stays', async () => {
+      slow = await actors.jobs.start('resume', 'order', { keys, rate: 1 }).catch(() => '')
+      return slow !== ''
+    })
+    await cluster.run(
+      'iam guardrail create later --forbid actor:durable:call --on actor/order/absent-*'.split(' '),
+    )
+    await becomes(
+      'a job ignores a new guardrail',
+      async () => (await client.actors.jobs.status(slow)).failed > 0,
+    )
+    await cluster.run(['iam', 'user', 'disable', 'ada'])
+    await becomes(
+      'a job outlasts its author',
+      async () => (await client.actors.jobs.status(slow)).phase === 'failed',
+    )
+    await cluster.run(['iam', 'guardrail', 'rm', 'later'])
   } finally {
     ada.close()
   }

@@ -263,6 +263,21 @@ test('runs complete through kills and deployments, each step with one key and it
   )
 })
 
+test('a worker whose main thread is blocked gives back what it cannot begin', async () => {
+  await Promise.all(children.map((child) => child.kill('SIGKILL')))
+  // The open poll of a dead worker would take the attempts, which would then be lost and run one at a time.
+  const hasWorkers = /plasma_queue_workers\{[^}]*"tests"[^}]*\} [1-9]/
+  await becomes('the queue still has workers', async () => !hasWorkers.test(await metrics()))
+  const keys = ['busy-1', 'busy-2']
+  startWorker()
+  await runOf('busy-1').start([{ ms: 10_000, computes: true }])
+  await becomes('the worker is not blocked', () => linesOf(/^blocks busy-1/).length)
+  await runOf('busy-2').start([{ ms: 0 }])
+  for (const key of keys) assert.equal((await runOf(key).result())[0]?.attempt, 1)
+  assert.equal(linesOf(/^begins busy-/).length, keys.length)
+  await becomes('nothing was given back', async () => /outcome="not-begun"/.test(await metrics()))
+})
+
 test('an effect that blocks its node ends one process, and says how to move it', async () => {
   const deaths = () =>
     [0, 1, 2]

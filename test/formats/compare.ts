@@ -32,6 +32,8 @@ const RETIRED = [
   '(actor region).(request deliver-messages)',
   'workflow: summary of an input',
   'run: names, from version 2 on.(by name).handlers.as-child',
+  // This constant is now one value of an enum.
+  'workers: HTTP API.(by name)./v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.reason.const "invalid-output"',
 ]
 
 export interface Permissions {

@@ -13,7 +13,12 @@ const PAGE = 8
 const RATE = 10
 
 const unused = () => assert.fail('its effects have fakes')
-const job = defineJob({ check: () => undefined, find: unused, act: unused })
+const job = defineJob({
+  hasPreconditions: () => false,
+  check: () => undefined,
+  find: unused,
+  act: unused,
+})
 const verdictOf = (key: string) => [true, false, 'refused'][KEYS.indexOf(key) % 3] ?? true
 
 test('a job counts each key once, keeps its rate, and stops', async () => {
@@ -29,7 +34,8 @@ test('a job counts each key once, keeps its rate, and stops', async () => {
         const next = from + PAGE < KEYS.length ? `${from + PAGE - 1}` : undefined
         return { keys: KEYS.slice(from, from + PAGE), next }
       },
-      async 'plasma-bulk-act'({ keys }, { shared, idempotencyKey, sleep }): Promise<Verdicts> {
+      async 'plasma-bulk-act'(input, { shared, idempotencyKey, sleep }): Promise<Verdicts> {
+        const keys = input.keys.map(String)
         const isRepeated = shared.batches.has(idempotencyKey)
         assert.ok(
           isRepeated || keys.every((key) => !shared.acted.has(key)),
@@ -44,7 +50,7 @@ test('a job counts each key once, keeps its rate, and stops', async () => {
     // The job expires before a check would run.
     async workload({ cluster, random, shared, sleep }) {
       const own = cluster.actor(job, ID)
-      await retrying(() => own.start({ where: { status: {} }, rate: RATE }))
+      await retrying(() => own.start({ all: true, rate: RATE }))
       if (random() < 0.4) {
         await sleep(random.between(0, 2000))
         await retrying(() => own.stop())

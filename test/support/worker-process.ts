@@ -14,6 +14,7 @@ await serve(
         console.log(`aborted ${actor.key} ${signal.reason.name}`),
       )
       publish(await once('first', () => `attempt ${attempt}`))
+      if (computes) console.log(`blocks ${actor.key}`)
       if (computes) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
       else await sleep(ms, undefined, { signal })
       return { attempt, key }

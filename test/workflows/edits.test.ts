@@ -41,6 +41,14 @@ const parallel =
       'g',
       texts.map((text) => script(text)(flow, 0)),
     )
+const fanOut =
+  (concurrency: number): Code =>
+  (flow) =>
+    flow.all(
+      'g',
+      ['a go', 'b', 'c', 'd'].map((text) => script(text)(flow, 0)),
+      { concurrency },
+    )
 const naps = (flow: Flow) => ({ short: flow.sleep(1), long: flow.sleep(DAY) })
 const renamed = { ...work, name: 'toil' }
 const stricter = { ...work, output: z.number(), run: async () => 1 }
@@ -77,6 +85,7 @@ const EDITS: Record<string, Edit> = {
   'a removed change': ['changed a go', 'a go', 'a; a'],
   'an allowed input': ['a=1 go', 'a=2 go', '1; a', EDITED],
   'a further field': ['a go', thenGo((flow) => flow.run('a', work, { value: 'a', ms: 0 })), 'a; a'],
+  'a lower concurrency': [fanOut(3), fanOut(1), 'a,b,c,d; g/0/a g/1/b g/2/c g/3/d'],
   'a further branch': [parallel('a go'), parallel('a go', 'b'), 'a,b; g/0/a g/1/b'],
   'a new default': [
     'go',

@@ -17,7 +17,7 @@ import {
   type StepError,
 } from 'plasma-cluster/workflows'
 import { DurableWorld } from '../support/durable-world.ts'
-import { type Code, errorOf, MINUTE, note, play, threw, work, workflowOf } from './support.ts'
+import { type Code, DAY, errorOf, MINUTE, note, play, threw, work, workflowOf } from './support.ts'
 
 const api = defineEffect({ name: 'api', input: z.void(), output: z.string(), run: async () => '' })
 const workflow = { effects: [work, api] }
@@ -141,7 +141,7 @@ it('the attempts of a compensation do not end', () => {
   let attempts = 0
   const flaky = ({ fail }: { fail?: string }) => {
     if (fail) throw new ApplicationError(fail)
-    if (++attempts < 3) throw new Error('down')
+    if (++attempts < 5) throw new Error('down')
   }
   const code: Code = (flow) => {
     flow.onFailure(note(flow, 'undone'))
@@ -454,3 +454,33 @@ it('a run parks while the start that it has sent to another is not applied', () 
     { others: [other], mayPark: true, allow: ['dead-letters'] },
   )
 })
+
+for (const backoffMs of [200, 2 * MINUTE, DAY]) {
+  it(`a parked step keeps its backoff of ${backoffMs} ms, until an operator resumes it`, () => {
+    const options = { name: 'down', input: z.void(), output: z.void(), async run() {} }
+    const down = defineEffect({ ...options, retry: { backoffMs, maxBackoffMs: backoffMs } })
+    const times: number[] = []
+    const fake = (_: unknown, { nowMs }: { nowMs(): number }) => {
+      times.push(nowMs())
+      throw new Error('status 429')
+    }
+    return play(
+      (flow) => flow.run('fetch', down),
+      async ({ run, sleep }) => {
+        times.length = 0
+        await run.start()
+        await sleep(10 * backoffMs)
+        const gaps = times.slice(1).map((ms, i) => ms - Number(times[i]))
+        assert.ok(
+          gaps.length > 8 && gaps.every((ms) => ms >= backoffMs / 2 && ms < backoffMs + 50),
+          `${gaps}`,
+        )
+        await run.resume()
+        await sleep(20)
+        assert.ok(times.length > gaps.length + 1)
+        await run.cancel()
+      },
+      { effects: { down: fake }, workflow: { effects: [work, down] } },
+    )
+  })
+}

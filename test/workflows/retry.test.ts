@@ -219,16 +219,65 @@ it('does not guess what a catch has undone', () => {
   })
 })
 
-it('an undetermined step keeps its key, also after its compensation', () => {
-  const faults: Record<string, string> = { charge: 'crash' }
+it('an operator must choose the key of an undetermined step that was compensated', async () => {
   function* code(flow: Flow) {
     flow.onFailure(call(flow, 'refund'), { undoes: 'charge' })
     return yield* flow.run('charge', work, { value: 'charge' })
   }
+  for (const [choice, key] of Object.entries({ undone: 'b', keepKey: 'a' })) {
+    const faults: Record<string, string> = { charge: 'crash' }
+    await playWith(code, faults, async ({ run, retry, keys }) => {
+      delete faults.charge
+      for (const options of [{}, { undone: [] }, { undone: ['charge'], keepKey: ['charge'] }])
+        await assert.rejects(retry(options), threw('unclear'))
+      assert.equal((await retry({ [choice]: ['charge'] })).steps[0]?.isUndetermined, true)
+      assert.deepEqual([await run.result(), keys()], [6, `charge:a refund:a charge:${key}`])
+    })
+  }
+})
+
+it('a refused step gets a new key for another input, and keeps that for the same input', () => {
+  let ms = 0
+  const code: Code = (flow) => flow.run('charge', work, { value: 'charge', ms })
+  return playWith(code, { charge: 'refuse' }, async ({ retry, keys }) => {
+    for (ms of [1, 1, 0]) await retry()
+    assert.equal(keys(), 'charge:a charge:b charge:b charge:c')
+  })
+})
+
+it('a step that may have been done waits for an operator if its input has changed', async () => {
+  for (const fault of ['crash', ''])
+    for (const [choice, key] of Object.entries({ undone: 'b', keepKey: 'a' })) {
+      let added = {}
+      const code: Code = (flow) => flow.run('charge', work, { value: 'charge', ...added })
+      await playWith(code, { charge: fault }, async ({ run, retry, keys }) => {
+        added = { ms: 1 }
+        await retry({ from: 'charge' })
+        const { status, error } = await run.status()
+        assert.deepEqual([status, error?.code, keys()], ['parked', 'input-changed', 'charge:a'])
+        await retry({ [choice]: ['charge'] })
+        assert.equal(keys(), `charge:a charge:${key}`)
+      })
+    }
+})
+
+it('so does a parked compensation, and its run still fails afterwards', () => {
+  let added = {}
+  const faults: Record<string, string> = { charge: 'refuse', refund: 'bug' }
+  function* code(flow: Flow) {
+    flow.onFailure(flow.run('refund', work, { value: 'refund', ...added }))
+    yield* call(flow, 'charge')
+  }
   return playWith(code, faults, async ({ run, retry, keys }) => {
-    delete faults.charge
-    assert.equal((await retry()).steps[0]?.isUndetermined, true)
-    assert.deepEqual([await run.result(), keys()], [6, 'charge:a refund:a charge:a'])
+    added = { ms: 1 }
+    delete faults.refund
+    await run.resume()
+    assert.equal((await run.status()).error?.code, 'input-changed')
+    await retry({ undone: ['refund'] })
+    assert.deepEqual(
+      [(await run.status()).status, keys()],
+      ['failed', 'charge:a refund:a refund:b'],
+    )
   })
 })
 
@@ -520,5 +569,33 @@ it('kept results come in the order of the first try, so a race has the same winn
     delete faults.ship
     await retry({ undone: ['charge'] })
     assert.deepEqual(await run.result(), ['fast', 1, 2, 3])
+  })
+})
+
+it('a refusal does not hide that an earlier attempt or try may have done the work', async () => {
+  for (const isSameTry of [true, false]) {
+    let value = 'charge'
+    const faults = { charge: 'crash' }
+    const code: Code = (flow) =>
+      isSameTry ? flow.run('charge', pay, value) : flow.run('charge', work, { value })
+    await playWith(code, faults, async ({ run, retry }) => {
+      faults.charge = 'refuse'
+      await retry()
+      assert.equal((await run.status()).error?.code, 'refused')
+      value = 'another charge'
+      assert.equal((await retry()).steps[0]?.isUndetermined, true)
+      assert.equal((await run.status()).error?.code, 'input-changed')
+    })
+  }
+})
+
+it('keepKey does not keep a charge that is known to be refunded', () => {
+  function* code(flow: Flow) {
+    flow.onFailure(call(flow, 'refund'), { undoes: 'charge' })
+    yield* call(flow, 'charge')
+    yield* call(flow, 'ship')
+  }
+  return playWith(code, { ship: 'refuse' }, async ({ retry }) => {
+    assert.equal(shown(await retry({ keepKey: ['charge'] }))[0], 'charge undone new')
   })
 })

@@ -185,3 +185,28 @@ it('has the iam option that it is given', () => {
   const iam = { read: 'shop:report:get', actions: { set: 'shop:report:set' } }
   assert.equal(scheduleOf({ iam }).iam?.read, iam.read)
 })
+
+it('queued times outlast a pause and an edit, and the times of the pause count as skipped', () =>
+  hourly({ overlap: 'queue', input: () => 2.5 * HOUR }, async ({ schedule, sleep, runs }) => {
+    await sleep(3.2 * HOUR)
+    await schedule.pause()
+    await sleep(2 * HOUR)
+    await schedule.set({ cron: '0 0 29 2 *' })
+    await schedule.resume()
+    await sleep(6 * HOUR)
+    assert.deepEqual(runs(), ['1 1 completed', '2 5.2 completed', '3 7.7 completed'])
+    assert.partialDeepStrictEqual(await schedule.status(), { started: 3, skipped: 2, missed: 0 })
+    await schedule.remove()
+  }))
+
+it('counts a long pause of a cron expression in several handlers, and each time that was queued for too long', () =>
+  hourly({ overlap: 'queue', catchUpMs: HOUR, input: () => DAY }, async ({ schedule, sleep }) => {
+    await schedule.set({ cron: '* * * * *' })
+    await sleep(10 * MINUTE)
+    await schedule.pause()
+    await sleep(5 * HOUR)
+    await schedule.resume()
+    await sleep(1000)
+    assert.partialDeepStrictEqual(await schedule.status(), { started: 1, skipped: 300, missed: 9 })
+    await schedule.remove()
+  }))

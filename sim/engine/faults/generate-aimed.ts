@@ -9,6 +9,7 @@ import {
   type ClusterSpec,
   type Delay,
   type Fault,
+  type FaultOf,
   nodeNames,
   PERSIST_POINTS,
   type Step,
@@ -86,6 +87,39 @@ const deposeLeader: Scenario = (random, { flare }) => {
   ]
 }
 
+/**
+ * The leader commits a write, but can no longer tell its followers so. Its successor then has a commit index from before that
+ * write, and slow disks keep it so for a while. Meanwhile, clients read through every node.
+ */
+const hideLastCommit: Scenario = (random, cluster) => {
+  if (cluster.flare) return []
+  const atUs = someTime(random)
+  const forUs = 4 * SECOND
+  const call = (
+    client: string,
+    node: string,
+    request: FaultOf<'call'>['request'],
+    afterUs: number,
+  ): Step => ({
+    atUs: atUs + afterUs,
+    forUs: 0,
+    fault: { kind: 'call', client, node, request },
+  })
+  const get = { kind: 'get', key: 'hidden', serializable: false } as const
+  return [
+    { atUs, forUs, fault: { kind: 'slow-disk', node: 'all', syncUs: [60_000, 100_000] } },
+    call('last-writer', 'leader', { kind: 'put', key: 'hidden', value: 'written' }, 0),
+    {
+      atUs: atUs + 30_000,
+      forUs,
+      fault: { kind: 'partition', from: 'leader', to: 'rest', oneWay: true },
+    },
+    ...nodeNames(cluster)
+      .slice(0, cluster.nodes)
+      .map((node) => call(`reader-at-${node}`, node, get, SECOND / 2)),
+  ]
+}
+
 /** Separates the leader and the new nodes, which can be a majority of only the new configuration. */
 const divideJointConfiguration: Scenario = (random, cluster) => {
   if (cluster.joiningNodes === 0) return []
@@ -140,6 +174,7 @@ export function generateSlowReads(randomness: Randomness, forUs: number): Step[]
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   moments: interruptMoments,
   deposed: deposeLeader,
+  'hidden-commit': hideLastCommit,
   joint: divideJointConfiguration,
   'slow-disks': failOnSlowDisks,
 }

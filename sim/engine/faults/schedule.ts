@@ -409,6 +409,8 @@ export type Fault =
   | {
       readonly kind: 'region'
       readonly action: (typeof REGION_ACTIONS)[number]
+      /** Chooses the region at that end of its namespace, instead of any. */
+      readonly position?: 'first' | 'last'
       /** Maximum number of attempts while the request is rejected. */
       readonly tries: number
     }

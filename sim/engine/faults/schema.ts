@@ -489,6 +489,11 @@ const FAULTS: Kinds<Fault> = {
     'Operates on a random FlareDB region',
     mapping({
       action: required('action', choice(REGION_ACTIONS), 'The operation'),
+      position: optional(
+        'position',
+        choice(['first', 'last'] as const),
+        'Chooses the region at that end of its namespace',
+      ),
       tries: optional('tries', integer(1, 1000), 'Attempts while it is rejected', 1),
     }),
   ],

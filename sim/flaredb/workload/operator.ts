@@ -31,7 +31,7 @@ export class Operator {
   }
 
   submit(fault: FaultOf<'region' | 'store'>): void {
-    if (fault.kind === 'region') this.#region(fault.action, fault.tries)
+    if (fault.kind === 'region') this.#region(fault)
     else this.#store(fault, TRIES)
   }
 
@@ -40,13 +40,16 @@ export class Operator {
     this.#stopped = true
   }
 
-  #region(action: FaultOf<'region'>['action'], tries: number): void {
+  #region(fault: FaultOf<'region'>): void {
+    const { action, tries, position } = fault
     const retry = (): void => {
       if (tries === 1 || this.#stopped) return
       const label = { node: 'operator', kind: 'region' }
-      this.#world.scheduler.after(RETRY_US, label, () => this.#region(action, tries - 1))
+      this.#world.scheduler.after(RETRY_US, label, () =>
+        this.#region({ ...fault, tries: tries - 1 }),
+      )
     }
-    const ids = this.#world.flare?.disks.activeIds() ?? []
+    const ids = this.#regionsAt(position)
     const id = ids.length === 0 ? undefined : this.#random.pick(ids)
     const request = id === undefined ? undefined : this.#action(id, action)
     const router = request === undefined ? undefined : this.#router()
@@ -57,6 +60,14 @@ export class Operator {
         if (!result.ok) retry()
       })
     }
+  }
+
+  #regionsAt(position: FaultOf<'region'>['position']): readonly number[] {
+    const disks = this.#world.flare?.disks
+    const ids = disks?.activeIds() ?? []
+    if (position === undefined) return ids
+    const bound = position === 'first' ? 'from' : 'to'
+    return ids.filter((id) => !disks?.newest(id)?.[bound]?.length)
   }
 
   #action(id: number, action: FaultOf<'region'>['action']): RegionAction | undefined {

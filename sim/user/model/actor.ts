@@ -65,6 +65,7 @@ export class ModelActor {
   readonly id: ActorId
   readonly active: ActiveActor
   readonly attachments: ModelAttachments
+  readonly onPausesChanged: () => void
   readonly #services: ModelServices
   readonly #context: ModelContext
   readonly #code: { -readonly [Key in keyof UserCode]: UserCode[Key] }
@@ -79,7 +80,7 @@ export class ModelActor {
   #wakeMs: number | undefined
 
   constructor(id: ActorId, services: ModelServices, random: RandomStream) {
-    const { run, stackOf, intercept, onAuthorizeThrew } = services
+    const { run, stackOf, intercept, onAuthorizeThrew, pauses } = services
     const context = new ModelContext(services.scheduler, random, services.startMs)
     const start = (claim: Claim, _: unknown, token: number) => {
       let number = 0
@@ -97,11 +98,18 @@ export class ModelActor {
           }),
       })
     }
-    const effects: EffectRunner = new EffectRunner(context, LIMITS, start, ({ onReply }) => ({
-      send: (reports) => {
-        for (const each of reports) onReply(each, this.report(each.content))
-      },
-    }))
+    const effects: EffectRunner = new EffectRunner(
+      context,
+      LIMITS,
+      start,
+      ({ onReply }) => ({
+        send: (reports) => {
+          for (const each of reports) onReply(each, this.report(each.content))
+        },
+      }),
+      { pauses },
+    )
+    this.onPausesChanged = () => effects.onPausesChanged()
     const submit = (job: Pick<Job, 'run' | 'done'>): unknown =>
       context.later(() => this.#run(job.run, () => job.done(undefined)))
     this.id = id
@@ -112,6 +120,7 @@ export class ModelActor {
       run,
       stackOf,
       fakesWorkers: true,
+      pauses,
       intercept,
       onAuthorizeThrew,
     }

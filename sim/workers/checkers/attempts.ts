@@ -36,6 +36,8 @@ type Rule = (job: JobHistory) => string | false
 
 const distinct = (values: readonly unknown[]): number => new Set(values).size
 
+const MAX_LOSSES = 3
+
 /** Each returns what is wrong. */
 const RULES: Readonly<Record<string, Rule>> = {
   result: ({ ends }) => ends.length !== 1 && `has ${ends.length} results`,
@@ -61,6 +63,17 @@ const RULES: Readonly<Record<string, Rule>> = {
     }
     return false
   },
+  poison: ({ plan, queue, sightings }) =>
+    plan === 'poison' &&
+    queue !== undefined &&
+    sightings.length > MAX_LOSSES &&
+    `has ended ${sightings.length} workers`,
+  lost: ({ ends: [end] }) =>
+    end?.reason === 'lost' &&
+    end.attempts < MAX_LOSSES &&
+    `was given up after ${end.attempts} attempts`,
+  blamed: ({ ends: [end], plan }) =>
+    end?.reason === 'threw' && plan !== 'flaky' && 'has failed although its own code has not',
   cancelled: ({ ends: [end], mayBeCancelled }) =>
     end?.reason === 'cancelled' && !mayBeCancelled && 'was cancelled by nobody',
 }

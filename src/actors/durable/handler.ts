@@ -48,6 +48,14 @@ export interface HandlerBudget {
   readonly messageBytes: number
 }
 
+/** The attempts of an effect that is in progress. */
+export interface EffectAttempts {
+  /** How many in a row were lost because their worker died or went silent. */
+  readonly lost: number
+  /** Why the latest attempt has failed, or why a worker has given it back. */
+  readonly lastError: string | undefined
+}
+
 /** What a query may use besides its state. */
 export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The actor that runs the handler. */
@@ -70,7 +78,10 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly budget: HandlerBudget
   /** A new copy of the handler's input as it was sent, before its schema has changed anything. */
   readonly rawInput: unknown
-  /** Of a call with an idempotency key: a digest of that key, its caller, and its handler and input. */
+  /**
+   * For a call with an idempotency key, this is a digest of that key, its caller, and its handler and input. It is undefined
+   * for an end user's call, because she could otherwise make two operations derive the same key from it.
+   */
   readonly callDigest: string | undefined
   /** The number of the deployment that runs, or 0. */
   readonly deployment: number
@@ -78,6 +89,8 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   lacksWorker(effect: Effect, options?: QueueOption): boolean
   /** Whether an operator has paused the effect, or its queue. A watch learns of neither until its actor changes. */
   isPaused(effect: Effect, options?: QueueOption): boolean
+  /** Tells how the attempts of the effect with this ID have gone so far. Returns undefined once it has its result. */
+  attemptsOf(id: number): EffectAttempts | undefined
   /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
   nextTime(repeat: Repeat, afterMs: number): number | undefined
 }
@@ -96,6 +109,7 @@ export interface ResultOptions {
     | {
         readonly id: number
         readonly retries?: number | undefined
+        readonly failures?: number | undefined
         readonly key?: string | undefined
       }
     | undefined
@@ -179,8 +193,11 @@ export interface DurableContext<
   /**
    * Leaves the call or the request that this handler serves unanswered, whatever the handler returns. If its sender gives
    * up, `onWithdraw` runs. Throws if no reply is expected, as for a message.
+   *
+   * With `keepForRepeat`, a call that has an idempotency key is not withdrawn when its client gives up. You can reply to it for
+   * another 24 hours, and a repetition of the call gets that reply. The default is true unless the kind has `onWithdraw`.
    */
-  defer(): Requester
+  defer(options?: { readonly keepForRepeat?: boolean }): Requester
   /**
    * Answers with a value or an `ApplicationError`. Returns false if the requester has its reply already, or has withdrawn.
    * Deleting this actor fails the rest.
@@ -229,6 +246,11 @@ export interface DurableContext<
   deleteSelf(options?: { readonly keepHistory?: boolean }): void
   /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
   reportError(error: unknown): void
+  /**
+   * Adds `amount`, by default 1, to the metric `plasma_actor_counts_total{kind,name}` once the handler has committed. A name
+   * has up to 64 lowercase letters, digits and hyphens, or a `TypeError` is thrown. Beyond 32 names, a kind counts as `other`.
+   */
+  count(name: string, amount?: number): void
   /** If this run is traced, adds a span for work that began at an earlier `nowMs` and ends now, such as a workflow's step. */
   traceStep(
     name: string,
@@ -321,6 +343,8 @@ export type Result<Value, Data = undefined> = {
   readonly data: Data
   /** The attempts of the effect before the last, if there were any and it was not cancelled. */
   readonly retries?: number
+  /** Only an effect that was given up because it has ended three workers has this: the attempts that had failed by themselves. */
+  readonly failures?: number
   /** With an error: the `key` that the effect was given. */
   readonly key?: string
 } & (
@@ -406,7 +430,13 @@ export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown
   const common = { id: z.number(), data, retries: z.number().optional() }
   const result = z.discriminatedUnion('ok', [
     z.object({ ok: z.literal(true), ...common, value }),
-    z.object({ ok: z.literal(false), ...common, error: z.unknown(), key: z.string().optional() }),
+    z.object({
+      ok: z.literal(false),
+      ...common,
+      error: z.unknown(),
+      key: z.string().optional(),
+      failures: z.number().optional(),
+    }),
   ])
   const input = z.preprocess(
     (json) => ({ data: undefined, value: undefined, ...Object(json) }),

@@ -105,6 +105,7 @@ const call = struct<RoutedCall>({
   trace: added(traceSchema),
   place: added(struct({ session: timestamp, sequence: count, after: count, passes: bool })),
   withdraws: added(waitSchema),
+  onlyIf: added(struct({ generation: nameSchema, where: inputSchema })),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -226,6 +227,8 @@ export const MAX_LOADED_RANGES = 256
 export const MAX_SAMPLED_KEYS = 64
 
 const calls = list(call, MAX_CALLS_PER_REQUEST)
+/** The host gives back the calls that it has not begun in this time, while their sender still waits for an answer. */
+const startWithinMs = added(count)
 const deliveries = list(delivery, MAX_DELIVERIES_PER_REQUEST)
 /** One for each call. A call without one has had no effect, and should be sent again apart from other actors. */
 const outcomes = { reply: list(optional(callOutcome), MAX_CALLS_PER_REQUEST), error: writeError }
@@ -252,7 +255,7 @@ const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
 /** What durable actors add to the protocol of a region. */
 export const linkProtocol = {
   /** These are idempotent, and are answered once their changes are committed. */
-  'call-actors': request({ epoch, calls }, outcomes),
+  'call-actors': request({ epoch, calls, startWithinMs }, outcomes),
   /** Delivers messages from one region to another. Each side follows the other's clock. */
   'deliver-with-clock': request(
     { epoch, deliveries, clock },
@@ -303,7 +306,7 @@ const hostProtocol = {
   open: request({ descriptor, token: count }, { reply: bool }),
   /** Fails the pending requests. */
   close: message({ region }),
-  'call-actors': request({ region, calls }, outcomes),
+  'call-actors': request({ region, calls, startWithinMs }, outcomes),
   'deliver-messages': request({ region, deliveries }, cursors),
   'report-attempts': request({ region, reports }, wanted),
   'change-attachments': request({ region, ...changes }, accepted),

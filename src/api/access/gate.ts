@@ -54,6 +54,10 @@ export interface EndUserCaller {
 export interface UserAccount {
   /** Counts a request of this size towards the user's rate. */
   spend(bytes: number): Status | undefined
+  /** Tells whether the user is within its rate. Work that can wait asks this, instead of being refused. */
+  hasRate(): boolean
+  /** Counts bytes that were read for the user towards its rate, even beyond that. */
+  charge(bytes: number): void
   /** Reserves memory for a call. The function releases that, and counts the reply towards the rate. */
   beginCall(bytes: number): Status | ((replyBytes: number) => void)
 }

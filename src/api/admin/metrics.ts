@@ -294,6 +294,7 @@ export const HELP: Readonly<Record<string, string>> = {
     'Replicated rows that were rejected for a future timestamp.',
   plasma_flare_eventual_lag_seconds: 'Replication lag of eventual namespaces.',
   plasma_actor_dead_letters_total: 'Messages, timers and results that have become dead letters.',
+  plasma_actor_counts_total: 'What handlers have counted, such as the skipped times of a schedule.',
   plasma_actor_reported_errors_total: 'Parked runs of workflows, and other calls of reportError.',
   plasma_actor_sockets_total: 'WebSockets opened on this node.',
   plasma_actor_users_refused_total:

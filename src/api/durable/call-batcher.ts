@@ -1,4 +1,10 @@
-/** Combines the calls that a thread's clients make to one region before the shard's next turn. */
+/**
+ * Combines the calls that a thread's clients make to one region before the shard's next turn, and decides how long to wait.
+ *
+ * An attempt that times out leaves its call undetermined, and sending the call again adds to the load. So a busy host must
+ * answer before that: each request says how long its calls may wait for their turn, and the host gives back those that it has
+ * not begun by then. They have certainly not been applied, and end as `overloaded` if their time runs out.
+ */
 
 import { hostedRegion } from '../../actors/durable/protocol.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
@@ -12,6 +18,11 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 
 /** A request has the deadline of its first call, so only similar deadlines are combined. */
 const DEADLINE_BUCKET_MS = 100
+
+const MAX_ANSWER_MS = 1000
+
+/** Returns the part of a timeout that is kept for running a call, committing it and answering. */
+export const answerMsOf = (timeoutMs: number): number => Math.min(MAX_ANSWER_MS, timeoutMs / 2)
 
 const fits: BatchLimit = (calls, bytes) => calls <= MAX_CALLS_PER_REQUEST && bytes <= REQUEST_BYTES
 
@@ -28,13 +39,17 @@ interface Attempt {
   readonly backoff: TracedBackoff
   /** It is combined only with calls to the same actor. */
   readonly apart: boolean
+  /** The host is on this node, or has just answered, so its silence would mean that it is slow rather than dead. */
+  readonly isHostAlive: boolean
 }
 
 export class CallBatcher {
   readonly #batcher: Batcher<Attempt, OnOutcome>
 
-  constructor(clients: Clients) {
-    this.#batcher = new Batcher(clients.external, fits, (batch) => sendBatch(clients, batch))
+  constructor(clients: Clients, hasNewFormats: () => boolean) {
+    this.#batcher = new Batcher(clients.external, fits, (batch) =>
+      sendBatch(clients, batch, hasNewFormats()),
+    )
   }
 
   send(attempt: Attempt, done: OnOutcome): void {
@@ -46,17 +61,32 @@ export class CallBatcher {
       attempt,
       call.input.length,
       done,
-      `${id} ${epoch.version} ${deadline} ${isCostlyToResend(call)} ${actor}`,
+      `${id} ${epoch.version} ${deadline} ${isPatient(attempt)} ${actor}`,
     )
   }
 }
 
-function sendBatch({ sender }: Clients, { items, callbacks }: Batch<Attempt, OnOutcome>): void {
-  const { region, backoff, call: first } = items[0] as Attempt
+/** Such an attempt gets all of its call's time at once. The wait for a dead node still ends with its link. */
+const isPatient = ({ call, isHostAlive }: Attempt): boolean => isHostAlive || isCostlyToResend(call)
+
+function sendBatch(
+  { sender }: Clients,
+  { items, callbacks }: Batch<Attempt, OnOutcome>,
+  hasNewFormats: boolean,
+): void {
+  const first = items[0] as Attempt
+  const { region, backoff } = first
+  const { attemptTimeoutMs, remainingMs } = backoff
   const calls = items.map(({ call }) => call)
-  const request = { kind: 'call-actors', epoch: region.descriptor.epoch, calls } as const
-  // A call that is costly to resend gets all its time at once. The wait for a dead node still ends with its link.
-  const waitMs = isCostlyToResend(first) ? backoff.remainingMs - backoff.attemptTimeoutMs : 0
+  const timeoutMs = isPatient(first) ? remainingMs : attemptTimeoutMs
+  const startWithinMs = hasNewFormats ? Math.ceil(timeoutMs - answerMsOf(timeoutMs)) : undefined
+  const request = {
+    kind: 'call-actors',
+    epoch: region.descriptor.epoch,
+    calls,
+    startWithinMs,
+  } as const
+  const waitMs = timeoutMs - attemptTimeoutMs
   const options = { backoff, idempotent: true, waitMs }
   sender.sendTo(hostedRegion, region, request, options, (response) => {
     for (const [index, done] of callbacks.entries())

@@ -45,7 +45,8 @@ export class ClientAttachment implements Attached {
         return sink.isCongested
       },
     }
-    if (type === 'subscribe') this.#subscription = new Subscription(this.#request, router, events)
+    if (type === 'subscribe')
+      this.#subscription = new Subscription(this.#request, router, events, this.#origin.account)
     const request = { actor: { kind, key }, type, name, input, wait, ...this.#origin.identity }
     router.attach(request, this.#onPush, (opened) => {
       if (!opened.ok) return this.#push({ type: 'ended', problem: opened.problem })

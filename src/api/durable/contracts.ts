@@ -1,6 +1,7 @@
 /** What the service of actors needs of the router behind it, and of the codecs in front of it. */
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
+import type { JobCredential } from '../../core/durable/bulk.ts'
 import type { ClientPush, ServiceOutcome } from '../../core/durable/operations.ts'
 import type { Pause, PauseReply, PauseRequest } from '../../core/durable/pauses.ts'
 import type { ActorIam, ClientIdentity } from '../../core/durable/types.ts'
@@ -20,6 +21,7 @@ export interface ActorRouter
   /** The model has no workers, and no counts. */
   readonly queues?: DurableRouter['queues']
   readonly readCounts?: DurableRouter['readCounts']
+  readonly hasNewFormats?: boolean
   within(timeoutMs: number): ActorRouter
 }
 
@@ -33,6 +35,8 @@ export interface Origin {
   readonly isClosed: boolean
   /** Of an end user. */
   readonly account?: UserAccount | undefined
+  /** Undefined unless the caller is a principal. */
+  readonly credential?: JobCredential | undefined
   /** Undefined if the caller may see every actor. */
   readableKeys?(kind: string, iam: ActorIam | undefined): KeyFilter | undefined
   /** Default: it may. */

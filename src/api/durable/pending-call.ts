@@ -1,6 +1,7 @@
 /** One call on its way to its actor. It is sent until it has a result, or its deadline has passed. */
 
 import { keyBytes } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
 import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
@@ -12,16 +13,26 @@ import type { Clients } from '../flaredb/router/clients.ts'
 import { andThen, errorOutcome, type Failure } from '../flaredb/router/outcome.ts'
 import type { RegionResponse } from '../flaredb/router/region-sender.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
-import { type CallBatcher, isCostlyToResend } from './call-batcher.ts'
+import { answerMsOf, type CallBatcher, isCostlyToResend } from './call-batcher.ts'
 import type { Catalog } from './catalog.ts'
 import { type Done, failWith, NEW_PERMISSION, problem, UNKNOWN_CODE } from './outcome.ts'
 
 /** A first retry is immediate, even if the attempt before it has used up the time. */
 const MIN_COSTLY_ATTEMPT_MS = 100
 
-const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
+const NOT_STARTED = errorOutcome(
+  'overloaded',
+  "the call did not get its turn in time, because its actor's node is overloaded; send fewer calls at a time, or add capacity",
+)
+
+/** With this code, the client opens a new session. */
+const FUTURE_SESSION = problem(
+  'session-expired',
+  "the session is ahead of the cluster's time, as after a restore; open a new session",
+)
 
 export interface CallDeps {
+  readonly node: NodeName
   readonly clients: Clients
   readonly catalog: Catalog | undefined
   readonly batcher: CallBatcher
@@ -36,6 +47,8 @@ export class PendingCall {
   #mayBeApplied = false
   /** The host has given it back, so it is no longer combined with calls to other actors. */
   #apart = false
+  /** Whether the host has answered the latest attempt. */
+  #hasAnswered = false
 
   constructor(
     deps: CallDeps,
@@ -55,7 +68,9 @@ export class PendingCall {
   start(): void {
     const { id, place = id } = this.#call
     const session = laterTs(id.session, place.session)
-    this.#deps.clients.timestamps.validate(session, this.#backoff, this.#fail, this.#locate)
+    const fail = (failure: Failure): void =>
+      failure.problem.reason === 'invalid' ? this.#done(FUTURE_SESSION) : this.#fail(failure)
+    this.#deps.clients.timestamps.validate(session, this.#backoff, fail, this.#locate)
   }
 
   readonly #locate = (): void => {
@@ -64,11 +79,19 @@ export class PendingCall {
   }
 
   readonly #send = (region: RoutedRegion): void => {
-    const attempt = { region, call: this.#call, backoff: this.#backoff, apart: this.#apart }
+    const isHostAlive = this.#hasAnswered || region.leader === this.#deps.node
+    const attempt = {
+      region,
+      call: this.#call,
+      backoff: this.#backoff,
+      apart: this.#apart,
+      isHostAlive,
+    }
     this.#deps.batcher.send(attempt, this.#onResponse)
   }
 
   readonly #onResponse = (response: RegionResponse<CallOutcome | undefined>): void => {
+    this.#hasAnswered = response.type === 'reply'
     if (response.type === 'failed') this.#fail(response.failure)
     else if (response.type === 'retry') {
       this.#mayBeApplied ||= response.maybeApplied
@@ -77,7 +100,9 @@ export class PendingCall {
       else this.#fail(response.failure)
     } else if (response.value === undefined) {
       this.#apart = true
-      this.#backoff.retry(0, NOT_STARTED, this.#locate, this.#fail)
+      // With so little time left, another attempt would probably end as undetermined.
+      if (this.#backoff.remainingMs <= answerMsOf(this.#backoff.timeoutMs)) this.#fail(NOT_STARTED)
+      else this.#backoff.retry(0, NOT_STARTED, this.#locate, this.#fail)
     } else if (response.value.type === 'rejected') this.#onRejected(response.value)
     else this.#finish({ ok: true, value: response.value })
   }

@@ -33,7 +33,7 @@ import type { CodeNumber } from '../../rpc/grpc/status.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { HeaderFields, Peer } from '../../rpc/transport.ts'
-import { endUserCallerOf, identityOf } from '../access/gate.ts'
+import { endUserCallerOf, grantorOf, identityOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { Answer, Attached, Origin, Sink } from './contracts.ts'
@@ -137,6 +137,11 @@ class CallOrigin implements Origin {
 
   get isClosed(): boolean {
     return this.#call.isClosed
+  }
+
+  get credential(): Origin['credential'] {
+    const caller = grantorOf(this.#call)
+    return caller?.principal && { sourceIp: caller.sourceIp, ceiling: caller.ceiling }
   }
 
   readableKeys(kind: string, iam: ActorIam | undefined): KeyFilter | undefined {

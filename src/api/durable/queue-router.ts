@@ -47,7 +47,10 @@ const NO_MATCHER = problem(
   'unavailable',
   'no node matches workers with work; a majority of the voters must be running',
 )
-const TOO_MANY_WORKERS = problem('overloaded', 'the queue has too many workers and polls')
+const TOO_MANY_WORKERS = problem(
+  'overloaded',
+  'this credential has too many workers and polls, in this queue or in all together',
+)
 const NOT_STARTED = errorOutcome('overloaded', 'the report did not get its turn in time')
 
 export interface QueueRouterOptions {
@@ -57,8 +60,11 @@ export interface QueueRouterOptions {
   readonly timeoutMs: number
 }
 
+/** The matcher charges a poll's memory to its `principal`. */
+type AdmittedPoll = PollRequest & { readonly principal?: string | undefined }
+
 interface OpenPoll {
-  readonly request: PollRequest
+  readonly request: AdmittedPoll
   readonly backoff: Backoff
   readonly untilMs: number
   isClosed(): boolean
@@ -72,7 +78,7 @@ export class QueueRouter {
     this.#options = options
   }
 
-  poll(request: PollRequest, isClosed: () => boolean, done: Done<string>): void {
+  poll(request: AdmittedPoll, isClosed: () => boolean, done: Done<string>): void {
     const { clients, timeoutMs } = this.#options
     const error = checkPoll(request)
     if (error !== undefined) return void done(problem('invalid', error))
@@ -108,9 +114,18 @@ export class QueueRouter {
   #match(poll: OpenPoll, failed?: Source): void {
     const { external } = this.#options.clients
     const { request, backoff, untilMs, done } = poll
-    const { queue, worker, effects, max } = request
+    const { queue, worker, effects, max, principal } = request
     const waitMs = Math.max(0, Math.floor(untilMs - external.nowMs()))
-    const message = { kind: 'poll', queue, worker, effects, max, waitMs, failed } as const
+    const message = {
+      kind: 'poll',
+      queue,
+      worker,
+      effects,
+      max,
+      waitMs,
+      failed,
+      principal,
+    } as const
     external.ask(this.#matcher, message, waitMs + MATCHER_MS, (result) => {
       if (result.ok) return result.value ? this.#take(poll, result.value) : done(NO_ATTEMPTS)
       if (result.reason === 'rejected' && result.error === 'overloaded')

@@ -3,14 +3,25 @@
 import { shortDigest } from '../../base/crypto.ts'
 import { stringifyJson } from '../../base/json.ts'
 import { ApplicationError } from '../../core/durable/application-error.ts'
-import type { Attempt, Job, Repairs, Verdicts } from '../../core/durable/bulk.ts'
+import {
+  type Attempt,
+  type Job,
+  type JobCalls,
+  keyOfTarget,
+  MAX_JOB_BATCH,
+  type Repairs,
+  type Target,
+  type Verdicts,
+} from '../../core/durable/bulk.ts'
 import { Filter } from '../../core/durable/conditions.ts'
 import { isCallable } from '../../core/durable/iam.ts'
 import type { IndexEntry, SearchPage } from '../../core/durable/indexes.ts'
 import { abbreviate } from '../../core/durable/limits.ts'
 import { isTransient } from '../../core/durable/operations.ts'
+import { generationOf, type Precondition, stillMatches } from '../../core/durable/preconditions.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import {
+  BULK,
   DEAD_LETTERS,
   DELETE,
   REPLAY,
@@ -23,13 +34,13 @@ import type {
   ActorSnapshot,
   CallAnswer,
 } from '../../core/durable/types.ts'
+import type { ActorRouter } from './contracts.ts'
 import type { Done } from './outcome.ts'
 import type { ServedKind } from './overview.ts'
-import type { DurableRouter } from './router.ts'
 import { SharedSession } from './shared-session.ts'
 
-const PAGE_KEYS = 1000
-const PLAN_POLL_MS = 200
+/** How a job waits for a run that needs further handlers: the first delay, which then doubles, and the last. */
+const POLL = { firstMs: 10, lastMs: 5000 }
 const CALLER = { requestBytes: 0, isClosed: false }
 
 /** An `ApplicationError` tells that another attempt would not help. */
@@ -40,37 +51,59 @@ async function ask<T>(send: (done: Done<T>) => void): Promise<T> {
   throw isTransient(outcome.problem) ? new Error(text) : new ApplicationError(code, text)
 }
 
+export interface RepairDeps extends Pick<Repairs, 'hasPreconditions'> {
+  readonly kinds: ReadonlyMap<string, ServedKind>
+  router(): ActorRouter
+  /** As `authorizeJobCalls`. */
+  authorize(calls: JobCalls): Promise<readonly string[] | undefined>
+}
+
+const handlerOf = ({ action, signal = '' }: Job): string =>
+  ({ cancel: action, resume: action, retry: RETRY, delete: DELETE, replay: REPLAY, signal })[action]
+
 export class RoutedRepairs implements Repairs {
-  readonly #router: () => DurableRouter
-  readonly #kinds: ReadonlyMap<string, ServedKind>
+  readonly hasPreconditions: () => boolean
+  readonly #router: RepairDeps['router']
+  readonly #kinds: RepairDeps['kinds']
+  readonly #authorize: RepairDeps['authorize']
   readonly #session = new SharedSession()
 
-  constructor(router: () => DurableRouter, kinds: ReadonlyMap<string, ServedKind>) {
+  constructor({ router, kinds, authorize, hasPreconditions }: RepairDeps) {
     this.#router = router
     this.#kinds = kinds
+    this.#authorize = authorize
+    this.hasPreconditions = hasPreconditions
   }
 
-  check(job: Job): string | undefined {
-    const { kind, action, signal = '', where = {}, keys } = job
+  check({ kind, action, signal = '', where = {}, all }: Job): string | undefined {
     const definition = this.#kinds.get(kind)
     if (definition === undefined) return `there is no actor kind ${kind}`
     if (definition.role !== 'workflow' && action !== 'delete' && action !== 'replay')
       return `${kind} is not a workflow`
+    if (definition.role !== 'workflow' && action === 'delete' && all)
+      return `${kind} is not a workflow; select its actors with "where" or "keys"`
     if (
       action === 'signal' &&
       (signal === RETRY || RUN_HANDLERS.includes(signal) || !isCallable(definition, signal))
     )
       return `${kind} has no signal ${abbreviate(signal, 100)}`
-    if (Object.keys(where).length === 0 && keys === undefined && action !== 'replay')
-      return 'a job needs "where" or "keys"'
     try {
-      return void this.#filterOf(job)
+      return void new Filter(kind, where, definition.indexIds ?? {})
     } catch (error) {
       return (error as Error).message
     }
   }
 
-  async find({ kind, where = {} }: Job, after: string) {
+  async find(job: Job, after: string) {
+    await this.#requireAuthor(job)
+    const { keys, next } = job.keys
+      ? { keys: job.keys, next: job.keys[MAX_JOB_BATCH - 1] }
+      : await this.#search(job, after)
+    if (!this.hasPreconditions()) return { keys, next }
+    return { keys: await Promise.all(keys.map((key) => this.#identify(job, key))), next }
+  }
+
+  async #search({ kind, where = {} }: Job, after: string) {
     const [first, ...others] = Object.entries(where)
     if (first === undefined) {
       const request = { from: after, withDeadLetters: true }
@@ -89,7 +122,7 @@ export class RoutedRepairs implements Repairs {
       kind,
       index,
       options: JSON.stringify(options),
-      limit: PAGE_KEYS,
+      limit: MAX_JOB_BATCH,
       countOnly: false,
     }
     const { entries, next } = await ask<SearchPage>((done) =>
@@ -98,50 +131,121 @@ export class RoutedRepairs implements Repairs {
     return { keys: (JSON.parse(entries) as IndexEntry[]).map(({ key }) => key), next }
   }
 
+  async #identify({ kind, where = {} }: Job, key: string): Promise<Exclude<Target, string>> {
+    // A malformed key fails later, by itself.
+    const record = await this.#read(kind, key).catch((error) =>
+      error instanceof ApplicationError ? undefined : Promise.reject(error),
+    )
+    if (record === undefined) return { key, generation: '' }
+    if (!stillMatches(kind, record, where)) return { key, generation: null }
+    const isRun = this.#kinds.get(kind)?.role === 'workflow'
+    return {
+      key,
+      generation: generationOf(record, isRun ? JSON.parse(record.state || '{}') : undefined),
+    }
+  }
+
   async act(
     job: Job,
-    keys: readonly string[],
+    targets: readonly Target[],
     { once, isLastAttempt }: Attempt,
   ): Promise<Verdicts> {
-    // A later attempt must not ask again, because the first has changed them.
-    const matches = await once('matches', () =>
-      Promise.all(keys.map((key) => this.#matches(job, key))),
-    )
-    const verdictOf = async (key: string, i: number): Promise<Verdicts[0]> => {
+    await this.#requireAuthor(job)
+    const keys = targets.map(keyOfTarget)
+    const matches = await this.#mayMatch(job, targets, once)
+    const denials = await this.#denialsOf(job, job.kind, keys, handlerOf(job))
+    const verdictOf = async (target: Target, i: number): Promise<Verdicts[0]> => {
+      const key = keyOfTarget(target)
+      if (!matches[i]) return [key, false]
       try {
-        return [key, matches[i] === true && (await this.#apply(job, key))]
+        if (denials[i]) throw new ApplicationError('denied', denials[i])
+        return [key, await this.#apply(job, key, preconditionOf(job, target))]
       } catch (error) {
         if (!(error instanceof ApplicationError) && !isLastAttempt) throw error
         const { code = 'undetermined', message } = error as ApplicationError
         return [key, abbreviate(`${code}: ${message}`)]
       }
     }
-    return Promise.all(keys.map(verdictOf))
+    return Promise.all(targets.map(verdictOf))
   }
 
-  async #matches(job: Job, key: string): Promise<boolean> {
-    const filter = this.#filterOf(job)
-    if (filter.ids.length === 0) return true
-    const { indexed } = await ask<ActorRecord>((done) =>
-      this.#router().readRecord({ kind: job.kind, key }, done),
+  /** A target that has only a key gets no precondition, so it is checked here. That is done once, because the action changes it. */
+  #mayMatch(job: Job, targets: readonly Target[], once: Attempt['once']): Promise<boolean[]> {
+    const mayMatch = async (target: Target) =>
+      (typeof target === 'string' ? await this.#identify(job, target) : target).generation !== null
+    const checkAll = () => Promise.all(targets.map(mayMatch))
+    return targets.some((each) => typeof each === 'string') ? once('matches', checkAll) : checkAll()
+  }
+
+  /** Ends the job if its author has been disabled, or may no longer run such jobs. */
+  async #requireAuthor(job: Job): Promise<void> {
+    const [denial] = await this.#denialsOf(job, BULK, [job.id], 'status')
+    if (denial) throw new ApplicationError('denied', denial)
+  }
+
+  async #denialsOf(
+    { author = '', credential }: Job,
+    kind: string,
+    keys: readonly string[],
+    handler: string,
+  ) {
+    const calls = keys.map((key) => ({ kind, key, handler }))
+    const denials = await this.#authorize({
+      author,
+      credential: JSON.stringify(credential ?? {}),
+      calls,
+    })
+    if (denials === undefined)
+      throw new Error("this node cannot check the author's permissions now")
+    return denials
+  }
+
+  #read(kind: string, key: string): Promise<ActorRecord> {
+    return ask((done) => this.#router().readRecord({ kind, key }, done))
+  }
+
+  /** Returns whether the actor had something to do. Throws an `ApplicationError` if the action has not had its effect. */
+  async #apply(job: Job, key: string, onlyIf: Precondition | undefined): Promise<boolean> {
+    const { action, input } = job
+    if (action === 'replay') return this.#replay(job, key, onlyIf)
+    const hasInput = action !== 'delete' && action !== 'resume'
+    const isApplied = await this.#call(job, key, hasInput ? input : undefined, onlyIf)
+    if (isApplied && action !== 'delete' && action !== 'signal')
+      await this.#requireProgress(job, key)
+    return isApplied
+  }
+
+  /** Throws if the run's code cannot go on, so that the action has only been recorded. */
+  async #requireProgress({ kind, action }: Job, key: string): Promise<void> {
+    const run = await this.#poll(async () => {
+      const { state, timers } = await this.#read(kind, key)
+      return timers.some(({ name }) => name === 'proceed') ? undefined : JSON.parse(state || '{}')
+    })
+    const { status, error } = run ?? {}
+    // A run that is parked at a step stays so until the new attempt has ended, which may take hours.
+    const isAttempting = error?.step !== undefined && error.code === undefined
+    if (status !== 'parked' || (isAttempting && action !== 'cancel')) return
+    const advice =
+      action === 'cancel'
+        ? 'its cancellation waits until that is fixed, unless you force it'
+        : 'fix that first'
+    throw new ApplicationError(
+      'parked',
+      `the run is parked by ${abbreviate(error.message, 500)}; ${advice}`,
     )
-    return filter.matches(indexed?.entries ?? [])
   }
 
-  #apply(job: Job, key: string): Promise<boolean> {
-    const { action, signal = '', input } = job
-    if (action === 'replay') return this.#replay(job, key)
-    if (action === 'delete') return this.#call(job, key, DELETE)
-    if (action === 'resume') return this.#call(job, key, action)
-    return this.#call(job, key, { cancel: action, retry: RETRY, signal }[action], input)
-  }
-
-  #filterOf({ kind, where = {} }: Job): Filter {
-    return new Filter(kind, where, this.#kinds.get(kind)?.indexIds ?? {})
+  /** Returns the first value that is not undefined, or undefined after a few seconds. */
+  async #poll<T>(read: () => Promise<T | undefined>): Promise<T | undefined> {
+    for (let delayMs = POLL.firstMs; ; delayMs *= 2) {
+      const value = await read()
+      if (value !== undefined || delayMs > POLL.lastMs) return value
+      await new Promise<void>((resolve) => this.#router().after(delayMs, resolve))
+    }
   }
 
   /** One that dies again keeps its ID, so it is not replayed twice. */
-  async #replay(job: Job, key: string): Promise<boolean> {
+  async #replay(job: Job, key: string, onlyIf: Precondition | undefined): Promise<boolean> {
     let hasReplayed = false
     for (let after = '', more = true; more; ) {
       const request = { kind: job.kind, key, rows: { collection: DEAD_LETTERS, after, limit: 0 } }
@@ -150,7 +254,9 @@ export class RoutedRepairs implements Repairs {
       )
       const page = JSON.parse(actor?.page ?? '{"rows":[]}')
       for (const { key: id } of page.rows) {
-        hasReplayed = (await this.#call(job, key, REPLAY, id)) || hasReplayed
+        // The first letter may itself change the actor so that it no longer matches.
+        const condition: typeof onlyIf = onlyIf && hasReplayed ? { ...onlyIf, where: '{}' } : onlyIf
+        hasReplayed = (await this.#call(job, key, id, condition)) || hasReplayed
         after = `${id}`
       }
       more = page.more === true
@@ -160,11 +266,13 @@ export class RoutedRepairs implements Repairs {
 
   /** Returns whether it had something to do. Nobody waits for the reply to a signal. */
   async #call(
-    { id, kind, author }: Job,
+    job: Job,
     key: string,
-    handler: string,
-    value?: unknown,
+    value: unknown,
+    onlyIf: Precondition | undefined,
   ): Promise<boolean> {
+    const { id, kind, author } = job
+    const handler = handlerOf(job)
     const input = stringifyJson(value)
     const idempotencyKey = shortDigest(`${id} ${input}`)
     const call = {
@@ -172,16 +280,26 @@ export class RoutedRepairs implements Repairs {
       handler,
       input,
       idempotencyKey,
+      onlyIf,
       ...(author && { principal: author }),
     }
-    const send = () =>
-      ask<CallAnswer>((done) => this.#session.call(this.#router(), call, CALLER, done))
-    let answer = await send()
-    while (answer.type === 'deferred' && handler === RETRY) {
-      await new Promise<void>((resolve) => this.#router().after(PLAN_POLL_MS, resolve))
-      answer = await send()
-    }
+    const send = (withdraws?: string) =>
+      ask<CallAnswer>((done) =>
+        this.#session.call(this.#router(), { ...call, withdraws }, CALLER, done),
+      )
+    // A withdrawal returns the reply if there is one, and the run keeps the wait otherwise.
+    const replyTo = (wait: string) =>
+      send(wait).catch((error) => (error.code === 'withdrawn' ? undefined : Promise.reject(error)))
+    const first = await send()
+    const isPlanning = first.type === 'deferred' && handler === RETRY
+    const answer = isPlanning ? await this.#poll(() => replyTo(first.wait)) : first
+    if (answer === undefined) throw new Error('the run has not finished planning its retry')
     if (answer.type === 'threw') throw new ApplicationError(answer.code ?? 'threw', answer.message)
     return answer.type === 'deferred' || answer.reply !== 'false'
   }
+}
+
+function preconditionOf({ where = {} }: Job, target: Target): Precondition | undefined {
+  if (typeof target === 'string') return undefined
+  return { generation: target.generation ?? '', where: JSON.stringify(where) }
 }

@@ -35,7 +35,7 @@ import type {
 } from '../../core/durable/types.ts'
 import { isWaitId } from '../../core/durable/waits.ts'
 
-export interface ClientCall extends ActorCall, ClientIdentity {
+export interface ClientCall extends ActorCall, ClientIdentity, Pick<RoutedCall, 'onlyIf'> {
   /** For a kind with the `iam` option: the key's project does not exist. */
   readonly lacksProject?: boolean
   /** The trace context of the call's span. */
@@ -91,13 +91,13 @@ function checkNumbers({ id, order }: ClientCall): string | undefined {
 
 export function routedCall(call: ClientCall, definition: KindAccess | undefined): RoutedCall {
   const { actor, handler, input, id, principal, user, withdraws, lacksProject = false } = call
-  const { order } = call
+  const { order, onlyIf } = call
   // The node that runs the call compares this with its own definition.
   const permission = definition && permissionOf(definition, handler)
   const access = permission === undefined ? undefined : { permission, lacksProject }
   const once = onceOf(call, clientNameOf(call))
   const place = order && placeOf(order, (name) => takesTurn(definition, name))
-  return { actor, handler, input, id, access, principal, user, once, place, withdraws }
+  return { actor, handler, input, id, access, principal, user, once, place, withdraws, onlyIf }
 }
 
 /** A query takes none, and neither does a call that this node would refuse. */

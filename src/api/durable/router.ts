@@ -60,12 +60,15 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
+  /** Tells whether all nodes understand the formats of Plasma 0.5. Default: they may not. */
+  readonly hasNewFormats?: (() => boolean) | undefined
 }
 
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps, Pick<DurableRouterOptions, 'node'> {
+interface Shared extends CallDeps {
+  hasNewFormats(): boolean
   known(): KnownKinds<Kind>
   readonly events: EventReader
   readonly attachments: Attachments
@@ -86,7 +89,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs } = options
+    const { node, timeoutMs, hasNewFormats = () => false } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -95,16 +98,20 @@ export class DurableRouter {
     const events = new EventReader(
       () => new Reader(clients, ACTORS_NAMESPACE_ID, 'strong', new Backoff(external, timeoutMs)),
     )
-    const batcher = new CallBatcher(clients)
+    const batcher = new CallBatcher(clients, hasNewFormats)
     const attachments = new Attachments(clients)
     return new DurableRouter(
-      { node, clients, catalog, known, batcher, events, attachments },
+      { node, clients, catalog, known, batcher, events, attachments, hasNewFormats },
       timeoutMs,
     )
   }
 
   get timeoutMs(): number {
     return this.#timeoutMs
+  }
+
+  get hasNewFormats(): boolean {
+    return this.#shared.hasNewFormats()
   }
 
   get queues(): QueueRouter {

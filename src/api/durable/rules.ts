@@ -102,13 +102,34 @@ const JOB_ACTIONS: Record<BulkAction, [action: string, handler?: string]> = {
   replay: [REPAIR],
 }
 
-/** A job acts on any actor of a kind, so its author must be allowed that for each. See `core/durable/bulk.ts`. */
+/** Returns what a job's action requires in all projects. A signal's permission depends on its name, so it is checked only when it is sent. */
+function actingInProjects(
+  iam: ActorIam,
+  job: { action: BulkAction; kind: string },
+): RequiredAccess[] {
+  const [action, handler = ''] = JOB_ACTIONS[job.action]
+  if (action !== CALL) return [{ action, resource: SYSTEM_RESOURCE }]
+  const own = actionOf(iam, handler)
+  return own === undefined
+    ? []
+    : [inScope(own, withHandler(prefixResource(iam, job.kind, ''), handler))]
+}
+
+/**
+ * A job may find any actor of a kind, so it starts only if its author may act on all of them. Each of its calls is checked
+ * again when it is made, by `job-access.ts`.
+ */
 function bulkAccess(request: ActorId & { handler: string }, kinds: KindLookup): RequiredAccess[] {
   const job = parseJobKey(request.key)
   const own = `actor:bulk:${job?.action ?? 'unknown'}`
   const audit = request.handler !== 'status' && ({ unsampled: true } as const)
-  if (job === undefined || kinds.get(job.kind)?.iam !== undefined)
-    return [{ action: own, resource: SYSTEM_RESOURCE, ...audit }]
+  const onAll = { action: own, resource: SYSTEM_RESOURCE, ...audit }
+  if (job === undefined) return [onAll]
+  const iam = kinds.get(job.kind)?.iam
+  if (iam !== undefined) {
+    const reading = listAccess(iam, { kind: job.kind, key: '' })
+    return [onAll, reading, ...(request.handler === 'start' ? actingInProjects(iam, job) : [])]
+  }
   const all = rangeFrom(actorResource({ kind: job.kind, key: '' }))
   const [action, handler] = JOB_ACTIONS[job.action]
   const acting = { action, resource: handler ? withHandler(all, handler) : all }

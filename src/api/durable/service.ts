@@ -5,7 +5,7 @@
 
 import type { Meter } from '../../base/ports.ts'
 import type { Tracer } from '../../base/tracer.ts'
-import { parseJobKey } from '../../core/durable/bulk.ts'
+import { parseJobKey, withCredential } from '../../core/durable/bulk.ts'
 import { type ClusterCounts, countsOfKind, STATUS_INDEX } from '../../core/durable/counts.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
 import {
@@ -116,8 +116,10 @@ export class ActorService {
     pause: (request, origin, done) => this.#pause(request, origin, done),
     listPauses: (_request, _origin, done) =>
       void (this.#options.pauses?.list().then(done) ?? done(ONLY_REAL)),
-    poll: (request, origin, done) =>
-      this.#queues(origin, done)?.poll(request, () => origin.isClosed, done),
+    poll: (request, origin, done) => {
+      const principal = this.#hasNewFormats ? origin.identity.principal : undefined
+      this.#queues(origin, done)?.poll({ ...request, principal }, () => origin.isClosed, done)
+    },
     report: (request, origin, done) => this.#queues(origin, done)?.report(request, done),
     listQueues: (_, origin, done) => {
       const declared = [...this.#options.kinds().values()].flatMap(
@@ -158,6 +160,16 @@ export class ActorService {
     return attachment
   }
 
+  get #hasNewFormats(): boolean {
+    return this.#options.router?.hasNewFormats === true
+  }
+
+  /** A job acts with the restrictions of its author's credential, which only this node knows. */
+  #inputOf({ kind, handler, input }: CallRequest, origin: Origin): string {
+    const startsJob = kind === BULK && handler === 'start' && this.#hasNewFormats
+    return startsJob && origin.credential ? withCredential(input, origin.credential) : input
+  }
+
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
   #router({ timeoutMs }: Origin, done: Answer<never>): ActorRouter | undefined {
     const { router } = this.#options
@@ -192,13 +204,13 @@ export class ActorService {
       return
     }
     const send = (lacksProject: boolean): void => {
-      const { kind, key, input, idempotencyKey, withdraws, traceparent } = request
+      const { kind, key, idempotencyKey, withdraws, traceparent } = request
       const { principal, user } = origin.identity
       const { id, order } = numbers ?? {}
       const call = {
         actor: { kind, key },
         handler,
-        input,
+        input: this.#inputOf(request, origin),
         id,
         order,
         idempotencyKey,

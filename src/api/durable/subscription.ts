@@ -7,15 +7,24 @@ import { fellBehind, firstPosition } from '../../core/durable/events.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import type { ActorOutcome, EventPage, SubscribeRequest } from '../../core/durable/types.ts'
+import type { UserAccount } from '../access/gate.ts'
 import type { ActorRouter, Sink } from './contracts.ts'
 import type { Done } from './outcome.ts'
 
-export type EventStore = Pick<ActorRouter, 'readRecord' | 'readEvents'>
+export type EventStore = Pick<ActorRouter, 'readRecord' | 'readEvents' | 'after'>
+
+/** What a stored event costs besides its data. Decoding many small ones takes longer than one large one. */
+const EVENT_BYTES = 128
+/** An end user's reads are small, because each is paid for only afterwards, and all her subscriptions may read at once. */
+const USER_EVENTS_PER_READ = 64
+const RATE_POLL_MS = 250
 
 export class Subscription {
   readonly #request: SubscribeRequest
   readonly #store: EventStore
   readonly #sink: Sink
+  /** An end user's budget, which pays for the events that are read from the store. */
+  readonly #account: UserAccount | undefined
   /** The last event that the client has. Undefined until that is known to be a valid start. */
   #position: number | undefined
   /** The last event that it may read. Undefined until the host has admitted it. */
@@ -29,7 +38,8 @@ export class Subscription {
   #eventsPerRead = Infinity
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
-  constructor(request: SubscribeRequest, store: EventStore, sink: Sink) {
+  constructor(request: SubscribeRequest, store: EventStore, sink: Sink, account?: UserAccount) {
+    this.#account = account
     this.#request = request
     this.#store = store
     this.#sink = sink
@@ -102,13 +112,27 @@ export class Subscription {
   }
 
   #read(after: number, readable: number): void {
-    const last = Math.min(readable, after + this.#eventsPerRead)
+    const account = this.#account
+    if (account?.hasRate() === false) {
+      const resume = this.#afterRead(() => {})
+      this.#store.after(RATE_POLL_MS, () => resume({ ok: true, value: undefined }))
+      return
+    }
+    const count = Math.min(this.#eventsPerRead, account ? USER_EVENTS_PER_READ : Infinity)
+    const last = Math.min(readable, after + count)
     const done = this.#afterRead((page: EventPage) => {
       this.#eventsPerRead = page.last < last ? page.events.length + 1 : 2 * this.#eventsPerRead
       if (page.events.length === 0) this.#position = page.last
       else if (this.#isReady) this.#send(page)
     })
-    this.#store.readEvents({ actor: actorRow(this.#request), after, last }, done)
+    this.#store.readEvents({ actor: actorRow(this.#request), after, last }, (page) => {
+      // Closing the subscription during the read must not avoid its cost.
+      if (page.ok)
+        account?.charge(
+          page.value.events.reduce((sum, { data }) => sum + EVENT_BYTES + data.length, 0),
+        )
+      done(page)
+    })
   }
 
   #afterRead<T>(use: (value: T) => void): Done<T> {

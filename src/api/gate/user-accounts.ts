@@ -46,6 +46,8 @@ export class UserAccounts {
   accountOf(user: string): UserAccount {
     return {
       spend: (bytes) => this.#spend(user, bytes),
+      hasRate: () => !this.#requests.isExhausted(user, this.#options.clock.monotonicMs()),
+      charge: (bytes) => this.#charge(user, bytes),
       beginCall: (bytes) => this.#beginCall(user, CALL_BYTES + bytes),
     }
   }

@@ -10,6 +10,7 @@ import {
   type JobStatus,
   type LoadedKind,
 } from '../../client/index.ts'
+import { checkSelection } from '../../core/durable/bulk.ts'
 import { NodeError } from '../../node/error.ts'
 import { EXIT, escapeText, printNotice } from '../output.ts'
 import { barOf } from '../progress.ts'
@@ -91,9 +92,16 @@ async function jobsOf(session: Session, action: BulkAction, name: string | undef
       throw new NodeError('give either conditions such as --status and --where, or --all')
     if (all && action === 'delete' && loaded.role !== 'workflow')
       throw new NodeError(`${loaded.kind} is not a workflow; select its actors with --where`)
-    const where = all && action !== 'replay' ? { status: {} } : given
-    const options = { where, signal, input, rate: rate === undefined ? undefined : Number(rate) }
-    const count = await countOf(session, loaded.kind, options)
+    const selection = all ? { all } : { where: given }
+    const options = {
+      ...selection,
+      signal,
+      input,
+      rate: rate === undefined ? undefined : Number(rate),
+    }
+    const error = checkSelection(options)
+    if (error !== undefined) throw new NodeError(error.replace('"all": true', '--all'))
+    const count = await countOf(session, action, loaded.kind, options)
     if (count > 0) jobs.push({ kind: loaded.kind, count, options })
   }
   return jobs
@@ -124,10 +132,11 @@ async function inputOf(session: Session, action: BulkAction): Promise<unknown> {
 
 async function countOf(
   { actors }: Session,
+  action: BulkAction,
   kind: string,
-  { where = {} }: JobOptions,
+  { where = {}, all }: JobOptions,
 ): Promise<number> {
-  if (Object.keys(where).length > 0) return actors.count(kind, ...searchFor(where))
+  if (!all || action !== 'replay') return actors.count(kind, ...searchFor(where))
   let count = 0
   for await (const _ of actors.list(kind, { withDeadLetters: true })) count++
   return count

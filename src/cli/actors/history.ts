@@ -51,7 +51,7 @@ async function search(session: Session, kind: string, index: string, parts: stri
   const equals = parts.flatMap((part) => jsonOrText(part)) as string[]
   const [from, to] = [options.from, options.to].map((text) => text && boundOf(loaded, index, text))
   const where = options.where && conditionsOf(session, loaded)
-  const selection = { equals, prefix, reverse, from, to, where } as SearchOptions
+  const selection = { equals, ...(prefix && { prefix }), reverse, from, to, where } as SearchOptions
   if (options.count) {
     const count = await actors.count(kind, index, selection)
     out.result({ count }, `${count}`)

@@ -12,13 +12,21 @@ export const withRetryFlags = (command: Command): Command =>
       '--undone <names>',
       'the steps whose work no longer stands, with commas, or "" for none',
     )
+    .option(
+      '--keep-key <names>',
+      'the steps that keep their idempotency keys, although they were compensated or have another input',
+    )
 
-export const retryOptionsOf = ({ options: { from, undone } }: Session): RunRetryOptions => ({
+export const retryOptionsOf = ({
+  options: { from, undone, keepKey },
+}: Session): RunRetryOptions => ({
   from,
   undone: undone?.split(',').filter(Boolean),
+  keepKey: keepKey?.split(',').filter(Boolean),
 })
 
 function describeKey({ key, reason, isUndetermined }: RetriedStep): string {
+  if (reason === 'discarded') return 'it runs only for a new signal'
   if (key !== undefined) return `${key}${isUndetermined ? '; the work may have been done' : ''}`
   if (isUndetermined) return 'none; it may be applied a second time'
   return reason === 'later' ? 'none; it is applied a second time' : 'none'

@@ -50,6 +50,11 @@ export function boundOf({ kind, timeIndexes }: LoadedKind, index: string, text: 
 }
 
 function termsOf({ status, step, error, where = [] }: Session['options']) {
+  // An unset variable in a script must not widen the selection.
+  if (step === '' || error === '')
+    throw new NodeError(
+      `--${step === '' ? 'step' : 'error'} is empty; give it a value, or leave it out`,
+    )
   const own = [
     status && `status=${status}`,
     step && `step=${JSON.stringify(step)}`,

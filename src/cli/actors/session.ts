@@ -43,6 +43,7 @@ interface Options extends ClusterFlags {
   readonly step?: string
   readonly error?: string
   readonly undone?: string
+  readonly keepKey?: string
   readonly result?: string
   readonly dryRun?: boolean
   readonly queue?: boolean

@@ -45,13 +45,13 @@ async function deleteActor({ actors, out }: Session, kind: string, key: string) 
 /** `title` heads the IDs. Prints nothing if there are no tasks. */
 export function printTasks(out: Output, title: string, tasks: readonly ActorTask[]): void {
   const rows = tasks.map(
-    ({ id, type, handler, input, peer, worker, attempts, createdMs, error }) => [
+    ({ id, type, handler, input, peer, worker, attempts, lost, createdMs, error }) => [
       id,
       type,
       escapeText(handler),
       out.cell(Buffer.from(stringifyJson(input))),
       escapeText(peer ? `${peer.kind}/${peer.key}` : (worker?.name ?? '')),
-      attempts,
+      lost ? `${attempts} (${lost} lost)` : attempts,
       timeOf(createdMs),
       escapeText(error),
     ],

@@ -356,11 +356,17 @@ function describe(kind: string, key: string, run: RunStatus): string {
   return escapeText([`${kind}/${key} ${status}`, detailOf(run)].filter(Boolean).join(': '))
 }
 
-function detailOf({ error, value, waitingFor, waits }: RunStatus): string {
+function detailOf({ error, value, waitingFor, waits, isCancelling }: RunStatus): string {
   const unserved = new Set(waits.flatMap(({ queue, lacksWorker }) => (lacksWorker ? queue : [])))
   const notes = Array.from(unserved, (queue) => `; the queue ${queue} has no worker for it`)
   for (const effect of new Set(waits.flatMap(({ target, isPaused }) => (isPaused ? target : []))))
     notes.push(`; the effect ${effect} is paused`)
+  for (const { step, lostAttempts, lastError } of waits) {
+    if (lostAttempts)
+      notes.push(`; attempts of ${step} that were lost with their workers: ${lostAttempts}`)
+    else if (lastError) notes.push(`; the last attempt of ${step} ended with: ${lastError}`)
+  }
+  if (isCancelling) notes.push('; its cancellation is pending')
   if (error === undefined && waitingFor.length > 0)
     return `waiting for ${waitingFor.join(', ')}${notes.join('')}`
   if (error === undefined) return stringifyJson(value)

@@ -12,6 +12,7 @@ import { formatSize } from '../output.ts'
 import { Imports, packageNameOf } from './imports.ts'
 import { SHARED_ZOD, sharedZod } from './shared-zod.ts'
 import { unexportedKinds } from './unexported.ts'
+import { unusedGenerators } from './unused-generators.ts'
 import {
   type BundleWarning,
   describeWarning,
@@ -60,6 +61,8 @@ export async function bundleActors(path: string): Promise<Bundle> {
       `the bundle has ${sizes(bytes.length, source.length)}; the limit is ${sizes(MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES)}, so import less`,
     )
   }
+  const mistakes = unusedGenerators(text)
+  if (mistakes.length > 0) throw new CommandError(mistakes.join('\n'))
   // A file that is imported in several ways has its attributes after its name.
   const inputs = Object.keys(metafile.inputs)
     .filter((input) => !input.startsWith(`${SHARED_ZOD}:`))

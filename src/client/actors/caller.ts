@@ -16,6 +16,7 @@ import type {
   TransportOutcome,
   TransportReplies,
 } from './transport.ts'
+import { ATTEMPT_MS } from './transport.ts'
 
 /** What the user has asked for. */
 export type PlainCall = Omit<
@@ -210,6 +211,9 @@ export class Caller {
 
   #retriesUntil({ deadlineMs, pending, repeats, expiries }: Sending, problem: Problem) {
     if (problem.code === 'early') return deadlineMs + this.#spareMs
+    // An overloaded node would answer a hurried attempt too late, and a certain refusal would become undetermined.
+    if (problem.code === 'overloaded' && pending === undefined)
+      return deadlineMs - Math.min(this.#spareMs, ATTEMPT_MS / 2)
     if (problem.code !== 'session-expired') return isTransient(problem) && deadlineMs
     // Either session of a repeat may have expired, and only that of its place can be replaced.
     return (pending === undefined || (repeats !== undefined && expiries === 1)) && deadlineMs

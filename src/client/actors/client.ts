@@ -302,6 +302,8 @@ export class ActorClient {
   }
 
   async *#pages(kind: string, index: string, selection: SearchOptions, countOnly: boolean) {
+    refuseUndefinedValues({ [index]: selection })
+    refuseUndefinedValues(selection.where ?? {})
     for (let { after } = selection, more = true; more; ) {
       const options = encodeValue({ ...selection, after }, 'options')
       const request = { kind, index: checkName(index), options, limit: 0, countOnly }
@@ -372,4 +374,14 @@ function unlessAborted<T>(signal: AbortSignal | undefined, work: () => Promise<T
       .then(resolve, reject)
       .finally(() => signal.removeEventListener('abort', abort))
   })
+}
+
+/** JSON would drop such a value, and a search for one customer's actors would find everyone's. A range may have an open end. */
+function refuseUndefinedValues(conditions: NonNullable<SearchOptions['where']>): void {
+  for (const [index, condition] of Object.entries(conditions)) {
+    const isUnset = (name: 'equals' | 'prefix') =>
+      name in Object(condition) && condition[name] === undefined
+    if (condition === undefined || isUnset('equals') || isUnset('prefix'))
+      throw invalid(`the condition for ${index} is undefined; give it a value, or leave it out`)
+  }
 }

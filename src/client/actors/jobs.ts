@@ -1,8 +1,14 @@
 /** The client of jobs, which act on all actors of a kind that match a search. They run in the cluster, and are kept for a week. */
 
-import type { BulkAction, JobOptions, JobStatus } from '../../core/durable/bulk.ts'
+import {
+  type BulkAction,
+  checkSelection,
+  type JobOptions,
+  type JobStatus,
+} from '../../core/durable/bulk.ts'
 import { BULK } from '../../core/durable/reserved-names.ts'
 import type { ActorClient } from './client.ts'
+import { ActorError } from './error.ts'
 
 /** The time in a job's ID counts down from here. */
 const LAST_MS = 9e12
@@ -15,8 +21,13 @@ export class Jobs {
     this.#client = client
   }
 
-  /** Returns the job's ID. It needs the permission `actor:bulk:ACTION` on all actors of the kind. */
+  /**
+   * Starts a job, and returns its ID. That needs the permission `actor:bulk:ACTION`, and those to read and change all actors
+   * of the kind. Rejects with `invalid` if a condition is undefined or empty.
+   */
   async start(action: BulkAction, kind: string, options: JobOptions): Promise<string> {
+    const error = checkSelection(Object(options))
+    if (error !== undefined) throw new ActorError('invalid', error)
     const id = `${(LAST_MS - Date.now()).toString(36)}${crypto.randomUUID().slice(0, 4)}/${action}/${kind}`
     await this.#client.call(BULK, id, 'start', options)
     return id

@@ -81,6 +81,8 @@ export interface ActorTask {
   /** The sender of a message, or the receiver of a request. */
   readonly peer?: ActorId
   readonly attempts: number
+  /** How many attempts in a row, before the latest, were lost with their workers. */
+  readonly lost?: number
   /** Why the last attempt failed, or empty. */
   readonly error: string
   /** In Unix milliseconds, like `dueMs`. */

@@ -4,6 +4,7 @@ import { isTransient } from '../../core/durable/operations.ts'
 import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/queues.ts'
 import { backoffMs } from '../actors/retries.ts'
 import { ATTEMPT_MS, type Problem } from '../actors/transport.ts'
+import type { Isolation } from './isolation.ts'
 import { RemoteAttempt, type RemoteAttemptOptions } from './remote-attempt.ts'
 
 const MAX_BACKOFF_MS = 1000
@@ -15,6 +16,7 @@ export interface QueueWorkerOptions extends RemoteAttemptOptions {
   readonly name: string
   readonly effects: readonly string[]
   readonly concurrency: number
+  readonly isolation: Isolation
 }
 
 export class QueueWorker {
@@ -25,6 +27,10 @@ export class QueueWorker {
   /** Until then, a refusal is probably a mistake in its options. */
   #wasAdmitted = false
   #failures = 0
+  /** The most attempts that the next poll takes. It falls to 1 when the worker was too busy to begin one, and then doubles. */
+  #window = MAX_POLLED_ATTEMPTS
+  /** While an effect blocks the main thread, this is a promise for the end of that. */
+  #blocked: Promise<void> | undefined
 
   constructor(options: QueueWorkerOptions) {
     this.#options = options
@@ -33,7 +39,9 @@ export class QueueWorker {
   /** Resolves once it has stopped and finished its attempts, or with the problem for which its first poll was refused. */
   async run(): Promise<Problem | undefined> {
     while (!this.#isStopping) {
-      const room = this.#options.concurrency - this.#running.size
+      const obstacle = this.#blocked ?? this.#options.isolation.ended
+      const room = obstacle ? 0 : this.#options.concurrency - this.#running.size
+      void obstacle?.then(() => this.#wake())
       const refusal = room === 0 ? await this.#pause(Infinity) : await this.#take(room)
       if (refusal !== undefined) return refusal
     }
@@ -50,6 +58,12 @@ export class QueueWorker {
     void this.#poll(0, LEAVE_MS)
   }
 
+  /** Takes no more attempts until the thread that would begin them is free again. */
+  onBlocked(freed: Promise<void>): void {
+    this.#window = 1
+    this.#blocked ??= freed.then(() => (this.#blocked = undefined))
+  }
+
   #poll(max: number, timeoutMs: number) {
     const { transport, queue, name: worker, effects } = this.#options
     return transport.request('poll', { queue, worker, effects, max }, timeoutMs)
@@ -57,7 +71,9 @@ export class QueueWorker {
 
   async #take(room: number): Promise<Problem | undefined> {
     const { transport, queue, log } = this.#options
-    const outcome = await this.#poll(Math.min(room, MAX_POLLED_ATTEMPTS), ATTEMPT_MS)
+    const max = Math.min(room, this.#window)
+    this.#window = Math.min(2 * this.#window, MAX_POLLED_ATTEMPTS)
+    const outcome = await this.#poll(max, ATTEMPT_MS)
     if (!outcome.ok) {
       if (!this.#wasAdmitted && !isTransient(outcome.problem)) return outcome.problem
       if (++this.#failures === LOGGED_FAILURES)
@@ -74,6 +90,13 @@ export class QueueWorker {
 
   #start(assignment: Assignment): void {
     const attempt = new RemoteAttempt(this.#options, assignment)
+    const { isolation } = this.#options
+    const { lost } = assignment
+    // The poll was already open when another queue got a suspect.
+    if (isolation.ended)
+      void attempt.giveBack({ reason: 'busy', message: 'it runs another attempt alone' })
+    else attempt.begin(lost ? isolation.reserve(lost, attempt.finished) : undefined)
+    isolation.add(attempt.finished)
     this.#running.add(attempt)
     void attempt.finished.then(() => {
       this.#running.delete(attempt)

@@ -3,9 +3,15 @@
 import type { Log } from '../../base/ports.ts'
 import { ChunkLog } from '../../core/durable/chunk-log.ts'
 import { isTransient } from '../../core/durable/operations.ts'
-import type { Assignment, ReportReply, WorkerReport } from '../../core/durable/queues.ts'
+import {
+  type Assignment,
+  type NotBegun,
+  type ReportReply,
+  WAITING,
+  type WorkerReport,
+} from '../../core/durable/queues.ts'
 import type { AttemptResult } from '../../core/durable/types.ts'
-import { withRetries } from '../actors/retries.ts'
+import { sleep, withRetries } from '../actors/retries.ts'
 import {
   type ActorTransport,
   ATTEMPT_MS,
@@ -41,8 +47,8 @@ export class RemoteAttempt {
   readonly queue: string
   readonly #options: RemoteAttemptOptions
   readonly #assignment: Assignment
-  readonly #deadlineMs: number
-  readonly #abort: Abort
+  #deadlineMs = Infinity
+  #abort: Abort | undefined
   readonly #finished = Promise.withResolvers<void>()
   readonly #chunks = new ChunkLog()
   /** The number of the next chunk to send. */
@@ -52,15 +58,27 @@ export class RemoteAttempt {
   #stoppedMs: number | undefined
   #cancelRenewal = (): void => {}
   /** `ended`: its function has, and that is being reported. */
-  #phase: 'running' | 'ended' | 'over' = 'running'
+  #phase: 'waiting' | 'running' | 'ended' | 'over' = 'waiting'
 
   constructor(options: RemoteAttemptOptions, assignment: Assignment) {
     this.queue = options.queue
     this.#options = options
     this.#assignment = assignment
-    this.#deadlineMs = this.#nowMs + assignment.timeoutMs
-    this.#renewAfter(assignment.renewMs)
-    this.#abort = options.start(assignment, this)
+  }
+
+  /** Begins the effect's function, at once or when `alone` has resolved. */
+  begin(alone?: Promise<void>): void {
+    if (alone === undefined) this.#run(this.#assignment.renewMs)
+    else void this.#runWhen(alone)
+  }
+
+  /** Returns the attempt to its queue. The effect's function must not have begun. */
+  giveBack(notBegun: NotBegun): Promise<void> {
+    const report = { type: 'fail', body: JSON.stringify(notBegun) } as const
+    this.#deadlineMs = Math.min(this.#deadlineMs, this.#nowMs + LAST_REPORT_MS)
+    return this.#conclude(report, () =>
+      this.#warn('attempt of effect given back', notBegun.message),
+    )
   }
 
   /** Resolves once it takes no place any more. */
@@ -71,6 +89,7 @@ export class RemoteAttempt {
   /** Its worker no longer waits for ever for a cluster that is away. */
   onStop(): void {
     this.#stoppedMs ??= this.#nowMs
+    if (this.#phase === 'waiting') void this.giveBack({ reason: 'busy', message: 'it is stopping' })
   }
 
   /** `text` is JSON. */
@@ -85,12 +104,39 @@ export class RemoteAttempt {
     return outcome.ok ? undefined : `the value was not saved: ${outcome.problem.text}`
   }
 
-  async end(result: AttemptResult): Promise<void> {
-    if (this.#phase !== 'running') return
+  end(result: AttemptResult): Promise<void> {
+    return this.#conclude(reportOf(result), () => {
+      if (result.type !== 'returned') this.#warn('attempt of effect failed', result.message)
+    })
+  }
+
+  #run(renewMs: number): void {
+    this.#phase = 'running'
+    this.#deadlineMs = this.#nowMs + this.#assignment.timeoutMs
+    this.#renewAfter(renewMs)
+    this.#abort = this.#options.start(this.#assignment, this)
+  }
+
+  /** Keeps the lease meanwhile. The host must know when the attempt begins, since only then can it time out or be blamed for a crash. */
+  async #runWhen(alone: Promise<void>): Promise<void> {
+    let body = WAITING
+    const ready = alone.then(() => (body = ''))
+    while (this.#phase === 'waiting') {
+      const isLast = body === ''
+      const outcome = await this.#try({ type: 'renew', body }, RENEWAL_MS)
+      const { clock } = this.#options.transport
+      if (!outcome.ok) await sleep(clock, RETRY_MS)
+      else if (!isLast) await Promise.race([ready, sleep(clock, outcome.value.renewMs)])
+      else if (this.#phase === 'waiting') this.#run(outcome.value.renewMs)
+    }
+  }
+
+  async #conclude(report: Report, onReported: () => void): Promise<void> {
+    if (this.#phase === 'ended' || this.#phase === 'over') return
     this.#phase = 'ended'
     await this.#publishing
-    const outcome = await this.#send(reportOf(result))
-    if (result.type !== 'returned') this.#warn('attempt of effect failed', result.message)
+    const outcome = await this.#send(report)
+    onReported()
     if (!outcome.ok && outcome.problem.code !== 'withdrawn')
       this.#warn('cannot report the end of an attempt', outcome.problem.text)
     this.#finish()
@@ -171,7 +217,9 @@ export class RemoteAttempt {
     if (this.#phase === 'over') return
     this.#phase = 'over'
     this.#cancelRenewal()
-    this.#finished.resolve(isRunning ? this.#abort(isTimeout ? 'timeout' : 'cancelled') : undefined)
+    this.#finished.resolve(
+      isRunning ? this.#abort?.(isTimeout ? 'timeout' : 'cancelled') : undefined,
+    )
   }
 
   #warn(phrase: string, reason: string): void {

@@ -11,6 +11,7 @@ import { isLarge, LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
 import { EARLY, takeTurn, turnOf } from './order.ts'
 import type { Rejected } from './outcomes.ts'
 import { MISSED } from './outcomes.ts'
+import { generationOf, stillMatches } from './preconditions.ts'
 import type { ActorRecord, SessionTable } from './record.ts'
 import { exists } from './record.ts'
 import { DELETE, DISCARD } from './reserved-names.ts'
@@ -22,7 +23,7 @@ import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import { addTask, takeDeadLetter } from './tasks.ts'
 import type { CallAnswer } from './types.ts'
-import { outcomeOfWait, ownerOf, WAIT_WITHDRAWN } from './waits.ts'
+import { outcomeOfWait, ownerOf, restoreWaiter, WAIT_WITHDRAWN } from './waits.ts'
 import { withdrawWait } from './withdrawals.ts'
 
 const SESSION_EXPIRED: Rejected = {
@@ -49,6 +50,8 @@ const PASSED: Rejected = {
   code: 'invalid',
   text: 'an earlier attempt of the call was refused or given up, and later calls have passed it',
 }
+
+const NOTHING_TO_DO: CallAnswer = { type: 'returned', reply: 'false' }
 
 type CallEnvironment = Environment & Authorizer
 
@@ -77,7 +80,10 @@ export function applyCall(
   const earlier = lookUpEarlier(table, call, environment)
   if (earlier !== undefined) {
     const isTurn = ordered !== table && hasRun(earlier)
-    return { record: isTurn ? storeTable(ordered, before, environment) : before, outcome: earlier }
+    const record =
+      earlier.type === 'deferred' ? restoreWaiter(before, earlier.wait, environment) : before
+    if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
+    return { record: isTurn ? storeTable(ordered, record, environment) : record, outcome: earlier }
   }
   if (turn === 'over') environment.mark('durable.call-passed')
   if (turn === 'over') return { record: before, outcome: PASSED }
@@ -85,7 +91,9 @@ export function applyCall(
   const refusal = turn === 'expired' ? SESSION_EXPIRED : checkCaller(before, call, environment)
   if (refusal !== undefined) return { record: before, outcome: refusal }
   const apply = isRepair(call.handler) ? repair : run
-  const applied = apply(before, invocationOf(call, environment), environment)
+  const applied = meetsPrecondition(before, call, environment)
+    ? apply(before, invocationOf(call, environment), environment)
+    : { record: before, outcome: NOTHING_TO_DO }
   const { record, outcome } = applied
   if (!hasRun(outcome)) return applied
   const result = storeResult(call, outcome, environment)
@@ -115,7 +123,7 @@ function invocationOf(call: RoutedCall, environment: CallEnvironment): Invocatio
   const { kind, key } = actor
   const caller = durableCallerOf(call)
   const waiterOf = () => ({ owner: ownerOf(call, environment), user: user?.id, hasKey: !!once })
-  const digestOf = once && (() => once.hash + environment.checksumOf(call))
+  const digestOf = once && !user ? () => once.hash + environment.checksumOf(call) : undefined
   return {
     kind,
     key,
@@ -161,6 +169,17 @@ function withdraw(
   if (outcome.type === 'deferred')
     return { record: withdrawWait(before, wait, environment), outcome: WAIT_WITHDRAWN }
   return { record: before, outcome: checkCaller(before, call, environment) ?? outcome }
+}
+
+function meetsPrecondition(
+  record: ActorRecord,
+  { actor, onlyIf }: RoutedCall,
+  environment: Environment,
+): boolean {
+  if (onlyIf === undefined) return true
+  const isSame =
+    generationOf(record, environment.runStateOf(actor.kind, record)) === onlyIf.generation
+  return isSame && stillMatches(actor.kind, record, JSON.parse(onlyIf.where))
 }
 
 function checkCaller(record: ActorRecord, call: RoutedCall, authorizer: Authorizer) {

@@ -6,8 +6,14 @@ import { checkKind } from './keys.ts'
 export const BULK_ACTIONS = ['cancel', 'resume', 'retry', 'signal', 'delete', 'replay'] as const
 export type BulkAction = (typeof BULK_ACTIONS)[number]
 
+/** The most actors that a job finds or acts on at a time. */
+export const MAX_JOB_BATCH = 100
+
+/** A job needs `where`, `keys` or `all`. A selection that is undefined or empty is an error, so that it cannot match everything. */
 export interface JobOptions {
-  /** The first condition is searched. Without any, `replay` finds the actors with dead letters. */
+  /** Selects every run of a workflow, or for `replay`, every actor that has dead letters. */
+  readonly all?: boolean | undefined
+  /** The conditions that an actor must match, by the names of indexes. The first one is searched. */
   readonly where?: Conditions | undefined
   /** Instead of a search: up to 1000 keys. With `where`, they must also match that. */
   readonly keys?: readonly string[] | undefined
@@ -41,7 +47,61 @@ export function parseJobKey(key: string): { action: BulkAction; kind: string } |
   return action && checkKind(kind) === undefined ? { action, kind } : undefined
 }
 
+/** Returns why a job's selection might match more than its author has meant. Clients check it too, because JSON drops what is undefined. */
+export function checkSelection(options: JobOptions): string | undefined {
+  const { where, keys, all = false } = options
+  const fix = 'give it a value, or select everything with "all": true'
+  const unset = (['where', 'keys'] as const).find((name) => name in options && !options[name])
+  if (unset !== undefined) return `"${unset}" is ${options[unset]}; ${fix}`
+  if (all !== (where === undefined && keys === undefined))
+    return 'a job needs "where" or "keys", or instead of them "all": true'
+  if (where !== undefined && Object.keys(where).length === 0) return `"where" is empty; ${fix}`
+  for (const [index, condition] of Object.entries(where ?? {})) {
+    const parts = Object.entries(condition ?? {})
+    const empty = parts.find(([, value]) => value == null || value.length === 0)
+    if (parts.length === 0) return `the condition for ${index} is empty; ${fix}`
+    if (empty !== undefined) return `in the condition for ${index}, "${empty[0]}" is empty; ${fix}`
+  }
+  return undefined
+}
+
+/** What restricts the credential with which a job was started, besides its principal's permissions. */
+export interface JobCredential {
+  readonly sourceIp: string
+  /** The permissions that a scoped token or key is limited to. */
+  readonly ceiling?: readonly object[] | undefined
+}
+
+/** Adds the credential to the JSON text of a job's options, without parsing that. It comes last, so it replaces one that the client has sent. */
+export function withCredential(options: string, credential: JobCredential): string {
+  const text = options.trim()
+  if (!text.endsWith('}') || !text.includes(':')) return options
+  return `${text.slice(0, -1)},"credential":${JSON.stringify(credential)}}`
+}
+
+/** Calls that a job is about to make. */
+export interface JobCalls {
+  readonly author: string
+  /** A `JobCredential`, as JSON. */
+  readonly credential: string
+  readonly calls: readonly {
+    readonly kind: string
+    readonly key: string
+    readonly handler: string
+  }[]
+}
+
+/**
+ * An actor that a job has found, and which run or actor had its key then (see `preconditions.ts`). The generation is null if
+ * the actor did not match. Before the cluster version of Plasma 0.5, a job has only the key.
+ */
+export type Target = string | { readonly key: string; readonly generation: string | null }
+
+export const keyOfTarget = (target: Target): string =>
+  typeof target === 'string' ? target : target.key
+
 export interface Job extends JobOptions {
+  readonly credential?: JobCredential | undefined
   readonly action: BulkAction
   readonly kind: string
   readonly id: string
@@ -62,7 +122,10 @@ export interface Attempt {
 export interface Repairs {
   /** Returns why the job cannot work. */
   check(job: Job): string | undefined
-  find(job: Job, after: string): Promise<{ keys: readonly string[]; next?: string | undefined }>
+  /** Whether all nodes can check that a key still has the run that was found. */
+  hasPreconditions(): boolean
+  /** Returns a page of the matches. If the job has `keys`, it identifies those instead of searching. */
+  find(job: Job, after: string): Promise<{ keys: readonly Target[]; next?: string | undefined }>
   /** Applies the action to those that still match. A later attempt applies none twice. */
-  act(job: Job, keys: readonly string[], attempt: Attempt): Promise<Verdicts>
+  act(job: Job, targets: readonly Target[], attempt: Attempt): Promise<Verdicts>
 }

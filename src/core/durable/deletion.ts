@@ -28,9 +28,12 @@ export function endLife(
 ): ActorRecord {
   const record = abandonRequests(before, host)
   if (record !== before) host.keepRows()
-  const { lastSequence, overflowTo, lastEvent } = record
+  const { overflowTo, lastEvent, formerLife } = record
+  // A job tells the lives of an actor apart by this number, so it grows even if this life has sent nothing.
+  const lastSequence = Math.max(record.lastSequence, (formerLife?.lastSequence ?? -1) + 1)
   return {
     ...record,
+    lastSequence,
     formerLife: { lastSequence, overflowTo, lastEvent },
     sweepFrom: record.deadLetters > 0 ? deadLetterRow(host.rows.actor, 0) : record.sweepFrom,
     tasks: 0,

@@ -31,6 +31,8 @@ export interface KindManifest extends KindAccess {
   /** What was deployed before the upgrade to 0.4 was finalized lacks it. */
   readonly details?: KindDetails | undefined
   /** Its part of the OpenAPI document. */
+  /** The JSON schemas of its effects that run in workers, by their names in the OpenAPI document. */
+  readonly effectSchemas?: object | undefined
   readonly openApi: { readonly paths: object; readonly schemas: object }
 }
 

@@ -1,6 +1,8 @@
 /** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
 
+import { VERSION_0_5 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
+import { lostAttempts } from './lost-attempts.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { mayHaveSaved, type SavedValues } from './saved.ts'
@@ -57,16 +59,22 @@ export function leased(task: Task, environment: EffectEnvironment, taker?: Taker
   const endMs = nowMs + limits.leaseMs
   const dueMs = endMs - (endMs % Math.ceil(limits.leaseMs / LEASE_STEPS))
   const failed = task.failed ?? { count: attempts, last: attempts }
-  const next = { ...task, attempts: attempts + 1, dueMs, failed }
+  const lost = lostAttempts(task, nowMs)
+  const suspicion = lost > 0 && environment.hasClusterVersion(VERSION_0_5) && { lost }
+  const next = { ...task, attempts: attempts + 1, dueMs, failed, ...suspicion }
   if (taker === undefined) return task.worker ? { ...next, worker: undefined } : next
   const { name, queue, timeoutMs } = taker
-  const worker = { name, queue, startedMs: nowMs, deadlineMs: nowMs + timeoutMs, renewedMs: nowMs }
-  return renewed({ ...next, worker }, environment)
+  const times = { startedMs: nowMs, deadlineMs: nowMs + timeoutMs, renewedMs: nowMs }
+  return renewed({ ...next, worker: { name, queue, ...times, isWaiting: undefined } }, environment)
 }
 
-/** A worker's lease also ends at the timeout, which its host enforces. */
-export function renewed(task: LeasedTask, { nowMs, limits }: EffectEnvironment): Task {
-  const dueMs = Math.min(nowMs + limits.leaseMs, task.worker.deadlineMs)
+/**
+ * Extends a worker's lease. A living worker renews at its timeout, and only that renewal times the attempt out. The lease
+ * lasts a little longer, so that the silence of a dead worker is not mistaken for a timeout, which would use up an attempt.
+ */
+export function renewed(task: LeasedTask, { nowMs, limits }: EffectEnvironment): LeasedTask {
+  const graceMs = Math.ceil(limits.leaseMs / 2)
+  const dueMs = Math.min(nowMs + limits.leaseMs, task.worker.deadlineMs + graceMs)
   return { ...task, dueMs, worker: { ...task.worker, renewedMs: nowMs } }
 }
 

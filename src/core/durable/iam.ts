@@ -1,6 +1,7 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
 import type { CallPlace } from './order.ts'
+import type { Precondition } from './preconditions.ts'
 import type { ActorRecord } from './record.ts'
 import { DELETE, DISCARD, REPLAY, RETRY } from './reserved-names.ts'
 import type {
@@ -47,6 +48,8 @@ export interface RoutedCall
   /** The trace context of a sampled call. */
   readonly trace?: string | undefined
   readonly place?: CallPlace | undefined
+  /** Only a job sets this. If it does not hold, the call changes nothing and returns false. */
+  readonly onlyIf?: Precondition | undefined
 }
 
 /** An action, a space and a kind of resource. */

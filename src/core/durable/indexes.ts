@@ -76,6 +76,9 @@ export interface SearchPage {
   readonly groups?: string | undefined
 }
 
+/** An index's ID is `KIND/NAME/` and a digest of this length. */
+export const INDEX_DIGEST_LENGTH = 8
+
 /** The IDs of a kind's indexes, by name. */
 export type IndexIds = Readonly<Record<string, string>>
 

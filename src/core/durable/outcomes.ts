@@ -17,6 +17,8 @@ export interface Waiter {
   readonly owner: string
   /** The ID of the end user, who pays for the stored reply. */
   readonly user?: string | undefined
+  /** True if the actor can still reply after the client has given up, because the call may be repeated with its key. */
+  readonly isKept?: true
 }
 
 /** A wait has begun or ended. */

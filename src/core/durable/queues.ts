@@ -41,6 +41,8 @@ export interface Assignment {
   readonly actor: ActorId
   readonly input?: unknown
   readonly attempt: number
+  /** How many attempts before this one were lost with their workers. If there are any, the worker should run it alone. */
+  readonly lost?: number | undefined
   readonly idempotencyKey: string
   readonly saved: readonly { readonly name: string; readonly value?: unknown }[]
   readonly timeoutMs: number
@@ -61,6 +63,15 @@ export interface WorkerReport {
   readonly number: number
   /** The worker has the chunks before these, and would send them again. */
   readonly hasEarlier: boolean
+}
+
+/** The body of a renewal for a suspect that its worker has not begun yet. */
+export const WAITING = '"waiting"'
+
+/** The body of a `fail` that gives an attempt back. `invalid-input` means that the worker's own schema rejects the input. */
+export interface NotBegun {
+  readonly reason: 'busy' | 'invalid-input'
+  readonly message: string
 }
 
 export interface ReportReply {

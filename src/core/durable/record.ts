@@ -178,10 +178,14 @@ const task = traced(
         startedMs: count,
         deadlineMs: count,
         renewedMs: count,
+        /** True while the worker holds a suspect that it has not begun, because it is still finishing other attempts. */
+        isWaiting: added(bool),
       }),
     ),
     /** What its idempotency key follows from, instead of its ID. */
     key: added(text(MAX_EFFECT_KEY_BYTES)),
+    /** How many attempts in a row, before the latest, were lost with their workers. See `lost-attempts.ts`. */
+    lost: added(count),
   },
 )
 export const taskRecord = recordCodec(task)

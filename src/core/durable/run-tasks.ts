@@ -6,6 +6,7 @@ import { block, leased } from './effects.ts'
 import { addAttempt } from './history.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
+import { isLost, lossOf, lostAttempts, MAX_LOST_WORKERS } from './lost-attempts.ts'
 import type { Threw } from './outcomes.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
@@ -68,11 +69,18 @@ const REQUEST_TIMEOUT = failedOutcome({
   isUndetermined: true,
 })
 
-const ATTEMPTS_LOST = failedOutcome({
-  reason: 'timeout',
-  message: 'every attempt ended with its thread, node or worker; the effect may have taken place',
-  isUndetermined: true,
-})
+/** The workflow library knows the name of this cause, and parks the run. */
+const lostOutcome = (message: string, names = ['AttemptsLost']): string =>
+  failedOutcome({
+    reason: 'timeout',
+    message,
+    isUndetermined: true,
+    causes: names.map((name) => ({ name, message })),
+  })
+
+const ATTEMPTS_LOST = lostOutcome(
+  'every attempt ended with its thread, node or worker; the effect may have taken place',
+)
 
 /** Runs a handler for which no client waits. */
 export function consume(
@@ -148,6 +156,8 @@ export function applyReport(
     error: text || task.error,
     failed,
     worker: undefined,
+    // Its worker has survived it.
+    lost: undefined,
   }
   const record = replaceTask(before, rows, task, next)
   environment.keepRows()
@@ -245,8 +255,11 @@ function applyDue(
   if (isOwnTask(task)) return runOwnTask(record, task, environment)
   if (task.type === 'request') return timeOut(record, actor, task, environment)
   if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
-  const ended = task.worker ? endLease(record, actor, task as LeasedTask, environment) : 'lost'
-  if (ended !== 'lost') return ended
+  const extended = task.worker && extendLease(record, task as LeasedTask, environment)
+  if (extended !== undefined) return extended
+  const { nowMs } = environment
+  if (isLost(task, nowMs) && lostAttempts(task, nowMs) >= MAX_LOST_WORKERS)
+    return giveUpSuspect(record, actor, task, environment)
   const saved = readSaved(record, environment.rows, task)
   if (environment.rows.hasMissed) return undefined
   const claimed = leased(task, environment, taker)
@@ -257,20 +270,51 @@ function applyDue(
   const next = claim === 'running' ? { ...task, dueMs: claimed.dueMs } : claimed
   const after = replaceTask(record, environment.rows, task, next)
   environment.keepRows()
-  const isLost = claim === 'claimed' && (task.failed?.last ?? Infinity) < task.attempts
-  if (!isLost || isFormer(record, task.id)) return after
-  const place = task.worker ? `the worker ${task.worker.name}` : 'its thread or node'
-  const lost = { attempt: task.attempts, error: `it was lost with ${place}` }
-  return addAttempt(after, actor.kind, task, { ...lost, atMs: environment.nowMs }, environment)
+  if (claim === 'running') return after
+  if (isLost(task, nowMs)) environment.onWorkerLost(actor, task)
+  return withLoss(after, actor, task, environment)
 }
 
-/** A worker could not renew while the actor had no host, so a lease also runs from the start of this one. Only once, or new hosts would keep it forever. */
-function endLease(
-  record: ActorRecord,
+/** Adds the task's latest attempt to the history, if that has never reported its end. */
+function withLoss(record: ActorRecord, { kind }: ActorId, task: Task, environment: Environment) {
+  if ((task.failed?.last ?? Infinity) >= task.attempts || isFormer(record, task.id)) return record
+  const entry = { attempt: task.attempts, error: lossOf(task), atMs: environment.nowMs }
+  return addAttempt(record, kind, task, entry, environment)
+}
+
+/** Fails an effect that keeps ending its workers. Returns undefined if rows were missed. */
+function giveUpSuspect(
+  before: ActorRecord,
   actor: ActorId,
   task: LeasedTask,
   environment: Environment,
-): ActorRecord | 'lost' | undefined {
+) {
+  const outcome = lostOutcome(
+    `at least ${MAX_LOST_WORKERS} attempts in a row were lost with their workers, most recently ${task.worker.name}; check whether this input makes a worker crash or run out of memory`,
+    // The workflow library of 0.4.0 parks a run on this first cause. Otherwise it would count the losses as failures.
+    environment.runStateOf(actor.kind, before) ? ['HandlerUnavailable', 'AttemptsLost'] : undefined,
+  )
+  const withFailures = `${outcome.slice(0, -1)},"failures":${task.failed?.count ?? 0}}`
+  const record = runTask(
+    withLoss(before, actor, task, environment),
+    actor,
+    task,
+    withFailures,
+    environment,
+  )
+  if (record !== undefined) environment.onWorkerLost(actor, task)
+  return record
+}
+
+/**
+ * A worker could not renew while the actor had no host, so a lease also runs from the start of this one. That happens only
+ * once, or new hosts would keep it forever. Returns undefined if the lease is over.
+ */
+function extendLease(
+  record: ActorRecord,
+  task: LeasedTask,
+  environment: Environment,
+): ActorRecord | undefined {
   const { nowMs, openedMs, limits, rows } = environment
   const { dueMs = 0, worker } = task
   const wasExtended = dueMs > worker.renewedMs + limits.leaseMs
@@ -281,8 +325,7 @@ function endLease(
     environment.keepRows()
     return after
   }
-  const after = dueMs >= worker.deadlineMs ? environment.timeOut(record, actor, task) : 'missing'
-  return after === 'missing' ? 'lost' : after
+  return undefined
 }
 
 function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment: Environment) {

@@ -22,6 +22,7 @@ import {
   placeSends,
 } from './outbox.ts'
 import type { CallOutcome, Missed, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
+import type { RunIdentity } from './preconditions.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import { isFormer } from './record.ts'
@@ -105,12 +106,10 @@ export interface Environment extends EffectEnvironment, HistoryEnvironment, RowE
   codeAgeMs(): number
   /** When the host has begun, in cluster time. */
   readonly openedMs: number
-  /** Fails the attempt of a worker. Returns undefined if rows were missed, and `missing` if the code lacks the effect. */
-  timeOut(
-    record: ActorRecord,
-    actor: ActorId,
-    task: LeasedTask,
-  ): ActorRecord | 'missing' | undefined
+  /** Counts and logs that the task's latest attempt was lost with its worker, if the batch commits. */
+  onWorkerLost(actor: ActorId, task: LeasedTask): void
+  /** Returns the current state of a workflow's run, which may be newer than the record's. Undefined for any other kind. */
+  runStateOf(kind: string, record: ActorRecord): RunIdentity | undefined
   /** As in the region's descriptor. */
   readonly recoveredMs?: number | undefined
   /** False once the current input has done its share of work. */

@@ -2,6 +2,9 @@
  * A *wait* is a client's call whose reply an actor has deferred. It is a row until it is answered or withdrawn, and its
  * reply is then kept like that of any large call. The client gets that through an attachment, without which its host
  * withdraws the wait.
+ *
+ * A client that has an idempotency key may come back for its reply. If its wait is to be kept for that, a withdrawal only
+ * makes its waiter *absent*: the waiter moves to the row that the reply will take, which expires by itself.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
@@ -61,6 +64,42 @@ export function readWaiter(table: CollectionTable, rows: TaskRows, id: string): 
   return json === undefined ? undefined : JSON.parse(json)
 }
 
+/** Takes the place of the checksum in the row of an absent waiter. It matches no caller, so nobody gets that row as a reply. */
+const ABSENT = '$absent'
+
+type ResultRows = { readonly rows: TaskRows; readonly nowMs: number }
+
+export function writeAbsentWaiter(id: string, waiter: Waiter, environment: RowEnvironment): void {
+  const row = keyRow(environment.rows.actor, id)
+  writeResult(environment, row, ABSENT, { type: 'returned', reply: JSON.stringify(waiter) })
+}
+
+export function readAbsentWaiter(
+  record: ActorRecord,
+  id: string,
+  { rows, nowMs }: ResultRows,
+): Waiter | undefined {
+  const hasKey = id === waitId(numberOf(id), true)
+  if (!hasKey || isFormer(record, numberOf(id))) return undefined
+  const { checksum, result } = readResult(rows, keyRow(rows.actor, id), nowMs) ?? {}
+  return checksum === ABSENT && result?.type === 'returned' ? JSON.parse(result.reply) : undefined
+}
+
+/** Makes an absent waiter wait again, so that its wait does not expire while it is there. The caller must check for missed rows. */
+export function restoreWaiter(
+  record: ActorRecord,
+  id: string,
+  environment: RowEnvironment,
+): ActorRecord {
+  const { rows } = environment
+  const waiter = !readWaiter(record, rows, id) && readAbsentWaiter(record, id, environment)
+  if (!waiter || rows.hasMissed) return record
+  const after = waitRows.add(record, rows, encodeRowKey(id), JSON.stringify(waiter))
+  environment.onWaits([{ id, hasEnded: false }])
+  environment.keepRows()
+  return after
+}
+
 /** The actors for which a new host must ask who is still there. */
 export const isAttended = (record: ActorRecord): boolean =>
   connectionRows.count(record) + waitRows.count(record) > 0
@@ -70,9 +109,10 @@ export function outcomeOfWait(
   record: ActorRecord,
   id: string,
   owner: string,
-  { rows, nowMs }: Pick<RowEnvironment, 'rows' | 'nowMs'>,
+  { rows, nowMs }: ResultRows,
 ): CallOutcome {
-  if (readWaiter(record, rows, id)?.owner === owner) return { type: 'deferred', wait: id }
+  const waiter = readWaiter(record, rows, id) ?? readAbsentWaiter(record, id, { rows, nowMs })
+  if (waiter?.owner === owner) return { type: 'deferred', wait: id }
   const stored = readResult(rows, keyRow(rows.actor, id), nowMs)
   if (stored?.checksum === owner) return stored.isDropped ? RESULT_NOT_KEPT : stored.result
   return isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN

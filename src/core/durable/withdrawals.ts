@@ -18,7 +18,7 @@ import type { RowEnvironment } from './row-environment.ts'
 import { FORGET, forget } from './saved.ts'
 import { failedOutcome, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
 import type { ActorId } from './types.ts'
-import { readWaiter, requesterOf, waitRows } from './waits.ts'
+import { readWaiter, requesterOf, waitRows, writeAbsentWaiter } from './waits.ts'
 
 /** The task of a deleted actor that lets its requests time out. Its input is the first ID that it has not seen. */
 const ABANDON = '$abandon'
@@ -118,8 +118,14 @@ export function applyWithdrawal(
 /** Ends a client's wait, if the actor has it. */
 export function withdrawWait(record: ActorRecord, id: string, environment: RowEnvironment) {
   const { rows } = environment
-  if (readWaiter(record, rows, id) === undefined) return record
+  const waiter = readWaiter(record, rows, id)
+  if (waiter === undefined) return record
   const after = waitRows.remove(record, rows, encodeRowKey(id))
+  if (waiter.isKept) {
+    writeAbsentWaiter(id, waiter, environment)
+    environment.keepRows()
+    return after
+  }
   environment.onWaits([{ id, hasEnded: true }])
   return afterWithdrawal(after, JSON.stringify(requesterOf(rows.actor, id)), environment)
 }

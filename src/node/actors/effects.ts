@@ -33,6 +33,8 @@ export interface Attempt extends Pick<Claim, 'effect' | 'actor' | 'saved' | 'tra
 /** How an attempt reaches its host. */
 export interface AttemptLink {
   end(result: AttemptResult): void
+  /** Only a worker has this. It is called instead of `end` if the worker's schema rejects the input. */
+  rejectInput?(message: string): void
   /** It has appended chunks to its log. */
   onPublished(): void
   readonly save: Commit
@@ -73,7 +75,7 @@ export function runAttempt(
   const secrets = new Secrets(claim.effect.secrets, thread.environment)
   void later(() => perform(claim, controller.signal, link, thread, secrets))
     .catch((error: unknown) => failureOf(error, secrets, thread))
-    .then(link.end)
+    .then((result) => result && link.end(result))
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
 
@@ -83,9 +85,10 @@ async function perform(
   link: AttemptLink,
   thread: EffectThread,
   secrets: Secrets,
-): Promise<AttemptResult> {
+): Promise<AttemptResult | undefined> {
   const { effect, actor, task, saved = NOTHING_SAVED } = claim
   const input = parseInput(effect.name, effect.input, task.input)
+  if ('error' in input && link.rejectInput) return void link.rejectInput(input.error)
   if ('error' in input) throw new TypeError(input.error)
   const idempotencyKey = claim.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task)
   const progress = new Progress(saved, idempotencyKey, link.save, secrets)

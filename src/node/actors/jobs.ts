@@ -1,12 +1,13 @@
 /** The built-in kind of jobs, for one user thread. */
 
+import { jobGateActor } from '../../actors/durable/bulk/gate.ts'
 import { defineJob } from '../../actors/durable/bulk/job.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import { RoutedRepairs } from '../../api/durable/repairs.ts'
 import { DurableRouter } from '../../api/durable/router.ts'
 import { must } from '../../base/assert.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { ExternalCaller } from '../../runtime/index.ts'
+import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import { manifestOf } from './manifest.ts'
 
 const TIMEOUT_MS = 15_000
@@ -15,14 +16,21 @@ export function jobKind(
   node: NodeName,
   actors: readonly DurableActor[],
   external: () => ExternalCaller | undefined,
+  hasPreconditions: () => boolean,
 ): DurableActor {
   const kinds = actors.map(manifestOf)
+  const caller = () => must(external(), 'a job runs in a thread that is ready')
   let router: DurableRouter | undefined
-  const routerOf = (): DurableRouter =>
-    (router ??= DurableRouter.create(must(external(), 'a job runs in a thread that is ready'), {
-      node,
-      kinds,
-      timeoutMs: TIMEOUT_MS,
-    }))
-  return defineJob(new RoutedRepairs(routerOf, new Map(kinds.map((each) => [each.kind, each]))))
+  const repairs = new RoutedRepairs({
+    kinds: new Map(kinds.map((each) => [each.kind, each])),
+    hasPreconditions,
+    router: () =>
+      (router ??= DurableRouter.create(caller(), { node, kinds, timeoutMs: TIMEOUT_MS })),
+    async authorize(calls) {
+      const request = { kind: 'authorize', ...calls } as const
+      const reply = await askAsync(caller(), jobGateActor.ref(node, ''), request, TIMEOUT_MS)
+      return reply.ok ? reply.value : undefined
+    },
+  })
+  return defineJob(repairs)
 }

@@ -3,7 +3,7 @@
 import { indexesOf } from '../../actors/durable/code/index-entries.ts'
 import { oldestVersionOf } from '../../actors/durable/code/state.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
-import { describeKind } from '../../api/durable/http/openapi.ts'
+import { describeEffects, describeKind } from '../../api/durable/http/openapi.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 
 export function manifestOf(actor: DurableActor): KindManifest {
@@ -35,6 +35,9 @@ export function manifestOf(actor: DurableActor): KindManifest {
     get openApi() {
       return describeKind(actor)
     },
+    get effectSchemas() {
+      return queuedEffects.length > 0 ? describeEffects(actor) : undefined
+    },
   }
 }
 
@@ -57,3 +60,7 @@ export function additionsOf(actors: readonly DurableActor[]) {
   })
   return { addition: additions.find(Boolean), latestAddition: latest.find(Boolean) }
 }
+
+/** Returns the manifests as Plasma 0.4.0 would write them, since a deployment needs the same text from every node. */
+export const withoutEffectSchemas = (manifests: string): string =>
+  JSON.stringify(JSON.parse(manifests).map(({ effectSchemas: _, ...rest }: KindManifest) => rest))

@@ -17,6 +17,7 @@ import { RunReports } from '../../../src/actors/durable/host/run-reports.ts'
 import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { collection, defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
+import { NOOP_METER } from '../../../src/base/ports.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { deferredKey } from '../../../src/core/durable/deferred.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
@@ -310,7 +311,7 @@ test('the lines and the span of a run are published once, and only if the run co
       const tracer = recordingTracer()
       const written: number[] = []
       const write = (_: object, { length }: readonly unknown[]) => void written.push(length)
-      const reports = new RunReports({ tracer, userLog: { level: 'info', write } })
+      const reports = new RunReports({ tracer, userLog: { level: 'info', write } }, NOOP_METER)
       const report = reports.begin(invocationOf({ trace }))
       report.notes.logger.info('in time')
       reports.end(report, result, isQuery)

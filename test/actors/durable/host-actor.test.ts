@@ -109,7 +109,12 @@ function setUp({ limits, after, ...deps }: Options = {}) {
   const open = (descriptor = descriptorOf(), token = descriptor.epoch.version) =>
     ask((caller) => handlers.open({ kind: 'open', descriptor, token }, caller))
   const send = (...calls: RoutedCall[]) =>
-    ask((caller) => handlers['call-actors']({ kind: 'call-actors', region: id, calls }, caller))
+    ask((caller) =>
+      handlers['call-actors'](
+        { kind: 'call-actors', startWithinMs: undefined, region: id, calls },
+        caller,
+      ),
+    )
   const call = (row: string, name = 'add', input = '') => send(callOf(row, name, { input }))
   const deliver = (name: string, input = '', to = 'a') => {
     const messages = [{ sequence: 1, handler: name, input, task: 0 }]
@@ -625,7 +630,12 @@ test('a call passes the wake-ups that are overdue, which a gauge counts', () => 
     if (order.length === 260)
       calls.push(() =>
         second.handlers['call-actors'](
-          { kind: 'call-actors', region: second.id, calls: [callOf('k/z', 'add')] },
+          {
+            kind: 'call-actors',
+            startWithinMs: undefined,
+            region: second.id,
+            calls: [callOf('k/z', 'add')],
+          },
           recordingCaller(),
         ),
       )

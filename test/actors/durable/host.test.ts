@@ -136,7 +136,7 @@ test('invalid requests and evicted sessions get their error codes', async () => 
     [{ input: '1' }, 'invalid'],
     [{ input: '{' }, 'invalid'],
     [{ input: JSON.stringify('x'.repeat(2 ** 20)) }, 'invalid'],
-    [{ id: { ...call.id, session: future } }, 'invalid'],
+    [{ id: { ...call.id, session: future } }, 'session-expired'],
     [{}, 'ok'],
   ] as const) {
     assert.equal(codeOf(await world.send({ ...call, ...change })), code, Object.keys(change)[0])

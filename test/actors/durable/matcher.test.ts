@@ -15,7 +15,15 @@ function setUp() {
   const matcher = new Matcher(context, LEASE_MS)
   const poll = (queue: string, worker: string, rest = {}) => {
     const caller = recordingCaller()
-    const request = { queue, worker, effects: ['e'], max: 1, waitMs: 2000, failed: undefined }
+    const request = {
+      queue,
+      worker,
+      effects: ['e'],
+      max: 1,
+      waitMs: 2000,
+      failed: undefined,
+      principal: undefined,
+    }
     matcher.handlers.poll({ kind: 'poll', ...request, ...rest }, caller)
     return caller.answers
   }
@@ -57,11 +65,17 @@ test('a host that could not be asked gets no polls until it offers again', () =>
   assert.deepEqual(answers, [source])
 })
 
-test('one queue cannot fill the memory, all together are bounded, and the space returns', () => {
+test('neither a queue nor a credential can fill the memory, and the space returns', () => {
   const { context, poll, fill } = setUp()
-  const admitted = times(9, (i) => fill(`${i}`))
-  assert.ok(Number(admitted[0]) > 100 && admitted[1] === admitted[0], `${admitted}`)
-  assert.deepEqual(poll('last', 'w'), ['overloaded'])
+  const admitted = times(12, (i) => fill(`${i}`))
+  assert.ok(Number(admitted[0]) > 100, `${admitted}`)
+  assert.deepEqual(poll('last', 'w'), [])
+  const total = times(200, (i) => fill(`more${i}`))
+    .concat(admitted)
+    .reduce((sum, each) => sum + each)
+  assert.ok(total <= 5 * Number(admitted[0]), `${total}`)
+  assert.equal(fill('another'), 0)
+  assert.deepEqual(poll('0', 'healthy', { principal: 'user/ada', effects: MOST_EFFECTS }), [])
   context.advance(LEASE_MS + 1000)
   assert.equal(fill('last'), admitted[0])
 })

@@ -56,7 +56,7 @@ function setUp(status = { running: 0, hasFailed: false }, clusterVersion = VERSI
   const call = (...calls: Partial<RoutedCall>[]) => {
     const caller = recordingCaller()
     const message = { epoch, calls: calls.map((each) => callOf('k/a', 'h', each)) }
-    handlers['call-actors']({ kind: 'call-actors', ...message }, caller)
+    handlers['call-actors']({ kind: 'call-actors', startWithinMs: undefined, ...message }, caller)
     return caller.answers
   }
   const change = (next: Partial<typeof peer>): void => {

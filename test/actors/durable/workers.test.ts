@@ -239,12 +239,13 @@ test('new hosts extend the lease of a dead worker only once', async () => {
   assert.equal((await take()).attempt, 2)
 })
 
-test('the host enforces the timeout of a silent worker, also behind work that waits', async () => {
+test('a renewal at the timeout ends an attempt, but the silence of a dead worker uses up none', async () => {
   const { take, report, results, start, advance } = setUp({ timeoutMs: 1000, attempts: 1 })
   await start('a', 'alone')
   assert.equal((await take()).renewMs, 1000)
-  await advance(1100)
-  assert.match(JSON.stringify(await results()), /"reason":"timeout"/)
+  await advance(LEASE_MS)
+  assert.deepEqual(await results(), [])
+  assert.equal(await report(await take(), 'complete', '"done"'), 'ok')
   await start('b', 'first', 'second')
   const first = await take()
   await advance(1100)
@@ -540,4 +541,64 @@ test("the history has the duration of a worker's attempt", async () => {
   await report(attempt, 'complete', '""')
   const entry = (await world.history('album/a')).find(({ type }) => type === 'attempt')
   assert.equal(Math.floor(Number(entry?.durationMs) / 1000), 2)
+})
+
+test('lost attempts are handed out one at a time, before other work', async () => {
+  const { poll, start, advance } = setUp()
+  const next = async () => (await poll({ max: 10 })).map(({ input, lost }) => `${input} ${lost}`)
+  await start('a', 'one', 'two')
+  assert.equal((await next()).length, 2)
+  await start('b', 'fresh')
+  await advance(LEASE_MS + 1000)
+  assert.deepEqual(
+    [await next(), await next(), await next()],
+    [['one 1'], ['two 1'], ['fresh undefined']],
+  )
+})
+
+test('a run shows its lost attempts, is parked by the third, and gets one more from a resume', async () => {
+  const { world, poll, take, advance } = setUp()
+  const options = { effects: ['endless'] }
+  const lose = async () => {
+    await take(options)
+    await advance(LEASE_MS + 1000)
+    const { status, waits } = (await world.call('flow/a', 'status')) as RunStatus
+    return status === 'running' ? waits[0]?.lostAttempts : status
+  }
+  await world.call('flow/a', 'start')
+  assert.deepEqual([await lose(), await lose(), await lose()], [1, 2, 'parked'])
+  assert.deepEqual(await poll(options), [])
+  await world.call('flow/a', 'resume')
+  await lose()
+  assert.deepEqual(await poll(options), [])
+})
+
+test('a suspect that waits to be alone neither times out nor counts as lost', async () => {
+  const { take, report, start, advance } = setUp({ timeoutMs: 1000, attempts: 1 })
+  await start('a', 'suspect')
+  await take()
+  await advance(LEASE_MS)
+  await report(await take(), 'renew', '"waiting"')
+  await advance(LEASE_MS + 1000)
+  const third = await take()
+  assert.equal(third.lost, 1)
+  await report(third, 'renew', '"waiting"')
+  await advance(3000)
+  assert.equal(await report(third, 'renew'), 'ok')
+  await advance(1100)
+  assert.match(await report(third, 'renew'), OVER)
+})
+
+test('an attempt that is given back does not count, and its old ID is void', async () => {
+  const { take, report, start, results } = setUp({ attempts: 1 })
+  await start('a', 'webp')
+  let taken = await take()
+  for (const reason of ['invalid-input', 'busy']) {
+    const old = taken
+    await report(old, 'fail', JSON.stringify({ reason, message: 'not now' }))
+    taken = await take()
+    assert.deepEqual([taken.attempt, taken.lost], [1, undefined])
+    assert.match(await report(old, 'complete', '"stale"'), OVER)
+  }
+  assert.deepEqual(await results(), [])
 })

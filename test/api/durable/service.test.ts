@@ -282,18 +282,30 @@ it('without FlareDB, a call to a durable actor says how to enable it', async () 
   }
 })
 
-it('a job with a malformed key, or for a kind with the iam option, needs the right on the system', () => {
-  const vm = { kind: 'vm', version: 1, handlers: {}, iam: { read: 'a:b:get', actions: {} } }
+it('a job for a kind with the iam option needs the rights to read and change its actors in all projects', () => {
+  const vm = {
+    kind: 'vm',
+    version: 1,
+    handlers: {},
+    iam: { read: 'a:b:get', actions: { cancel: 'a:b:stop' } },
+  }
   const [[, rule] = assert.fail()] = [...actorRules(new Map([['vm', vm]]))].filter(([name]) =>
     name.endsWith('/Call'),
   )
-  for (const key of ['malformed', 'x/cancel/vm']) {
+  const actions = {
+    malformed: ['actor:bulk:unknown'],
+    'x/cancel/vm': ['actor:bulk:cancel', 'a:b:get', 'a:b:stop'],
+    'x/delete/vm': ['actor:bulk:delete', 'a:b:get', 'actor:durable:repair'],
+  }
+  for (const [key, expected] of Object.entries(actions)) {
     const request = { kind: 'plasma-bulk', key, handler: 'start' }
-    const resources = Array.from(
-      Reflect.apply(rule as () => [], undefined, [request]) as RequiredAccess[],
-      ({ resource }) => resource,
+    const required = Reflect.apply(rule as () => [], undefined, [request]) as RequiredAccess[]
+    assert.deepEqual(
+      required.map(({ action }) => action),
+      expected,
     )
-    assert.deepEqual(resources, [SYSTEM_RESOURCE], key)
+    assert.equal(required[0]?.resource, SYSTEM_RESOURCE)
+    assert.ok(required.every(({ resource }) => resource.org === undefined))
   }
 })
 

@@ -82,7 +82,8 @@ export class TestHost implements Environment, Authorizer {
 
   code: Environment['invoke'] = (_, record) => returned(record)
   claim: Environment['claim'] = () => 'claimed'
-  timeOut: Environment['timeOut'] = () => 'missing'
+  onWorkerLost: Environment['onWorkerLost'] = () => {}
+  runStateOf: Environment['runStateOf'] = () => undefined
   codeAgeMs = () => Infinity
   checkAudience = () => true
   iamVersion: Environment['iamVersion'] = () => undefined

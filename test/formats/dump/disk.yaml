@@ -242,6 +242,11 @@ name of a file of large values: { (sample): store/values-0000000000000003.seg }
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
         recoveredMs: { (added): count }
+"node row: minimum version of a region":
+  (sample):
+    (type): put
+    (key): "0x6e6d696e2d76657273696f6e2f39"
+    (value): "0x01d47346e607"
 "node row: peer of a region":
   (sample):
     (type): put

@@ -475,7 +475,9 @@ deployments:
               startedMs: count
               deadlineMs: count
               renewedMs: count
+              isWaiting: { (added): bool }
           key: { (added): text 2048 }
+          lost: { (added): count }
       isCounted: { (added): bool }
 "durable actor: row":
   (sample):
@@ -535,7 +537,9 @@ deployments:
           startedMs: count
           deadlineMs: count
           renewedMs: count
+          isWaiting: { (added): bool }
       key: { (added): text 2048 }
+      lost: { (added): count }
 "durable actor: the key of named work": { (sample): 0718ea4a-3dd9-8efb-88cc-58d7294b2a41 }
 etcd users and roles:
   (sample):

@@ -328,6 +328,8 @@
           trace: { (added): text 72 }
           place: { (added): { session: id, sequence: count, after: count, passes: bool } }
           withdraws: { (added): text 24 }
+          onlyIf: { (added): { generation: text 63, where: text 1048576 } }
+      startWithinMs: { (added): count }
     (reply):
       (list 48):
         (optional):
@@ -1475,6 +1477,7 @@
           busyMs: count
           oldestLock: { (optional): id }
           low: { (added): { timeMs: count, reason: text 400 } }
+          tombstones: { (added): { rows: count, bytes: count } }
       steppedDown: { (list 1024): count }
       orphans:
         (list 1024):
@@ -1530,6 +1533,16 @@
           undetermined: 7
       text: text 400
       leader: { (optional): text 64 }
+(actor plasma-job-gate):
+  (placement): main system
+  (request authorize):
+    (body):
+      author: text 2048
+      credential: text 1048576
+      calls: { (list 100): { kind: text 63, key: text 512, handler: text 63 } }
+    (reply): { (optional): { (list 100): text 500 } }
+    (error): never
+  (message decided): { token: count, denials: { (optional): { (list 100): text 500 } } }
 (actor queue-matcher):
   (placement): key system
   (message leadership): { term: count, isReadyLeader: bool, leader: { (optional): text 64 } }
@@ -1572,6 +1585,7 @@
           region: count
           epoch: { version: count, confVer: count }
           line: text 256
+      principal: { (added): text 2048 }
     (reply):
       (optional):
         node: text 64
@@ -3970,6 +3984,8 @@
           trace: { (added): text 72 }
           place: { (added): { session: id, sequence: count, after: count, passes: bool } }
           withdraws: { (added): text 24 }
+          onlyIf: { (added): { generation: text 63, where: text 1048576 } }
+      startWithinMs: { (added): count }
     (reply):
       (list 48):
         (optional):
@@ -6205,6 +6221,7 @@
     orphan: bool
     lagMs: count
     low: { (added): { timeMs: count, reason: text 400 } }
+    tombstones: { (added): { rows: count, bytes: count } }
   (request split):
     (body):
       descriptors:

@@ -6,6 +6,7 @@
     end.error: present
     end.given: present
     end.id: present
+    end.isLaterAttempt: present
     end.isSupplied: present
     end.isTransformed: present
     end.value: present
@@ -26,6 +27,7 @@
     retried.atMs: present
     retried.by: present
     retried.message: present
+    start.answers: present
     start.atMs: present
     start.digest: present
     start.dueMs: present
@@ -34,10 +36,12 @@
     start.input: present
     start.isCompensation: present
     start.isLarge: present
+    start.keyTry: present
     start.onStop: present
     start.target: present
     start.task: present
     start.timeoutMs: present
+    start.told: present
     start.type: present
     start.undoes: present
     stop.atMs: present
@@ -113,6 +117,7 @@
     handlers.steps: present
     handlers.view: present
     state.awaited: present
+    state.discardedUpTo: present
     state.endedMs: present
     state.error: present
     state.forced: present
@@ -133,6 +138,7 @@
     state.replay: present
     state.retries: present
     state.retry: present
+    state.reviewMs: present
     state.signalledMs: present
     state.sinceMs: present
     state.slowest: present
@@ -156,7 +162,9 @@
 "run: other rows":
   (by name):
     fault.deployment: present
+    fault.dueMs: present
     fault.error: present
+    fault.failures: present
     fault.key: present
     fault.repeatedMs: present
     fault.retries: present
@@ -185,6 +193,8 @@
 "schedule: names, from version 1 on":
   (by name):
     collections.running: present
+    collections.uncounted: present
+    collections.waiting: present
     handlers.ended: present
     handlers.pause: present
     handlers.remove: present
@@ -193,6 +203,7 @@
     handlers.started: present
     handlers.status: present
     handlers.trigger: present
+    state.dueUntilMs: present
     state.error: present
     state.isPaused: present
     state.last: present
@@ -200,6 +211,7 @@
     state.nextMs: present
     state.repeat: present
     state.skipped: present
+    state.started: present
     timers.tick: present
 "workers: HTTP API":
   (by name):
@@ -265,7 +277,9 @@
     /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.data {}: present
     /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.message.type "string": present
     /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.name.type "string": present
-    /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.reason.const "invalid-output": present
+    /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.reason.enum busy: present
+    /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.reason.enum invalid-input: present
+    /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.properties.reason.enum invalid-output: present
     /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.required message: present
     /v1/queues/{queue}/attempts/{id}/fail.post.requestBody.content.application/json.schema.type "object": present
     /v1/queues/{queue}/attempts/{id}/fail.post.responses.200.content.application/json.schema.properties.needsEarlier.type "boolean": present
@@ -311,6 +325,7 @@
     /v1/queues/{queue}/attempts/{id}/renew.post.parameters.1.name "id": present
     /v1/queues/{queue}/attempts/{id}/renew.post.parameters.1.required true: present
     /v1/queues/{queue}/attempts/{id}/renew.post.parameters.1.schema.type "string": present
+    /v1/queues/{queue}/attempts/{id}/renew.post.requestBody.content.application/json.schema.const "waiting": present
     /v1/queues/{queue}/attempts/{id}/renew.post.responses.200.content.application/json.schema.properties.needsEarlier.type "boolean": present
     /v1/queues/{queue}/attempts/{id}/renew.post.responses.200.content.application/json.schema.properties.renewMs.minimum: present
     /v1/queues/{queue}/attempts/{id}/renew.post.responses.200.content.application/json.schema.properties.renewMs.type "integer": present
@@ -371,6 +386,8 @@
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.id.type "string": present
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.idempotencyKey.type "string": present
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.input {}: present
+    /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.lost.minimum: present
+    /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.lost.type "integer": present
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.renewMs.minimum: present
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.renewMs.type "integer": present
     /v1/queues/{queue}/poll.post.responses.200.content.application/json.schema.properties.attempts.items.properties.saved.items.properties.name.type "string": present

@@ -101,6 +101,7 @@ disk.sample(
 disk.record('node row: peer of a region', store.peerMarkerOp, (op) =>
   store.readPeerMarker(rowOf(op)),
 )
+disk.output('node row: minimum version of a region', () => store.minVersionOp(regionId(9), 7))
 disk.sample(
   'node row: children of a split',
   valueFor((child: readonly RegionDescriptor[]) => store.pendingChildrenOp(regionId(9), child)),

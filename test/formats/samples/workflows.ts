@@ -26,11 +26,11 @@ const byName = (names: Iterable<string>): Tree => ({
 function pathsOf(value: unknown, path = ''): string[] {
   if (Array.isArray(value) && value.every((each) => typeof each === 'string'))
     return value.map((each) => `${path} ${each}`)
-  const members = typeof value === 'object' && value !== null ? Object.entries(value) : []
-  if (members.length === 0) return [value === 0 ? path : `${path} ${JSON.stringify(value)}`]
-  return members
-    .filter(([name, each]) => each !== undefined && name !== 'description' && name !== 'summary')
-    .flatMap(([name, each]) => pathsOf(each, path ? `${path}.${name}` : name))
+  const members = Object.entries(typeof value === 'object' ? (value ?? {}) : {}).filter(
+    ([name, each]) => each !== undefined && name !== 'description' && name !== 'summary',
+  )
+  if (members.length === 0) return [value === 0 ? path : `${path} ${JSON.stringify(value, [])}`]
+  return members.flatMap(([name, each]) => pathsOf(each, path ? `${path}.${name}` : name))
 }
 
 const value = { given: 0, value: 0, isTransformed: 0 } as const
@@ -43,8 +43,9 @@ const ENTRIES: EntryNames = {
   start: {
     ...{ ...step, type: 0, target: 0, given: 0, digest: 0, input: 0, task: 0, isLarge: 0 },
     ...{ dueMs: 0, timeoutMs: 0, isCompensation: 0, undoes: 0, onStop: 0 },
+    ...{ keyTry: 0, answers: 0, told: 0 },
   },
-  end: { ...step, ...value, error: 0, waiter: 0, isSupplied: 0 },
+  end: { ...step, ...value, error: 0, waiter: 0, isSupplied: 0, isLaterAttempt: 0 },
   stop: step,
   withdraw: step,
   refused: { ...step, type: 0, target: 0, isRepeated: 0 },
@@ -59,7 +60,16 @@ const ROWS = {
   waiter: { ...requester, run: 0, isUser: 0, isSignal: 0 } satisfies Names<stored.Waiter>,
   owner: { ...requester, run: 0, journal: 0, step: 0, tries: 0 } satisfies Names<stored.Owner>,
   fault: {
-    ...{ step: 0, error: 0, retries: 0, key: 0, repeatedMs: 0, deployment: 0 },
+    ...{
+      step: 0,
+      error: 0,
+      retries: 0,
+      key: 0,
+      repeatedMs: 0,
+      deployment: 0,
+      failures: 0,
+      dueMs: 0,
+    },
   } satisfies Names<stored.Fault>,
 }
 

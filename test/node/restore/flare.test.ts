@@ -123,6 +123,9 @@ test('a restore keeps namespaces, versions and expiry times, and replicates to a
   assert.deepEqual(contentsOf(await backUp(world)), contentsOf(records))
 
   const flare = world.flare()
+  // This comes before the writes, because an eventual region's estimate may count an overwritten key twice.
+  await cluster.world.advance(2000)
+  assert.partialDeepStrictEqual(await world.value(flare.namespaces('cache')), [{ keys: 12 }])
   const [row] = await world.value(flare.get('', [bytes('k7')], undefined))
   const swap = { ...putOf('k7', 'new'), expect: row?.version }
   assert.equal((await world.value(flare.write('', swap, undefined))).type, 'written')
@@ -130,8 +133,6 @@ test('a restore keeps namespaces, versions and expiry times, and replicates to a
     flare.rawBatch('cache', { ops: [putOf('k7', 'new')], after: undefined, checkExisting: false }),
   )
   assert.equal((await world.value(flare.createNamespace('next', 'strong'))).id, 5)
-  await cluster.world.advance(2000)
-  assert.partialDeepStrictEqual(await world.value(flare.namespaces('cache')), [{ keys: 12 }])
   assert.ok((await cluster.resolve(estimateFlareBytes(flare))) > 24 * 20)
 
   await cluster.join(nodeName('n2'), 'store')

@@ -4,6 +4,7 @@
  * - G2: a peer's epoch never regresses;
  * - G3: an epoch version has the same range on every disk;
  * - replicas have the same state at the same applied index;
+ * - a disk that has deleted a merge's source gets no peer of the target from before that merge;
  * - a peer is never recreated after its tombstone is durable.
  */
 
@@ -33,6 +34,8 @@ interface DiskState {
   descriptor: RegionDescriptor | undefined
   appliedIndex: number
   changed: boolean
+  /** The region for which it was sealed when it was last written. */
+  mergeTarget?: RegionDescriptor | undefined
 }
 
 interface RegionState {
@@ -199,10 +202,22 @@ export class StoredRegionChecker {
     const problem = this.merges.observe(meta, atUs)
     if (problem !== undefined) this.violations.push(problem)
     this.#checkEpoch(disk, diskState.descriptor, descriptor, atUs)
+    if (diskState.descriptor === undefined) this.#checkMergeSources(disk, descriptor, atUs)
+    diskState.mergeTarget = meta.mergeTarget
     diskState.descriptor = descriptor
     diskState.appliedIndex = appliedIndex
     this.#checkHash(disk, region, appliedIndex, hashBytes(applied), descriptor.id, atUs)
     return this.#checkRange(disk, region, descriptor, atUs)
+  }
+
+  #checkMergeSources(disk: string, { id, epoch }: RegionDescriptor, atUs: number): void {
+    for (const [source, { disks }] of this.#regions) {
+      const { descriptor, mergeTarget } = disks.get(disk) ?? {}
+      const isNeeded = mergeTarget?.id === id && epoch.version <= mergeTarget.epoch.version
+      if (!isNeeded || descriptor !== undefined || !this.merges.isMerged(source)) continue
+      const message = `${disk} has deleted region ${source}, which its new peer of region ${id} has yet to merge`
+      this.#report('merge-source', message, atUs)
+    }
   }
 
   #checkEpoch(

@@ -19,7 +19,14 @@ import type { ActiveActor, Job } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/environment.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import { Changes } from './changes.ts'
-import { type CheckServices, checkMember, decide, shortValue, type Verdict } from './check.ts'
+import {
+  type CheckServices,
+  checkMember,
+  decide,
+  shortValue,
+  type Verdict,
+  withinBudget,
+} from './check.ts'
 import type { Grant, Member } from './member.ts'
 import type { Outlet, Value } from './outlet.ts'
 import { SharedResults } from './shared-results.ts'
@@ -141,7 +148,8 @@ export class Audience {
     for (const member of [...this.#members.values(), ...this.#expected]) {
       if (!this.#mayBeShutOut(member)) continue
       const ask = () => decide(member, record, this.#services)
-      const { denial, reads } = environment.usage.charge(member.request, ask)
+      const decision = withinBudget(member, environment, ask)
+      const { denial, reads } = 'code' in decision ? { denial: decision, reads: [] } : decision
       const misses = environment.endPart()
       if (misses !== undefined) missed.push(misses)
       else if (denial !== undefined) this.#denied.set(member, denial)

@@ -15,7 +15,7 @@ import {
   roleOf,
   unknownKind,
 } from '../../../core/durable/iam.ts'
-import { MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
+import { isLarge, MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
 import type { CallOutcome, Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import { concealed } from '../../../core/durable/run.ts'
@@ -60,7 +60,7 @@ export interface Checked {
 
 /**
  * `grant` is the member's, if that still holds. The verdict counts only if no row was missed. A user without time left
- * loses its watches and what is new, but keeps the rest, whose checks cost little.
+ * loses what is new, her watches, and whatever has a large input. She keeps the rest, whose checks cost little.
  */
 export function checkMember(
   member: Member,
@@ -72,9 +72,19 @@ export function checkMember(
   const { request } = member
   const check = () => judge(member, grant, actor, services)
   const isKept = request.type === 'connect' || (request.type !== 'watch' && !!member.grant)
-  const verdict = isKept ? usage.charge(request, check) : usage.run(request, check)
+  const verdict = isKept
+    ? withinBudget(member, services.environment, check)
+    : usage.run(request, check)
   return 'code' in verdict ? { outcome: verdict } : verdict
 }
+
+/** Charges a repeated check to the member's user. Each check parses the input again, so one with a large input needs time left. */
+export const withinBudget = <T>(
+  { request }: Member,
+  { usage }: HostEnvironment,
+  check: () => T,
+): T | Rejected =>
+  isLarge(request.input) ? usage.run(request, check) : usage.charge(request, check)
 
 function judge(
   member: Member,

@@ -1,5 +1,5 @@
 /**
- * The built-in kind of jobs. A job first stores the keys that match, so that it acts on no actor that comes later, and on
+ * The built-in kind of jobs. A job first stores which runs or actors match, so that it acts on no actor that comes later, and on
  * none twice. It then works through them in batches, and keeps each failure.
  *
  * It is an actor and not a workflow, because those keys and failures need collections.
@@ -9,11 +9,16 @@ import { z } from 'zod'
 import { shortDigest } from '../../../base/crypto.ts'
 import { ApplicationError } from '../../../core/durable/application-error.ts'
 import {
+  checkSelection,
   type Job,
+  type JobCredential,
   type JobOptions,
   type JobStatus,
+  keyOfTarget,
+  MAX_JOB_BATCH,
   parseJobKey,
   type Repairs,
+  type Target,
   type Verdicts,
 } from '../../../core/durable/bulk.ts'
 import { checkActorKey } from '../../../core/durable/keys.ts'
@@ -26,7 +31,6 @@ import { type DurableContext, handler, query, type Result } from '../handler.ts'
 
 const DEFAULT_RATE = 100
 const BATCHES_PER_SECOND = 4
-const MAX_BATCH = 100
 const MAX_INPUT_LENGTH = 65_536
 const ROW_KEY_LENGTH = 128
 const KEEP_MS = 7 * 24 * 60 * 60 * 1000
@@ -40,6 +44,8 @@ const jobOptions = z
   .strictObject({
     where: z.record(z.string(), z.custom<object>()).optional(),
     keys: z.array(keySchema).max(1000).optional(),
+    all: z.boolean().optional(),
+    credential: z.custom<JobCredential>().optional(),
     signal: z.string().optional(),
     input: z.unknown().optional(),
     rate: z.number().min(0.1).max(1000).optional(),
@@ -60,12 +66,15 @@ const jobState = z.object({
   error: z.string().optional(),
   /** Where the search goes on. */
   after: z.string().optional(),
+  /** True if the job was given its keys, so that it only has to find out which runs have them. */
+  hasKeys: z.boolean().optional(),
+  credential: z.custom<JobCredential>().optional(),
 })
 type State = z.output<typeof jobState>
 
 /** By `rowKeyOf`. A failure has its actor's key, and the reason as its `value`. */
 const collections = {
-  pending: collection(z.string()),
+  pending: collection(z.custom<Target>()),
   failures: collection(z.object({ key: z.string(), value: z.string() })),
 }
 
@@ -91,7 +100,7 @@ export function defineJob(repairs: Repairs) {
     ...common,
     name: `${BULK}-act`,
     retry: { attempts: ACT_ATTEMPTS, maxBackoffMs: RETRY_MS },
-    input: z.object({ job: z.custom<Job>(), keys: z.array(z.string()) }),
+    input: z.object({ job: z.custom<Job>(), keys: z.array(z.custom<Target>()) }),
     output: z.custom<Verdicts>(),
     run: ({ job, keys }, { once, attempt }) =>
       repairs.act(job, keys, { once, isLastAttempt: attempt >= ACT_ATTEMPTS }),
@@ -100,23 +109,36 @@ export function defineJob(repairs: Repairs) {
   function proceed(state: State, context: Context): void {
     const job = jobOf(state, context)
     const { rate = DEFAULT_RATE } = job
-    if (state.phase === 'finding')
-      context.run(find, { job, after: state.after ?? '' }, { onResult: 'found' })
+    if (state.phase === 'finding') {
+      const keys = state.hasKeys ? nextKeys(state, context) : undefined
+      context.run(find, { job: { ...job, keys }, after: state.after ?? '' }, { onResult: 'found' })
+    }
     if (state.phase !== 'acting') return
-    const limit = Math.min(MAX_BATCH, Math.ceil(rate / BATCHES_PER_SECOND))
+    const limit = Math.min(MAX_JOB_BATCH, Math.ceil(rate / BATCHES_PER_SECOND))
     const keys = context.collections.pending.range({ limit }).map(({ value }) => value)
     const dueMs = context.nowMs + (1000 * keys.length) / rate
     if (keys.length > 0) context.run(act, { job, keys }, { onResult: 'acted', data: dueMs })
     else end(state, context, 'done')
   }
 
-  function start(state: State, { keys, ...options }: JobOptions, context: Context): boolean {
+  function start(state: State, given: z.output<typeof jobOptions>, context: Context): boolean {
     if (state.phase !== 'none') return false
-    Object.assign(state, { options, author: context.caller.principal, startedMs: context.nowMs })
-    const error = repairs.check({ ...jobOf(state, context), keys })
+    const { keys, credential, ...options } = given
+    const isIdentifying = keys !== undefined && repairs.hasPreconditions()
+    // Every run has a status.
+    if (options.all && jobOf(state, context).action !== 'replay') options.where = { status: {} }
+    Object.assign(state, {
+      options,
+      // Until an upgrade is finalized, nodes pass on whatever the client has put there.
+      credential: repairs.hasPreconditions() ? credential : undefined,
+      author: context.caller.principal,
+      startedMs: context.nowMs,
+    })
+    const error = checkSelection(given) ?? repairs.check(jobOf(state, context))
     if (error !== undefined) throw new ApplicationError('invalid', error)
-    addKeys(state, context, keys ?? [])
-    state.phase = keys ? 'acting' : 'finding'
+    addTargets(state, context, keys ?? [])
+    if (isIdentifying) state.hasKeys = true
+    state.phase = keys && !isIdentifying ? 'acting' : 'finding'
     proceed(state, context)
     return true
   }
@@ -135,7 +157,13 @@ export function defineJob(repairs: Repairs) {
       stop: handler(z.void(), (state, _, context) => stop(state, context)),
       status: query(
         z.void(),
-        ({ after: _, options, ...status }): JobStatus => ({
+        ({
+          after: _,
+          hasKeys: _hasKeys,
+          credential: _credential,
+          options,
+          ...status
+        }): JobStatus => ({
           ...status,
           // It may have members that its kind omits.
           options: { ...options, input: undefined },
@@ -143,7 +171,7 @@ export function defineJob(repairs: Repairs) {
       ),
       failures: query(z.string().optional(), (_, after, { collections }) =>
         collections.failures
-          .range({ ...(after && { after: rowKeyOf(after) }), limit: MAX_BATCH })
+          .range({ ...(after && { after: rowKeyOf(after) }), limit: MAX_JOB_BATCH })
           .map(({ value }) => value),
       ),
     },
@@ -158,27 +186,37 @@ export function defineJob(repairs: Repairs) {
   })
 }
 
-function jobOf({ options, author }: State, { self }: Context): Job {
+function jobOf({ options, author, credential }: State, { self }: Context): Job {
   const named = parseJobKey(self.key)
-  if (named !== undefined) return { ...options, ...named, id: self.key, author }
+  if (named !== undefined) return { ...options, ...named, id: self.key, author, credential }
   throw new ApplicationError(
     'invalid',
     "a job's key is a word, its action and a kind, as in 1/cancel/order",
   )
 }
 
-function addKeys(
+function nextKeys({ after }: State, { collections: { pending } }: Context): string[] {
+  const page = pending.range({ ...(after && { after: rowKeyOf(after) }), limit: MAX_JOB_BATCH })
+  return page.map(({ value }) => keyOfTarget(value))
+}
+
+function addTargets(
   state: State,
   { collections: { pending } }: Context,
-  keys: readonly string[],
+  targets: readonly Target[],
 ): void {
-  for (const key of keys) pending.put(rowKeyOf(key), key)
+  for (const target of targets) {
+    const row = rowKeyOf(keyOfTarget(target))
+    // A later page can have the same key again, with a run that has begun since.
+    const isKnown = typeof target === 'object' && typeof pending.get(row) === 'object'
+    if (!isKnown) pending.put(row, target)
+  }
   state.found = pending.count()
 }
 
 function onFound(state: State, result: Result<Found>, context: Context): void {
   if (!isLive(state) || !goesOn(state, result, context)) return
-  addKeys(state, context, result.value.keys)
+  addTargets(state, context, result.value.keys)
   state.after = result.value.next
   if (state.after === undefined) state.phase = 'acting'
   context.setTimer('proceed', 0)

@@ -41,6 +41,7 @@ import {
   MAX_TIMERS,
   utf8Length,
 } from '../../../core/durable/limits.ts'
+import { lostAttempts, MAX_LOST_WORKERS } from '../../../core/durable/lost-attempts.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
 import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
@@ -77,6 +78,7 @@ import type {
 import {
   CLIENT,
   isWaitId,
+  readAbsentWaiter,
   requesterOf,
   waitId,
   waitOf,
@@ -89,6 +91,7 @@ import type {
   ActorMemory,
   Connections,
   DurableContext,
+  EffectAttempts,
   HandlerBudget,
   KeyOption,
   QueueOption,
@@ -286,12 +289,13 @@ export class HandlerContext
   readonly request = (actor: Receiver, key: string, options: RequestOptions): never =>
     this.#methods(actor, key, ['call', 'internal', 'query'], (send) => this.#request(send, options))
 
-  readonly defer = (): Requester => {
+  readonly defer = (options?: { readonly keepForRepeat?: boolean }): Requester => {
+    const { keepForRepeat = this.#actor.onWithdraw === undefined } = options ?? {}
     this.#checkWritable()
     if (this.#deferred) throw new TypeError('this handler has deferred its reply already')
     const number = nextSequence(this.#record, this.#services.nowMs)
     this.#deferred = this.#waiterOf
-      ? this.#deferCall(this.#waiterOf, number)
+      ? this.#deferCall(this.#waiterOf, number, keepForRepeat)
       : this.#deferRequest(number)
     this.#record = { ...this.#record, lastSequence: number }
     return { ...this.#deferred }
@@ -329,6 +333,22 @@ export class HandlerContext
   readonly isPaused = ({ name, queue }: Effect, options?: QueueOption): boolean =>
     isPaused(this.#services.pauses, name, options?.queue ?? queue)
 
+  readonly attemptsOf = (id: number): EffectAttempts | undefined => {
+    this.#checkOpen()
+    const task = readTask(this.#record, this.#rows.tasks, checkTaskId('attemptsOf', id))
+    if (task?.type !== 'effect') return undefined
+    return { lost: lostAttempts(task, this.nowMs), lastError: task.error || undefined }
+  }
+
+  readonly count = (name: string, amount = 1): void => {
+    this.#checkWritable()
+    if (typeof name !== 'string' || !/^[a-z\d-]{1,64}$/.test(name))
+      throw new TypeError("a counter's name has up to 64 lowercase letters, digits and hyphens")
+    if (!Number.isFinite(amount) || amount < 0)
+      throw new TypeError(`the counter ${name} can only grow, and not by ${amount}`)
+    this.#services.notes?.addCount(name, amount)
+  }
+
   readonly keepSaved = (): void => {
     this.#checkWritable()
     this.#keepsSaved = true
@@ -352,8 +372,12 @@ export class HandlerContext
     }
     this.#queues = queues.add(name)
     this.#rows.charge('write', queueRow(this.#rows.tasks.actor, name, 0, 0), undefined)
-    const attempts = options.repeats ? (options.repeats.retries ?? 0) + 1 : 0
-    const started = { type: 'effect', input: text, attempts, dueMs: undefined } as const
+    const started = {
+      type: 'effect',
+      input: text,
+      ...attemptsAfter(options.repeats),
+      dueMs: undefined,
+    } as const
     this.#effects.push(this.#start({ ...task, ...started }))
     return task.id
   }
@@ -472,8 +496,13 @@ export class HandlerContext
     return requester
   }
 
-  #deferCall(waiterOf: NonNullable<Invocation['waiterOf']>, number: number): Requester {
-    const { hasKey, ...waiter } = waiterOf()
+  #deferCall(
+    waiterOf: NonNullable<Invocation['waiterOf']>,
+    number: number,
+    keepForRepeat: boolean,
+  ): Requester {
+    const { hasKey, ...caller } = waiterOf()
+    const waiter: Waiter = hasKey && keepForRepeat ? { ...caller, isKept: true } : caller
     const id = waitId(number, hasKey)
     this.#rows.addOwn(waitRows, encodeRowKey(id), JSON.stringify(waiter))
     this.#waits.push({ id, hasEnded: false })
@@ -485,8 +514,9 @@ export class HandlerContext
     if (!isWaitId(id) || requester.key !== requesterOf(this.#active.row, id).key)
       throw new TypeError('only the actor that a client has called can reply to it')
     const json = this.#rows.takeOwn(waitRows, encodeRowKey(id))
-    if (json === undefined) return false
-    const waiter: Waiter = JSON.parse(json)
+    const waiter: Waiter | undefined =
+      json === undefined ? this.#absentWaiter(id) : JSON.parse(json)
+    if (waiter === undefined) return false
     const isHidden = waiter.user !== undefined && given.type === 'threw' && given.code === undefined
     const result = isHidden
       ? { ...given, name: 'Error', message: this.#services.conceal?.(given.message) ?? '' }
@@ -495,6 +525,12 @@ export class HandlerContext
     this.#rows.charge('write', keyRow(this.#active.row, id), { length })
     this.#waits.push({ id, hasEnded: true, reply: { ...waiter, result } })
     return true
+  }
+
+  /** The reply replaces that row only after the handler has returned, so a second reply must not find it. */
+  #absentWaiter(id: string): Waiter | undefined {
+    if (this.#waits.some((each) => each.id === id)) return undefined
+    return readAbsentWaiter(this.#record, id, { rows: this.#rows.tasks, nowMs: this.nowMs })
   }
 
   #request(send: Send, options: RequestOptions): number {
@@ -563,10 +599,10 @@ export class HandlerContext
     return { ...NEW_TASK, id, handler, data, createdMs: nowMs }
   }
 
-  #freeId({ id, retries = 0 }: NonNullable<ResultOptions['repeats']>): number {
+  #freeId({ id, retries = 0, failures = 0 }: NonNullable<ResultOptions['repeats']>): number {
     const isOwn = id > 0 && id <= this.#record.lastSequence && !isFormer(this.#record, id)
     const isFree = isOwn && this.#readTask('repeats', id) === undefined
-    if (isFree && Number.isSafeInteger(retries) && retries >= 0) return id
+    if (isFree && [retries, failures].every(isCount)) return id
     throw new TypeError(
       'repeats must be a result that this actor has got, and has not repeated since',
     )
@@ -574,8 +610,7 @@ export class HandlerContext
 
   #readTask(user: string, id: number): Task | undefined {
     this.#checkWritable()
-    if (Number.isSafeInteger(id) && id >= 0) return readTask(this.#record, this.#rows.tasks, id)
-    throw new TypeError(`${user} needs the ID that run or request has returned`)
+    return readTask(this.#record, this.#rows.tasks, checkTaskId(user, id))
   }
 
   #start(task: Task): number {
@@ -616,6 +651,24 @@ function broadcastData({ kind, broadcasts }: DurableActor, name: string, value: 
     throw new TypeError(`${kind} has no broadcast ${name}; add it to "broadcasts"`)
   const checked = checkedJson(value, schema, 'data', `broadcast ${name}`, MAX_BROADCAST_BYTES)
   return boundedJson(checked.value, 'data', MAX_BROADCAST_BYTES)
+}
+
+const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0
+
+function checkTaskId(user: string, id: number): number {
+  if (isCount(id)) return id
+  throw new TypeError(`${user} needs the ID that run or request has returned`)
+}
+
+/** Returns the counters with which an effect begins. One that has ended its workers stays a suspect, and may end only one more. */
+function attemptsAfter(repeats: ResultOptions['repeats']) {
+  const attempts = repeats ? (repeats.retries ?? 0) + 1 : 0
+  if (repeats?.failures === undefined) return { attempts }
+  return {
+    attempts,
+    failed: { count: repeats.failures, last: attempts },
+    lost: MAX_LOST_WORKERS - 1,
+  }
 }
 
 /** Returns a copy. */

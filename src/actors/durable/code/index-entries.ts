@@ -1,7 +1,7 @@
 /** Runs the functions of a kind's indexes. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
-import { encodeValue, type IndexIds } from '../../../core/durable/indexes.ts'
+import { encodeValue, INDEX_DIGEST_LENGTH, type IndexIds } from '../../../core/durable/indexes.ts'
 import { actorOfRow } from '../../../core/durable/keys.ts'
 import { MAX_INDEX_ENTRIES } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
@@ -20,7 +20,7 @@ interface KindIndexes {
 type Indexed = Pick<DurableActor, 'kind' | 'version' | 'iam' | 'indexes'>
 
 const known = new WeakMap<Indexed, KindIndexes>()
-const digest = (text: string): string => sha256OfText(text).slice(0, 8)
+const digest = (text: string): string => sha256OfText(text).slice(0, INDEX_DIGEST_LENGTH)
 
 export function indexesOf(definition: Indexed): KindIndexes {
   const cached = known.get(definition)

@@ -1,4 +1,4 @@
-/** What one run of a handler says about itself: the lines of its log, and the steps of its trace. */
+/** What one run of a handler says about itself: the lines of its log, its counts, and the steps of its trace. */
 
 import type { LogLevel } from '../../../base/ports.ts'
 import type { SpanStep } from '../../../base/tracer.ts'
@@ -10,7 +10,18 @@ const MAX_LENGTH = 32 * 1024
 const MAX_STEPS = 128
 const MAX_STEP_NAME_LENGTH = 200
 
+/** Each counter is a time series, so their number is limited. */
+const MAX_COUNTERS = 32
+
+/** Returns the name under which a count is kept, if these names are already in use. */
+export const counterName = (
+  name: string,
+  used: ReadonlySet<string> | ReadonlyMap<string, number>,
+) => (used.has(name) || used.size < MAX_COUNTERS ? name : 'other')
+
 export class RunNotes {
+  /** Undefined if the handler has counted nothing. */
+  counts: Map<string, number> | undefined
   readonly lines: LogLine[] = []
   readonly steps: SpanStep[] = []
   droppedLines = 0
@@ -30,6 +41,12 @@ export class RunNotes {
   get logger(): Logger {
     this.#logger ??= createLogger(this.#level, (line) => this.#addLine(line))
     return this.#logger
+  }
+
+  addCount(given: string, amount: number): void {
+    this.counts ??= new Map()
+    const name = counterName(given, this.counts)
+    this.counts.set(name, (this.counts.get(name) ?? 0) + amount)
   }
 
   /** Never throws, or a handler would fail only when it is sampled. */

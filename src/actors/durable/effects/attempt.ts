@@ -4,6 +4,7 @@ import { uuidOf } from '../../../base/crypto.ts'
 import { strictJson } from '../../../base/json.ts'
 import type { ChunkLog } from '../../../core/durable/chunk-log.ts'
 import { abbreviate, checkSize, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
+import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import type { Task } from '../../../core/durable/record.ts'
 import { isFinal } from '../../../core/durable/run.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
@@ -66,9 +67,10 @@ export const unstorable = ({ name }: Effect, reason: string): AttemptResult => (
 
 /** Undefined unless another attempt might end differently. */
 export function unexpectedError(
-  end: AttemptEnd,
+  end: AttemptEnd | Interruption,
 ): { message: string; causes?: string | undefined } | undefined {
-  return end.type === 'timeout' || (end.type === 'threw' && !isFinal(end)) ? end : undefined
+  if (end.type === 'returned' || end.type === 'invalid-output') return undefined
+  return end.type === 'threw' && isFinal(end) ? undefined : end
 }
 
 /** Decides between another attempt and an outcome. `random` returns an integer below its bound. */

@@ -64,10 +64,15 @@ export class Backlog implements WaitingQueues {
     })
   }
 
-  add(actor: KeyText, { name, firstMs, count }: ActorRecord['queues'][number]): void {
+  add(
+    actor: KeyText,
+    { name, firstMs, count }: ActorRecord['queues'][number],
+    isSuspect = false,
+  ): void {
     this.#line(lineOf(actor, name)).add(
       backlogRow(this.#options.region.from, actor, name, firstMs),
       count,
+      isSuspect,
     )
   }
 

@@ -2,6 +2,7 @@
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { LoadedActor } from '../../../core/durable/batch.ts'
+import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import { type AttemptEnd, findQueue, queueOf } from '../../../core/durable/tasks.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
@@ -14,7 +15,7 @@ const MAX_LOST_ATTEMPTS = 20
 
 export interface WaitingQueues {
   /** Call it once it is committed that the queue has found no place. */
-  add(actor: KeyText, queue: ActorRecord['queues'][number]): void
+  add(actor: KeyText, queue: ActorRecord['queues'][number], isSuspect: boolean): void
   /** Whether it is the turn of this queue. */
   isResumed(actor: KeyText, queue: string): boolean
   /** The worker's request for which that queue has its turn. */
@@ -30,7 +31,11 @@ export class Claims {
   /** The attempts of workers that the batch ends. */
   readonly #ended: Parameters<EffectRunner['observeRemote']>[] = []
   /** The queues that found no place. If one waited after a failed commit, it would be resumed at once, and fail again. */
-  readonly #blocked: { readonly actor: LoadedActor; readonly name: string }[] = []
+  readonly #blocked: {
+    readonly actor: LoadedActor
+    readonly name: string
+    readonly isSuspect: boolean
+  }[] = []
 
   constructor(runner: EffectRunner, backlog: WaitingQueues) {
     this.#runner = runner
@@ -46,18 +51,20 @@ export class Claims {
     // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
     if (this.#runner.has(actor, task.id)) return 'running'
     const allowed = Math.max(effect.retry.attempts, task.failed?.count ?? 0)
-    if (task.attempts > allowed + MAX_LOST_ATTEMPTS) return 'exhausted'
+    // A suspect has a stricter limit of its own.
+    const isSuspect = needsWorker && task.lost !== undefined
+    if (!isSuspect && task.attempts > allowed + MAX_LOST_ATTEMPTS) return 'exhausted'
     if (
       needsWorker
         ? this.#give(claim)
         : this.#acquire(claim, this.#backlog.isResumed(loaded.row, name))
     )
       return 'claimed'
-    this.#blocked.push({ actor: loaded, name })
+    this.#blocked.push({ actor: loaded, name, isSuspect })
     return 'blocked'
   }
 
-  onRemoteEnd(claim: Claim, end: AttemptEnd, durationMs: number): void {
+  onRemoteEnd(claim: Claim, end: AttemptEnd | Interruption, durationMs: number): void {
     this.#ended.push([claim, end, durationMs])
   }
 
@@ -76,16 +83,17 @@ export class Claims {
       if (isCommitted) this.#runner.start(claim)
       else this.#runner.release(claim.effect)
     }
-    for (const { actor, name } of this.#blocked.splice(0)) {
+    for (const { actor, name, isSuspect } of this.#blocked.splice(0)) {
       const queue = isCommitted ? findQueue(actor.record, name) : undefined
-      if (queue !== undefined) this.#backlog.add(actor.row, queue)
+      if (queue !== undefined) this.#backlog.add(actor.row, queue, isSuspect)
     }
     if (!isCommitted) {
       for (const { take, claim } of taken) take.remove(claim)
       return { begun: [], ended: [] }
     }
     for (const each of ended) this.#runner.observeRemote(...each)
-    return { begun: taken.map(({ claim }) => claim), ended: ended.map(([claim]) => claim) }
+    const finished = ended.filter(([, { type }]) => type !== 'lost' && type !== 'not-begun')
+    return { begun: taken.map(({ claim }) => claim), ended: finished.map(([claim]) => claim) }
   }
 
   #acquire(claim: Claim, isResumed: boolean): boolean {

@@ -8,6 +8,7 @@ import { LogLimit } from '../../../base/log-limit.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
 import { RENEWALS_PER_LEASE } from '../../../core/durable/queues.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
@@ -274,7 +275,7 @@ export class EffectRunner {
   }
 
   /** Counts, logs and traces an attempt that a worker has made. */
-  observeRemote(claim: Claim, end: AttemptEnd, durationMs: number): void {
+  observeRemote(claim: Claim, end: AttemptEnd | Interruption, durationMs: number): void {
     const { effect, task } = claim
     const span = task.trace
       ? this.#tracer?.start(`effect ${effect.name}`, task.trace, durationMs)
@@ -353,7 +354,7 @@ export class EffectRunner {
     )
   }
 
-  #observe(attempt: Spanned, end: AttemptEnd, durationMs: number): void {
+  #observe(attempt: Spanned, end: AttemptEnd | Interruption, durationMs: number): void {
     const { meter, log, nowMs } = this.#context
     const { effect, actor, task, span } = attempt
     const error = unexpectedError(end)

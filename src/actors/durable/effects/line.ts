@@ -54,6 +54,8 @@ export class Line implements WaitingLine, OfferedLine {
   readonly #backoff: Timer
   /** The number of effects by entry. */
   readonly #head = new Map<KeyText, number>()
+  /** The entries of the head whose next effect is a suspect. They go first, because each needs a reply to itself. */
+  readonly #suspects = new Set<KeyText>()
   /** The entries that are not in memory are all from here on. Undefined if there are none. */
   #rest: KeyText | undefined
   /** Where the read in progress has begun. */
@@ -107,8 +109,11 @@ export class Line implements WaitingLine, OfferedLine {
     }
   }
 
-  add(entry: KeyText, count: number): void {
-    if (this.#isWhole && this.#head.size < this.#headRows) this.#head.set(entry, count)
+  add(entry: KeyText, count: number, isSuspect = false): void {
+    if (isSuspect && this.#suspects.size < this.#headRows) {
+      this.#suspects.add(entry)
+      this.#head.set(entry, count)
+    } else if (this.#isWhole && this.#head.size < this.#headRows) this.#head.set(entry, count)
     else this.#rest = lower(this.#rest, entry)
     this.#advance()
   }
@@ -116,7 +121,7 @@ export class Line implements WaitingLine, OfferedLine {
   /** A commit has changed an entry. Without workers no turn would come, and show that it is gone. */
   update(entry: KeyText, count: number): void {
     if (this.workerQueue === undefined || !this.#head.has(entry)) return
-    if (count === 0) this.#head.delete(entry)
+    if (count === 0) this.#remove(entry)
     else this.#head.set(entry, count)
     this.#advance()
   }
@@ -127,10 +132,11 @@ export class Line implements WaitingLine, OfferedLine {
   }
 
   resume(done: () => void, take?: Take): boolean {
-    const [[entry, count] = ['', 0]] = this.#head
+    const [entry = ''] = this.#suspects.size > 0 ? this.#suspects : this.#head.keys()
+    const count = this.#head.get(entry) ?? 0
     const { actor } = parseBacklogRow(entry)
     let hasPlace = take !== undefined
-    this.#head.delete(entry)
+    this.#remove(entry)
     this.#options.submit({
       actor,
       bytes: 0,
@@ -153,7 +159,7 @@ export class Line implements WaitingLine, OfferedLine {
   /** Gives a worker up to `max` attempts. Calls back with their JSON text once they are committed. */
   give(worker: string, max: number, done: (assignments: string) => void): void {
     const taker = { name: worker, queue: this.workerQueue ?? '', timeoutMs: this.effect.timeoutMs }
-    const turns = this.#isHeld ? 0 : Math.min(max, this.#head.size)
+    const turns = this.#isHeld ? 0 : Math.min(max, this.#suspects.size > 0 ? 1 : this.#head.size)
     const take = new Take(taker, max - turns, this.#options.environment().limits)
     let left = turns + 1
     const end = (): void => {
@@ -183,6 +189,11 @@ export class Line implements WaitingLine, OfferedLine {
 
   get #headRows(): number {
     return Math.min(HEAD_ROWS, this.#options.environment().limits.pageRows)
+  }
+
+  #remove(entry: KeyText): void {
+    this.#head.delete(entry)
+    this.#suspects.delete(entry)
   }
 
   #takeTurn(entry: KeyText, batch: Batch, actor: ActiveActor, take: Take | undefined): void {

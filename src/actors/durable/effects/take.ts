@@ -45,6 +45,9 @@ export class Take {
   /** Returns false if there is no place. */
   add(claim: Claim): boolean {
     if (this.free === 0 || this.#bytes >= REPLY_BYTES) return false
+    // A suspect is handed out by itself.
+    const [first] = this.#assignments.keys()
+    if (first !== undefined && (first.task.lost || claim.task.lost)) return false
     const text = assignmentOf(claim, this.#limits)
     this.free--
     this.#bytes += utf8Length(text)
@@ -68,6 +71,7 @@ function assignmentOf({ effect, actor, task, saved }: Claim, limits: DurableLimi
     effect: effect.name,
     actor,
     attempt,
+    lost: task.lost,
     idempotencyKey: idempotencyKeyOf(actor, task),
     timeoutMs: effect.timeoutMs,
     renewMs: renewMsOf(task as LeasedTask, worker.startedMs, limits),

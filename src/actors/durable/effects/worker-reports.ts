@@ -8,20 +8,29 @@ import { causesOf } from '../../../core/durable/causes.ts'
 import { MAX_CHUNKS } from '../../../core/durable/chunk-log.ts'
 import { renewed } from '../../../core/durable/effects.ts'
 import { abbreviate, MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
+import { givenBack } from '../../../core/durable/lost-attempts.ts'
 import {
   isCurrent,
   type LeasedTask,
+  type NotBegun,
   type ReportOutcome,
   type RoutedReport,
+  WAITING,
 } from '../../../core/durable/queues.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import { addSaved } from '../../../core/durable/saved.ts'
-import { readTask, replaceTask } from '../../../core/durable/tasks.ts'
+import { readTask, replaceTask, waitUntilMs } from '../../../core/durable/tasks.ts'
 import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
 import type { Audiences } from '../audience/audiences.ts'
 import { exceptionOf } from '../code/exception.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
-import { applySchema, boundedJson, decodeFromClient, type Parsed } from '../code/values.ts'
+import {
+  applySchema,
+  boundedJson,
+  decodeFromClient,
+  type Parsed,
+  parseInput,
+} from '../code/values.ts'
 import type { Effect } from '../effect.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import { encodeOutput, unstorable } from './attempt.ts'
@@ -73,7 +82,9 @@ export class WorkerReports {
     const effect = code.kinds.get(id.actor.kind)?.handlers[task.handler]?.effect
     const isEnd = type === 'complete' || type === 'fail'
     // An end may have been on its way for as long as the cluster was down.
-    if (!isEnd && environment.nowMs >= task.worker.deadlineMs) return this.#timeOut(current)
+    const hasBegun = !task.worker.isWaiting && !isWaitingRenewal(current)
+    if (!isEnd && hasBegun && environment.nowMs >= task.worker.deadlineMs)
+      return this.#timeOut(current)
     if (type === 'renew') return this.#renew(current, effect)
     if (type === 'save') return this.#save(current)
     if (effect === undefined) {
@@ -82,7 +93,17 @@ export class WorkerReports {
     }
     if (type === 'publish') return { record, outcome: this.#publish(current, effect) }
     const result = type === 'fail' ? failureOf(report.body) : this.#outputOf(current, effect)
-    return typeof result === 'string' ? invalid(record, result) : this.#end(current, effect, result)
+    if (typeof result === 'string') return invalid(record, result)
+    if (!('reason' in result)) return this.#end(current, effect, result)
+    // If the deployed schema rejects the input too, no newer worker would accept it, and it would wait forever.
+    const error = result.reason === 'invalid-input' && this.#checkInput(current, effect)
+    if (!error) return this.#giveBack(current, result)
+    return this.#end(current, effect, { type: 'threw', ...exceptionOf(error) })
+  }
+
+  #checkInput({ actor, task }: Current, effect: Effect): Error | undefined {
+    const parse = () => void unwrap(parseInput(effect.name, effect.input, task.input))
+    return this.#withSchemas(actor, effect, task.input, parse)
   }
 
   #accepted(task: LeasedTask, needsEarlier = false): ReportOutcome {
@@ -95,9 +116,35 @@ export class WorkerReports {
     return after && { record: after === 'missing' ? record : after, outcome: OVER }
   }
 
-  #renew({ record: before, task }: Current, effect: Effect | undefined): Applied {
+  /** Puts an attempt that its worker has not begun back in the queue. */
+  #giveBack({ record: before, actor, task }: Current, { reason, message }: NotBegun): Applied {
+    const { environment } = this.#options
+    // Other workers are probably just as old. In any case the next attempt must get another ID, which has its time.
+    const dueMs = Math.max(
+      reason === 'invalid-input' ? waitUntilMs(task.createdMs, environment) : environment.nowMs,
+      task.worker.startedMs + 1,
+    )
+    const error = abbreviate(`the worker ${task.worker.name} has not begun it: ${message}`)
+    const record = replaceTask(before, environment.rows, task, givenBack(task, error, dueMs))
+    environment.keepRows()
+    environment.observeWorker(actor, task, { type: 'not-begun', message: error })
+    return { record, outcome: this.#accepted(task) }
+  }
+
+  /** A suspect's timeout counts from when its worker has stopped waiting to be alone. */
+  #afterWaiting(current: Current, effect: Effect | undefined): LeasedTask {
+    const { task } = current
+    const { nowMs, limits } = this.#options.environment
+    const isWaiting = isWaitingRenewal(current) || undefined
+    if (effect === undefined || !(isWaiting || task.worker.isWaiting)) return task
+    const deadlineMs = nowMs + (isWaiting ? limits.leaseMs : effect.timeoutMs)
+    return { ...task, worker: { ...task.worker, deadlineMs, isWaiting } }
+  }
+
+  #renew(current: Current, effect: Effect | undefined): Applied {
     const { environment, offers } = this.#options
-    const record = replaceTask(before, environment.rows, task, renewed(task, environment))
+    const task = renewed(this.#afterWaiting(current, effect), environment)
+    const record = replaceTask(current.record, environment.rows, current.task, task)
     environment.keepRows()
     if (effect !== undefined) offers.onRenewed(task.worker.queue, effect.name, task.worker.name)
     return { record, outcome: this.#accepted(task) }
@@ -159,6 +206,9 @@ export class WorkerReports {
   }
 }
 
+const isWaitingRenewal = ({ task, report: { type, body } }: Current): boolean =>
+  task.lost !== undefined && type === 'renew' && body === WAITING
+
 const invalid = (record: ActorRecord, text: string): Applied => ({
   record,
   outcome: rejected('invalid', text),
@@ -181,11 +231,12 @@ function chunksOf({ name, chunk: schema }: Effect, body: string): string[] {
 }
 
 /** Returns an error message instead if the body is malformed. */
-function failureOf(body: string): AttemptResult | string {
+function failureOf(body: string): AttemptResult | NotBegun | string {
   const given = decodeFromClient(body, 'body', 'fail')
   if ('error' in given) return `${given.error}; ${FAILURE}`
   const { name = 'Error', message, code, data, causes, reason } = Object(given.value)
   if (typeof message !== 'string' || typeof name !== 'string') return FAILURE
+  if (reason === 'busy' || reason === 'invalid-input') return { reason, message }
   if (reason === 'invalid-output') return { type: reason, message: abbreviate(message) }
   const isApplicationError = code !== undefined && code !== null
   const exception = exceptionOf({ name, message, code, data, isApplicationError })

@@ -87,7 +87,8 @@ class HostActor implements Actor<HostProtocol> {
       caller.replyNow(isNew)
     },
     close: ({ region }) => this.#close(region),
-    'call-actors': ({ region, calls }, caller) => this.#host(region, caller)?.call(calls, caller),
+    'call-actors': ({ region, calls, startWithinMs }, caller) =>
+      this.#host(region, caller)?.call(calls, caller, startWithinMs),
     'deliver-messages': ({ region, deliveries }, caller) =>
       this.#host(region, caller)?.deliver(deliveries, caller),
     'report-attempts': ({ region, reports }, caller) =>

@@ -17,7 +17,9 @@ import type { KeptHistory } from '../../../core/durable/history.ts'
 import { HISTORY_DEFAULTS, type RunEntry } from '../../../core/durable/history-entry.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
+import { type Interruption, lossOf } from '../../../core/durable/lost-attempts.ts'
 import type { Missed, Threw, WaitChange } from '../../../core/durable/outcomes.ts'
+import type { RunIdentity } from '../../../core/durable/preconditions.ts'
 import type { LeasedTask } from '../../../core/durable/queues.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type { Misses } from '../../../core/durable/row-cache.ts'
@@ -140,7 +142,7 @@ export class HostEnvironment implements Environment, Authorizer {
     this.openedMs = context.wallMs
     this.#context = context
     this.#code = code
-    this.reports = new RunReports(code)
+    this.reports = new RunReports(code, context.meter)
     this.usage = shared.usage
     this.errors = new ErrorLog(context)
     this.#scheduler = scheduler
@@ -393,10 +395,27 @@ export class HostEnvironment implements Environment, Authorizer {
     return claim
   }
 
+  runStateOf(kind: string, record: ActorRecord): RunIdentity | undefined {
+    if (this.#code.kinds.get(kind)?.role !== 'workflow') return undefined
+    return this.#running.queued.actor.state?.view ?? JSON.parse(record.state || '{}')
+  }
+
+  onWorkerLost(actor: ActorId, task: LeasedTask): void {
+    this.observeWorker(actor, task, { type: 'lost', message: lossOf(task) })
+  }
+
+  /** Counts and logs an attempt of a worker that has no result, if the batch commits. */
+  observeWorker(actor: ActorId, task: LeasedTask, end: Interruption): void {
+    const effect = this.#code.kinds.get(actor.kind)?.handlers[task.handler]?.effect
+    const durationMs = Math.max(0, task.worker.renewedMs - task.worker.startedMs)
+    if (effect !== undefined) this.#claims.onRemoteEnd({ effect, actor, task }, end, durationMs)
+  }
+
+  /** Fails the attempt of a worker. Returns undefined if rows were missed, and `missing` if the code lacks the effect. */
   timeOut(record: ActorRecord, actor: ActorId, task: LeasedTask) {
     const effect = this.#code.kinds.get(actor.kind)?.handlers[task.handler]?.effect
     if (effect === undefined) return 'missing'
-    const end = timedOut(task.worker.deadlineMs - task.worker.startedMs)
+    const end = timedOut(effect.timeoutMs)
     this.mark('durable.effect-timeout')
     return this.endAttempt(record, { effect, actor, task }, end)
   }

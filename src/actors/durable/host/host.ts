@@ -166,10 +166,14 @@ export class Host {
     this.#index.start()
   }
 
-  call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
+  call(
+    calls: readonly RoutedCall[],
+    caller: RequestCaller<CallOutcome>,
+    startWithinMs?: number,
+  ): void {
     const response = new ResponseSize()
     const items = calls.map((call) => this.#calls.itemOf(call, response))
-    this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true })
+    this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true }, startWithinMs)
   }
 
   deliver(deliveries: readonly Delivery[], caller: RequestCaller<number>): void {
@@ -264,12 +268,15 @@ export class Host {
     this.#builder.step()
   }
 
-  #serve<Result>(request: RequestOptions<Result>): void {
+  #serve<Result>(request: RequestOptions<Result>, startWithinMs = Infinity): void {
     const { context, region, usage, waitMs } = this.#options
     const { items, caller } = request
     if (items.length === 0 || !items.every(({ actor }) => region.contains(actor)))
       caller.reject(NOT_READY)
-    else new HostRequest(context, this.#executor, usage, request).start(waitMs)
+    else
+      new HostRequest(context, this.#executor, usage, request).start(
+        Math.min(waitMs, startWithinMs),
+      )
   }
 
   #onCommitted(batch: Batch): void {

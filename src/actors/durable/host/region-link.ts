@@ -92,8 +92,8 @@ class RegionLink implements AttachedCoprocessor {
   #opened: { serving: object; version: number; token: number } | undefined
 
   readonly handlers: Handlers<LinkProtocol> = {
-    'call-actors': ({ kind, epoch, calls }, caller) =>
-      this.#forward({ kind, region: this.#id, calls }, epoch, calls, caller),
+    'call-actors': ({ kind, epoch, calls, startWithinMs }, caller) =>
+      this.#forward({ kind, region: this.#id, calls, startWithinMs }, epoch, calls, caller),
     'deliver-with-clock': (request, caller) => {
       this.#region.follow(request.clock)
       this.#deliver(request, {

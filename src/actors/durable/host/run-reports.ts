@@ -1,8 +1,9 @@
-/** Holds the log lines and the spans of handlers until it is known whether their runs count. */
+/** Holds the log lines, the counts and the spans of handlers until it is known whether their runs count. */
 
+import type { Meter } from '../../../base/ports.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
 import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
-import { RunNotes } from '../code/run-notes.ts'
+import { counterName, RunNotes } from '../code/run-notes.ts'
 import type { UserLog } from '../logger.ts'
 
 export interface Telemetry {
@@ -27,7 +28,12 @@ export class RunReports {
   /** The run whose changes are not settled yet. */
   #current: RunReport | undefined
 
-  constructor(telemetry: Telemetry) {
+  readonly #meter: Meter
+  /** The names of each kind's counters. */
+  readonly #counters = new Map<string, Set<string>>()
+
+  constructor(telemetry: Telemetry, meter: Meter) {
+    this.#meter = meter
     this.#telemetry = telemetry
   }
 
@@ -51,7 +57,8 @@ export class RunReports {
     notes.isClosed = true
     span?.stop()
     if (result.type === 'missed' || result.type === 'rejected') return
-    if (span === undefined && (notes.lines.length === 0 || !this.#telemetry.userLog)) return
+    const hasLines = notes.lines.length > 0 && this.#telemetry.userLog !== undefined
+    if (span === undefined && notes.counts === undefined && !hasLines) return
     report.result = result
     const held = isQuery ? this.#queries : this.#changes
     held.push(report)
@@ -83,5 +90,15 @@ export class RunReports {
     this.#telemetry.userLog?.write(origin, notes.lines, notes.droppedLines)
     const error = result?.type === 'threw' ? result.message : undefined
     span?.finish({ kind, key, handler, source }, error, error === undefined ? notes.steps : [])
+    if (error === undefined && notes.counts !== undefined) this.#count(kind, notes.counts)
+  }
+
+  #count(kind: string, counts: ReadonlyMap<string, number>): void {
+    const used = this.#counters.get(kind) ?? new Set()
+    for (const [given, amount] of counts) {
+      const name = counterName(given, used)
+      this.#counters.set(kind, used.add(name))
+      this.#meter.count(`plasma_actor_counts_total{kind="${kind}",name="${name}"}`, amount)
+    }
   }
 }

@@ -2,13 +2,11 @@
 
 import type { QueuedEffect, QueueStatus } from '../../../core/durable/queues.ts'
 import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
+import { type Entry, MatcherMemory } from './memory.ts'
 import { MAX_LISTED_QUEUES, type MatcherRequests, type Poll } from './protocol.ts'
-import { bytesOf, Queue } from './queue.ts'
+import { Queue } from './queue.ts'
 
 const SWEEP_MS = 1000
-/** Of workers and polls. One queue may fill an eighth. */
-const MAX_BYTES = 64 * 1024 * 1024
-const MAX_QUEUE_BYTES = MAX_BYTES / 8
 
 type MatcherContext = Pick<Context, 'nowMs' | 'createTimer' | 'meter'>
 
@@ -17,8 +15,7 @@ export class Matcher {
   readonly #leaseMs: number
   readonly #queues = new Map<string, Queue>()
   readonly #timer: Timer
-  /** As of the last sweep, and what was added since. */
-  #bytes = 0
+  readonly #memory = new MatcherMemory()
 
   readonly handlers: Handlers<MatcherRequests> = {
     offer: ({ node, region, epoch, offers }, caller) => {
@@ -30,8 +27,9 @@ export class Matcher {
     },
     poll: (poll, caller) => this.#poll(poll, caller),
     renewed: ({ queue: name, effect, worker }, caller) => {
-      const effects = [...new Set([...(this.#queues.get(name)?.effectsOf(worker) ?? []), effect])]
-      this.#admit(name, effects)?.addWorker(worker, effects, this.#context.nowMs)
+      const { principal, effects = [] } = this.#queues.get(name)?.workerNamed(worker) ?? {}
+      const entry = { principal, effects: [...new Set([...effects, effect])] }
+      this.#admit(name, entry)?.addWorker(worker, entry, this.#context.nowMs)
       caller.replyNow()
     },
     list: ({ declared }, caller) => caller.replyNow(this.#list(declared)),
@@ -53,13 +51,13 @@ export class Matcher {
   }
 
   #poll(poll: Poll, caller: CallerOf<MatcherRequests, 'poll'>): void {
-    const { worker, effects, max, waitMs, failed } = poll
+    const { worker, principal, effects, max, waitMs, failed } = poll
     if (max === 0) {
       this.#queues.get(poll.queue)?.leave(worker)
       caller.replyNow(undefined)
       return
     }
-    const queue = this.#admit(poll.queue, effects)
+    const queue = this.#admit(poll.queue, poll)
     if (queue === undefined) {
       caller.rejectNow('overloaded')
       return
@@ -69,23 +67,20 @@ export class Matcher {
       timer.cancel()
       caller.replyNow(source)
     }
-    const waiting = { worker, effects, max, answer }
+    const waiting = { worker, principal, effects, max, answer }
     if (failed !== undefined) queue.suspend(failed)
     timer.start(waitMs)
-    queue.addWorker(worker, effects, this.#context.nowMs)
+    queue.addWorker(worker, poll, this.#context.nowMs)
     queue.addPoll(waiting)
   }
 
   /** Returns undefined if there is no space for a worker and its poll. */
-  #admit(name: string, effects: readonly string[]): Queue | undefined {
-    const isFull = (this.#queues.get(name)?.bytes ?? 0) >= MAX_QUEUE_BYTES
-    if (isFull || this.#bytes >= MAX_BYTES) return undefined
-    this.#bytes += 2 * bytesOf({ effects })
-    return this.#queue(name)
+  #admit(name: string, entry: Entry): Queue | undefined {
+    return this.#memory.fits(name, entry) ? this.#queue(name) : undefined
   }
 
   #queue(name: string): Queue {
-    const queue = this.#queues.get(name) ?? new Queue(name)
+    const queue = this.#queues.get(name) ?? new Queue(name, this.#memory)
     this.#queues.set(name, queue)
     if (!this.#timer.pending) this.#timer.start(SWEEP_MS)
     return queue
@@ -96,7 +91,10 @@ export class Matcher {
     const byQueue = Map.groupBy(declared, ({ queue }) => queue)
     const statusOf = (name: string): QueueStatus => {
       const effects = byQueue.get(name)?.map(({ effect }) => effect)
-      return (this.#queues.get(name) ?? new Queue(name)).status(this.#context.nowMs, effects)
+      return (this.#queues.get(name) ?? new Queue(name, this.#memory)).status(
+        this.#context.nowMs,
+        effects,
+      )
     }
     return Array.from(new Set([...byQueue.keys(), ...this.#queues.keys()]), statusOf)
       .sort((a, b) => b.oldestWaitMs - a.oldestWaitMs)
@@ -106,10 +104,8 @@ export class Matcher {
 
   #sweep(): void {
     const { nowMs } = this.#context
-    this.#bytes = 0
     for (const [name, queue] of this.#queues) {
       queue.expire(nowMs, this.#leaseMs)
-      this.#bytes += queue.bytes
       this.#publish(name, queue.isEmpty ? undefined : queue.status(nowMs))
       if (queue.isEmpty) this.#queues.delete(name)
     }

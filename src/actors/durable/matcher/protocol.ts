@@ -2,6 +2,7 @@
 
 import { nodeNameSchema } from '../../../base/ids.ts'
 import {
+  added,
   count,
   type Infer,
   list,
@@ -11,7 +12,7 @@ import {
   struct,
   text,
 } from '../../../base/schema.ts'
-import { MAX_WORKER_BYTES } from '../../../core/durable/limits.ts'
+import { MAX_PRINCIPAL_BYTES, MAX_WORKER_BYTES } from '../../../core/durable/limits.ts'
 import {
   MAX_POLLED_EFFECTS,
   type QueuedEffect,
@@ -74,6 +75,7 @@ export const matcherRequests = {
       max: count,
       waitMs: count,
       failed: optional(source),
+      principal: added(text(MAX_PRINCIPAL_BYTES)),
     },
     { reply: optional(source), error },
   ),

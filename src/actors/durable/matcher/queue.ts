@@ -1,13 +1,12 @@
 /** What the matcher knows of one queue: its workers, their polls, and the offers of hosts. All of it expires. */
 
 import type { QueueStatus } from '../../../core/durable/queues.ts'
+import type { Entry, MatcherMemory } from './memory.ts'
 import { MAX_LISTED_EFFECTS, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
 
 const OFFER_TTL_MS = 3.5 * OFFER_MS
-/** The memory of a worker or a poll, and of each effect that it names. */
-const [ENTRY_BYTES, EFFECT_BYTES] = [512, 128]
 
-export interface WaitingPoll extends Pick<Poll, 'worker' | 'effects' | 'max'> {
+export interface WaitingPoll extends Entry, Pick<Poll, 'worker' | 'max'> {
   /** Is called once. */
   answer(source: Source | undefined): void
 }
@@ -20,24 +19,18 @@ interface KnownOffer extends Pick<Offer, 'effect' | 'backlog'> {
   readonly atMs: number
 }
 
-export const bytesOf = ({ effects }: { readonly effects: readonly string[] }): number =>
-  ENTRY_BYTES + EFFECT_BYTES * effects.length
-
 const idOf = ({ region, line }: Source): string => `${region} ${line}`
 
 export class Queue {
-  /** Of its workers and polls. */
-  bytes = 0
   readonly #name: string
-  readonly #workers = new Map<
-    string,
-    { readonly effects: readonly string[]; readonly atMs: number }
-  >()
+  readonly #memory: MatcherMemory
+  readonly #workers = new Map<string, Entry & { readonly atMs: number }>()
   /** Oldest first. */
   readonly #polls = new Set<WaitingPoll>()
   readonly #offers = new Map<string, KnownOffer>()
 
-  constructor(name: string) {
+  constructor(name: string, memory: MatcherMemory) {
+    this.#memory = memory
     this.#name = name
   }
 
@@ -45,8 +38,8 @@ export class Queue {
     return this.#workers.size + this.#polls.size + this.#offers.size === 0
   }
 
-  effectsOf(worker: string): readonly string[] {
-    return this.#workers.get(worker)?.effects ?? []
+  workerNamed(name: string): Entry | undefined {
+    return this.#workers.get(name)
   }
 
   workersFor(effect: string): number {
@@ -55,10 +48,10 @@ export class Queue {
     return count
   }
 
-  addWorker(name: string, effects: readonly string[], atMs: number): void {
+  addWorker(name: string, { principal, effects }: Entry, atMs: number): void {
     this.#removeWorker(name)
-    this.#workers.set(name, { effects, atMs })
-    this.bytes += bytesOf({ effects })
+    this.#workers.set(name, { principal, effects, atMs })
+    this.#memory.count(this.#name, { principal, effects }, 1)
   }
 
   leave(worker: string): void {
@@ -71,13 +64,13 @@ export class Queue {
     for (const offer of this.#offers.values())
       if (fits(offer, poll) && offer.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = offer
     this.#polls.add(poll)
-    this.bytes += bytesOf(poll)
+    this.#memory.count(this.#name, poll, 1)
     if (oldest !== undefined) this.endPoll(poll, oldest)
   }
 
   endPoll(poll: WaitingPoll, offer?: KnownOffer): void {
     if (!this.#polls.delete(poll)) return
-    this.bytes -= bytesOf(poll)
+    this.#memory.count(this.#name, poll, -1)
     if (offer !== undefined) offer.available -= poll.max
     poll.answer(offer?.source)
   }
@@ -125,7 +118,7 @@ export class Queue {
 
   #removeWorker(name: string): void {
     const worker = this.#workers.get(name)
-    if (worker !== undefined) this.bytes -= bytesOf(worker)
+    if (worker !== undefined) this.#memory.count(this.#name, worker, -1)
     this.#workers.delete(name)
   }
 }

@@ -138,6 +138,7 @@ export class Heartbeat {
       orphan: this.#orphan,
       lagMs: this.#sentLagMs,
       low: this.#sentLow,
+      tombstones: this.#replica.eventualData?.tombstones,
     })
     load.writes = 0
     load.reads = 0

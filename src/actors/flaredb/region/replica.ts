@@ -60,6 +60,8 @@ export interface ReplicaOptions
 
 /** Statistics of an eventual region, whose data is outside the Raft state machine. */
 export interface EventualData {
+  /** The part of `size` that the last sweep has found to be tombstones. Undefined before the first sweep of this range. */
+  tombstones?: Size | undefined
   /** An estimate. */
   size: Size
   /** The age of the oldest row that another replica may lack. */

@@ -1,9 +1,9 @@
-/** A store's node-local records of its regions: peer markers and pending split children. */
+/** A store's node-local records of its regions: peer markers, minimum versions and pending split children. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { type PeerId, peerIdSchema as peer } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { bool, list, optional, type Schema, struct } from '../../../base/schema.ts'
+import { bool, count, list, optional, type Schema, struct } from '../../../base/schema.ts'
 import {
   descriptor,
   type RegionDescriptor,
@@ -56,6 +56,26 @@ export function readPeerMarker([key, value]: Row): PeerMarker {
   const payload = openRecord(key, value)
   const marker = decodeOrCorrupt(key, () => markerSchema.decode(unpack(payload)))
   return { ...marker, absorbed: marker.absorbed ?? false }
+}
+
+const minVersionKey = (id: RegionId) => nodeKey(`min-version/${id}`)
+
+/**
+ * Records the lowest epoch version with which a peer of a region may be created on this node. Plasma 0.4.0 never reads
+ * this row, so it is written at any cluster version.
+ */
+export function minVersionOp(id: RegionId, version: number): StoreOp {
+  const key = minVersionKey(id)
+  return { type: 'put', key, value: sealRecord(key, pack(count.encode(version))) }
+}
+
+export function readMinVersion(
+  id: RegionId,
+  read: (key: Uint8Array) => Uint8Array | undefined,
+): number {
+  const key = minVersionKey(id)
+  const value = read(key)
+  return value === undefined ? 0 : count.decode(unpack(openRecord(key, value)))
 }
 
 const MAX_CHILDREN = 1024

@@ -6,7 +6,7 @@
  * state is durable before the region supervisor starts it.
  */
 
-import { must } from '../../../base/assert.ts'
+import { assert, must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import {
@@ -26,6 +26,7 @@ import { emptyPeerOps, initialPeerOps, ownPeer } from '../peer-bootstrap.ts'
 import { readSealedSource } from '../region/merge-source.ts'
 import { regionActor } from '../region/protocol.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
+import { minVersionOp, readMinVersion } from '../rows/store.ts'
 import { type StoreDeps, StoreHeartbeat } from './heartbeat.ts'
 import { Inventory } from './inventory.ts'
 import { type StoreProtocol, SURVEY_PAGE_PEERS, storeActor, storeRequests } from './protocol.ts'
@@ -73,6 +74,9 @@ class Store {
   readonly #heartbeat: StoreHeartbeat
   /** The callers waiting for each peer whose initial state is not durable yet. */
   readonly #creating = new Map<RegionId, StoreCaller[]>()
+
+  /** The minimum versions that this generation has recorded, which may not be on disk yet. */
+  readonly #minVersions = new Map<RegionId, number>()
 
   readonly requests: Handlers<typeof storeRequests> = {
     'bootstrap-region': ({ descriptor, mode }, caller) => {
@@ -170,7 +174,10 @@ class Store {
     const check = this.inventory.checkCreate(descriptor, peer)
     const waiters = this.#creating.get(region)
     if (check.status === 'rejected') caller.reject(check.reason)
-    else if (waiters !== undefined) waiters.push(caller)
+    else if (check.status === 'new' && this.#needsDestroyedSource(descriptor)) {
+      this.#context.mark('store.peer-before-merge')
+      caller.reject(`region ${region} has merged since that descriptor; retry later`)
+    } else if (waiters !== undefined) waiters.push(caller)
     else if (check.status === 'exists') caller.reply()
     else {
       const callers = [caller]
@@ -191,6 +198,10 @@ class Store {
     if (peer === undefined) return
     const check = this.inventory.checkCreate(child, peer)
     if (check.status === 'new') {
+      assert(
+        !this.#needsDestroyedSource(child),
+        'a source is kept while a split may create its target',
+      )
       this.inventory.add(child, peer)
       this.#startRegion(child.id, campaign ? 'at-once' : 'no')
     } else if (check.status === 'rejected') {
@@ -201,6 +212,10 @@ class Store {
   /**
    * Normally the local target peer takes over the source's rows. If that peer was removed before it
    * applied the merge, the source must be destroyed together with its rows.
+   *
+   * The invariant is that a store has a merge's source for as long as it has, or could still get, a peer of the
+   * target from before that merge, because such a peer cannot apply the merge without it. So the source stays while
+   * that peer exists or a split may create it. Once the source goes, the store creates only peers from after the merge.
    */
   #destroyMergeSource(source: RegionDescriptor, target: RegionId, caller: StoreCaller): void {
     const local = this.inventory.get(source.id)
@@ -209,10 +224,27 @@ class Store {
     else if (this.inventory.get(target)?.leaving === false || this.#awaitsSplit(source)) {
       caller.reject(`region ${target} has not applied the merge on this store yet`)
     } else {
+      this.#requireMerged(source)
       const epoch = { ...source.epoch, confVer: Number.MAX_SAFE_INTEGER }
       this.#notifyRemoved({ ...source, epoch, peers: [] })
       caller.reject(`region ${source.id} is being destroyed with its rows`)
     }
+  }
+
+  /** A new leader of the target may not have applied the merge yet, and would have its peer created from before that. */
+  #requireMerged(source: RegionDescriptor): void {
+    const target = readSealedSource(this.#context, source)?.mergeTarget
+    if (target === undefined || this.#needsDestroyedSource(target)) return
+    const version = target.epoch.version + 1
+    this.#minVersions.set(target.id, version)
+    this.#context.write([minVersionOp(target.id, version)])
+    this.#context.mark('store.source-without-target')
+  }
+
+  #needsDestroyedSource({ id, epoch }: RegionDescriptor): boolean {
+    const version =
+      this.#minVersions.get(id) ?? readMinVersion(id, (key) => this.#context.read(key))
+    return epoch.version < version
   }
 
   /** Whether the source's target is yet to come from a split, which a lagging peer here has not applied. */

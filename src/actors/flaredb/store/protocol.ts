@@ -96,6 +96,7 @@ export const storeProtocol = {
       /** Eventual regions: the age of the oldest row that another replica may lack; 0 if none. */
       lagMs: count,
       low: added(lowWatermark),
+      tombstones: added(struct({ rows: count, bytes: count })),
     },
     { overflow: 'notify' },
   ),

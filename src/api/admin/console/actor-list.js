@@ -33,7 +33,7 @@ export function ActorList({ kind, view: { key, prefix = '', after = '', dead = '
     const { kinds } = await get(['counts'])
     const count = kinds.find((each) => each.kind === kind)?.deadLetters
     if (!confirm(`Replay all ${count ?? ''} dead letters of ${kind}?`)) return
-    await startJob('replay', kind, {})
+    await startJob('replay', kind, { all: true })
     location.hash = 'view=jobs'
   }
   const replayAll = () => act(confirmAndReplay())

@@ -116,7 +116,9 @@ function tasks(actor, page) {
     [`${task.type} `, task.peer && actorLink(task.peer), task.worker && `in ${task.worker.name}`],
     task.handler,
     json(task.input),
-    task.attempts,
+    task.lost
+      ? html`${task.attempts} <span class="error">(${task.lost} lost with their workers)</span>`
+      : task.attempts,
     formatDate(task.dueMs),
     html`<span class="error">${task.error}</span>`,
   ])

@@ -44,15 +44,16 @@ function optionsOf(action, fields) {
 async function jobOf(selection, chosen, options) {
   const {
     kind: { kind },
-    where,
+    isAll,
   } = selection
+  const where = isAll ? undefined : selection.where
   const keys = chosen.flatMap((run) => (run.kind.kind === kind ? run.key : []))
   if (chosen.length > 0)
     return { kind, count: keys.length, first: keys[0] ?? '', options: { ...options, where, keys } }
   const [path, query] = searchOf(selection)
   const { count } = await countAll(path, query, new AbortController().signal)
   const { entries } = await get(path, { ...query, limit: '1' })
-  return { kind, count, first: entries[0]?.key ?? '', options: { ...options, where } }
+  return { kind, count, first: entries[0]?.key ?? '', options: { ...options, where, all: isAll } }
 }
 
 /** Runs that match usually have the same plan, and the same reason to refuse one. @param {Job} job @param {object} input */

@@ -76,9 +76,11 @@ export function JobsView({ view }) {
 
 /** @param {Job} job */
 const describe = ({ options }) =>
-  Object.entries(options?.where ?? {})
-    .map(([index, condition]) => [index, ...Object.values(condition)].join(' '))
-    .join(', ')
+  options?.all
+    ? 'all'
+    : Object.entries(options?.where ?? {})
+        .map(([index, condition]) => [index, ...Object.values(condition)].join(' '))
+        .join(', ')
 
 /** @param {{ id: string, after: string | undefined }} props */
 function Failures({ id, after }) {

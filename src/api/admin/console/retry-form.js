@@ -13,17 +13,23 @@ import { refresh } from './read.js'
 
 export const retryFields = () => html`
   ${field('from', 'From the step', { placeholder: 'the one that failed' })}
-  ${field('undone', 'Steps that were undone', { placeholder: 'a, b or none' })}`
+  ${field('undone', 'Steps that were undone', { placeholder: 'a, b or none' })}
+  ${field('keepKey', 'Steps that keep their keys')}`
 
-/** Throws if the result is not JSON. @param {Record<string, string>} fields */
-export const retryOptionsOf = ({ from, undone, result }) => ({
-  from: from || undefined,
-  undone: undone
-    ? undone
+/** @param {string | undefined} list */
+const namesIn = (list) =>
+  list
+    ? list
         .split(',')
         .map((name) => name.trim())
         .filter((name) => name && name !== 'none')
-    : undefined,
+    : undefined
+
+/** Throws if the result is not JSON. @param {Record<string, string>} fields */
+export const retryOptionsOf = ({ from, undone, keepKey, result }) => ({
+  from: from || undefined,
+  undone: namesIn(undone),
+  keepKey: namesIn(keepKey),
   result: result ? JSON.parse(result) : undefined,
 })
 

@@ -26,6 +26,7 @@ export function RunPanel({ kind, id, run, call, reply }) {
   const facts = [
     `started ${formatDate(startedMs)}`,
     endedMs && `took ${formatSpan(endedMs - startedMs)}`,
+    isLive && run.isCancelled && 'its cancellation is pending',
     ...Object.entries(unread).map(([name, count]) => `${count} unread ${name}`),
   ]
   // Only force ends a run whose own code has parked it, or that has gone on after a cancellation.

@@ -8,7 +8,7 @@ import { parseValue } from './index-value.js'
  * @typedef {import('./view.js').View} View
  * @typedef {import('../../../core/durable/indexes.ts').Conditions} Conditions
  * @typedef {import('../../../core/durable/indexes.ts').IndexEntry} Entry
- * @typedef {{ kind: Kind, where: Conditions }} Selection the first condition is searched
+ * @typedef {{ kind: Kind, where: Conditions, isAll?: boolean }} Selection the first condition is searched
  * @typedef {Entry & { kind: Kind }} Run
  */
 
@@ -47,7 +47,8 @@ export function selectionsOf(workflows, view) {
   )
   return fitting.map((kind) => {
     const conditions = filters.map(({ index, text }) => [index, conditionOf(kind, index, text)])
-    return { kind, where: filters.length > 0 ? Object.fromEntries(conditions) : { started: {} } }
+    if (filters.length === 0) return { kind, where: { started: {} }, isAll: true }
+    return { kind, where: Object.fromEntries(conditions) }
   })
 }
 

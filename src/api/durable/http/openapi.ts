@@ -113,7 +113,16 @@ const COMMON_PATHS = {
       ),
       requestBody: content(
         'application/json',
-        objectOf({}, { from: STRING, undone: listOf(STRING), result: ANY, preview: BOOLEAN }),
+        objectOf(
+          {},
+          {
+            from: STRING,
+            undone: listOf(STRING),
+            keepKey: listOf(STRING),
+            result: ANY,
+            preview: BOOLEAN,
+          },
+        ),
       ),
     },
   },
@@ -181,10 +190,49 @@ export function describeKind(definition: DescribedKind): KindManifest['openApi']
   return { paths, schemas }
 }
 
-export function openApiDocument(kinds: Iterable<KindManifest>, isOpen: boolean): object {
-  const parts = Array.from(kinds, ({ openApi }) => openApi)
-  const paths = Object.assign({}, ...parts.map((each) => each.paths))
-  const schemas = Object.assign({ Problem: PROBLEM }, ...parts.map((each) => each.schemas))
+interface DescribedEffect {
+  readonly name: string
+  readonly queue?: string | undefined
+  readonly input: Schema
+  readonly output: Schema
+  /** A workflow wraps the schema of an output, and keeps the author's here. */
+  readonly declaredOutput?: Schema
+  readonly chunk?: Schema | undefined
+}
+
+/** Returns the schemas that the author of a worker needs. A worker gets and sends each value as its schema takes it. */
+export function describeEffects({
+  handlers,
+}: {
+  readonly handlers: Readonly<Record<string, { readonly effect?: DescribedEffect | undefined }>>
+}): object {
+  const schemas: Record<string, object> = {}
+  for (const { effect } of Object.values(handlers)) {
+    if (effect?.queue === undefined) continue
+    const { input, declaredOutput: output = effect.output, chunk } = effect
+    for (const [part, schema] of Object.entries({ input, output, chunk })) {
+      const name = `effect.${effect.name}.${part}`
+      if (schema !== undefined) schemas[name] = jsonSchemaOf(schema, 'input', refTo(name).$ref)
+    }
+  }
+  return schemas
+}
+
+/** zod writes an empty list for a union or a tuple without members, which JSON Schema forbids. */
+function withoutEmptyLists(_key: string, value: unknown): unknown {
+  const isEmpty = (name: string) =>
+    Array.isArray(Object(value)[name]) && Object(value)[name].length === 0
+  if (['oneOf', 'anyOf', 'enum'].some(isEmpty)) return { not: {} }
+  return isEmpty('prefixItems') ? { ...Object(value), prefixItems: undefined } : value
+}
+
+export function openApiDocument(manifests: Iterable<KindManifest>, isOpen: boolean): object {
+  const kinds = [...manifests]
+  const paths = Object.assign({}, ...kinds.map(({ openApi }) => openApi.paths))
+  const parts = kinds.flatMap(({ openApi, effectSchemas }) => [openApi.schemas, effectSchemas])
+  const schemas = JSON.parse(
+    JSON.stringify(Object.assign({ Problem: PROBLEM }, ...parts), withoutEmptyLists),
+  )
   return {
     openapi: '3.1.0',
     info: { title: 'Plasma actors', version: '1' },

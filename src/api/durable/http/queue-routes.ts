@@ -111,7 +111,15 @@ const ASSIGNMENT = objectOf(
     ...{ idempotencyKey: STRING, timeoutMs: NUMBER, renewMs: NUMBER },
     saved: listOf(objectOf({ name: STRING }, { value: ANY })),
   },
-  { input: ANY, traceparent: STRING },
+  {
+    input: { description: 'The schema `effect.NAME.input` describes it' },
+    lost: {
+      ...NUMBER,
+      description:
+        'The number of earlier attempts that were lost with their workers. Run this one alone',
+    },
+    traceparent: STRING,
+  },
 )
 const CAUSE = objectOf({ name: STRING, message: STRING }, { code: STRING, stack: STRING })
 const FAILURE = objectOf(
@@ -122,8 +130,9 @@ const FAILURE = objectOf(
     data: ANY,
     causes: listOf(CAUSE),
     reason: {
-      const: 'invalid-output',
-      description: 'The work is done, but its output cannot be sent',
+      enum: ['invalid-output', 'invalid-input', 'busy'],
+      description:
+        '`invalid-output` means that the work is done, but its output cannot be sent. The others give back an attempt that has not begun',
     },
   },
 )
@@ -177,7 +186,10 @@ export const QUEUE_PATHS = {
       responses: replyOf('Attempts to run, or none after 5 s', { attempts: listOf(ASSIGNMENT) }),
     },
   },
-  ...report('renew', 'Extends the lease. Send it `renewMs` after the poll or the last renewal'),
+  ...report('renew', 'Extends the lease. Send it `renewMs` after the poll or the last renewal', {
+    const: 'waiting',
+    description: 'The attempt has `lost`, and has not begun because the worker is finishing others',
+  }),
   ...report(
     'save',
     'Saves a value for later attempts, unless this one has saved that name with a higher `number`',
@@ -193,7 +205,7 @@ export const QUEUE_PATHS = {
   ...report(
     'complete',
     'Ends the effect with its output. An invalid one fails it, and gets the status 400',
-    ANY,
+    { description: 'The schema `effect.NAME.output` describes it' },
   ),
   ...report('fail', 'Ends the attempt', FAILURE),
 }

@@ -270,8 +270,12 @@ function failed(reason: ProblemReason, text: string): RegionError {
   return { type: 'failed', failure: errorOutcome(reason, text) }
 }
 
-function unavailable({ descriptor: { id } }: RoutedRegion, cause: string): Failure {
-  const text = `region ${id} is unavailable: ${cause}; a majority of its replicas must be running`
+function unavailable({ descriptor: { id, peers } }: RoutedRegion, cause: string): Failure {
+  const advice =
+    peers.length === 1
+      ? 'its only node may be overloaded or down'
+      : 'a majority of its replicas must be running'
+  const text = `region ${id} is unavailable: ${cause}; ${advice}`
   return errorOutcome('unavailable', text)
 }
 

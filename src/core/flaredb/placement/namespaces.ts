@@ -2,7 +2,7 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { peerId } from '../../../base/ids.ts'
-import type { Quota } from '../region/limits.ts'
+import { type Quota, withoutTombstones } from '../region/limits.ts'
 import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import {
   type Namespace,
@@ -25,8 +25,9 @@ export function usageOf(cluster: ClusterState, namespace: NamespaceId): Usage {
   let bytes = 0
   let keys = 0
   for (const region of regions) {
-    bytes += region.bytes
-    keys += region.keys
+    const used = withoutTombstones({ bytes: region.bytes, rows: region.keys }, region.tombstones)
+    bytes += used.bytes
+    keys += used.rows
   }
   return { regions: regions.length, bytes, keys }
 }

@@ -34,6 +34,8 @@ export interface RegionInfo {
   readonly hotAtMs: number | undefined
   /** Its last report of noticeable work. It outlasts a change of leader, as the work does. */
   readonly work: { readonly busyMs: number; readonly atMs: number } | undefined
+  /** As in `RegionReport`. */
+  readonly tombstones?: { readonly rows: number; readonly bytes: number } | undefined
 }
 
 export class RegionIndex {

@@ -60,7 +60,7 @@ export const storeLoad = struct({
 })
 
 /** A region heartbeat, sent by the region's leader. */
-export type RegionReport = WithOptional<Infer<typeof reportFields>, 'low'>
+export type RegionReport = WithOptional<Infer<typeof reportFields>, 'low' | 'tombstones'>
 const reportFields = struct({
   descriptor,
   term: count,
@@ -75,6 +75,8 @@ const reportFields = struct({
   /** The start of its oldest lock; undefined if it has none, `NO_TS` if not known yet. */
   oldestLock: optional(timestamp),
   low: added(lowWatermark),
+  /** The part of an eventual region's size that is tombstones, which count towards no quota. */
+  tombstones: added(struct({ rows: count, bytes: count })),
 })
 export const regionReport = reportFields as Schema<RegionReport>
 

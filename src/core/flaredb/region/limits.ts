@@ -79,6 +79,12 @@ export function checkQuota(quota: Quota, size: Size): RegionError | undefined {
   return isFull(keys, size.rows) ? quotaError(name, 'keys', keys) : undefined
 }
 
+/** Returns the part of a region's size that counts towards its quota. Both sizes are estimates. */
+export const withoutTombstones = (size: Size, tombstones: Size | undefined): Size => ({
+  rows: Math.max(0, size.rows - (tombstones?.rows ?? 0)),
+  bytes: Math.max(0, size.bytes - (tombstones?.bytes ?? 0)),
+})
+
 /** Only puts are subject to quotas. Deletes, commits and rollbacks always proceed. */
 export function containsPut(command: RegionCommand): boolean {
   if (command.op === 'write') return command.ops.some(({ action }) => action === 'put')

@@ -1,7 +1,8 @@
 /**
  * Anti-entropy between the replicas of an eventual region, as in Dynamo (SOSP 2007, section 4.7) but
  * with range hashes computed on demand instead of Merkle trees. A replica initiates one session at a
- * time and answers those of the others. Its own sessions also purge old tombstones.
+ * time and answers those of the others. Its own sessions also sweep the rows that they read (`sweep.ts`). Between
+ * sessions, and in a region without other replicas, it reads its rows only to sweep them, if keys have expired or been deleted.
  */
 
 import type { Bytes } from '../../../../base/bytes.ts'
@@ -11,27 +12,32 @@ import {
   COMPARE_BYTES,
   COMPARE_ROWS,
   MAX_BLOCK_BYTES,
+  MAX_REPAIR_BACKOFF_MS,
   REPAIR_BACKOFF_MS,
 } from '../../../../core/flaredb/eventual/limits.ts'
-import { deletionTimeOf, isPurgeable } from '../../../../core/flaredb/eventual/rows.ts'
-import type { HybridTimestamp, ReplicaSummary } from '../../../../core/flaredb/eventual/types.ts'
+import type { ReplicaSummary } from '../../../../core/flaredb/eventual/types.ts'
 import { containsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
+import { physicalMs } from '../../../../core/flaredb/region/timestamps.ts'
 import type { RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
 import { openRecord } from '../../../../storage/record.ts'
-import type { Row } from '../../../../storage/store.ts'
-import { readEventualRow } from '../../rows/eventual.ts'
+import { type KeyRange, type Row, rangeAfter } from '../../../../storage/store.ts'
 import type { Replica } from '../replica.ts'
 import type { PeerTracker, SessionStart, TrackedPeer } from './peer-tracker.ts'
 import type { EventualProtocol } from './protocol.ts'
 import { rowBytes } from './protocol.ts'
 import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
-import { diskBytesOf, fetchValues, type RowStore } from './row-store.ts'
+import { fetchValues, type RowStore } from './row-store.ts'
+import { EXPIRY_MARGIN_MS, TombstoneSweep } from './sweep.ts'
 
 type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>
 type Sender<K extends keyof EventualProtocol> = SenderOf<EventualProtocol, K>
 
 const MIN_TIMER_MS = 5
+/** How often a replica checks whether it needs a sweep. */
+const SWEEP_INTERVAL_MS = 120_000
+/** Until the first sweep after a start, split or merge, tombstones count towards the quota again. */
+const FIRST_SWEEP_MS = 1000
 /** Applies separately to `compare-ranges` and `fetch-rows`. */
 const MAX_CONCURRENT_REQUESTS = 16
 /** The time of the last repair is persisted at most this often per tombstone retention period. */
@@ -53,6 +59,11 @@ export class AntiEntropy {
   readonly #peers: PeerTracker
   readonly #timer: Timer
   #outbound: OutboundRepair | undefined
+  readonly #sweepTimer: Timer
+  /** The sweep that runs without a session. Only one of the two runs at a time. */
+  #sweep: TombstoneSweep | undefined
+  /** The time that the oracle has last told. A node that starts alone has only its own clock, which may be wrong. */
+  #confirmedMs = 0
   #pendingCompares = 0
   #pendingFetches = 0
 
@@ -62,11 +73,19 @@ export class AntiEntropy {
     this.#rows = rows
     this.#peers = peers
     this.#timer = context.createTimer(() => this.schedule())
+    this.#sweepTimer = context.createTimer(() => this.#sweepIfDue())
+    this.#sweepTimer.start(FIRST_SWEEP_MS)
+  }
+
+  /** Call it when the region's range has changed. */
+  recountTombstones(): void {
+    this.#rows.forgetTombstones()
+    this.#sweepTimer.start(FIRST_SWEEP_MS)
   }
 
   /** Starts a session with the peer that is due, or sets the timer for the next one. */
   schedule(): void {
-    if (this.#outbound !== undefined) return
+    if (this.#outbound !== undefined || this.#sweep !== undefined) return
     const peer = this.#peers.nextToRepair()
     if (peer === undefined) {
       this.#timer.cancel()
@@ -80,6 +99,7 @@ export class AntiEntropy {
 
   /** Fails the current session. It is retried later. */
   abort(): void {
+    if (this.#sweep !== undefined) this.#endSweep('abort')
     const outbound = this.#outbound
     if (outbound === undefined) return
     this.#outbound = undefined
@@ -90,6 +110,8 @@ export class AntiEntropy {
   }
 
   stop(): void {
+    this.#sweep = undefined
+    this.#sweepTimer.cancel()
     this.#outbound?.session.cancel()
     this.#outbound = undefined
     this.#timer.cancel()
@@ -185,6 +207,51 @@ export class AntiEntropy {
     this.schedule()
   }
 
+  #sweepIfDue(): void {
+    this.#sweepTimer.start(SWEEP_INTERVAL_MS)
+    const hasDeadRows = this.#rows.unsweptSinceMs + EXPIRY_MARGIN_MS < this.#context.wallMs
+    if (!hasDeadRows && !this.#canPurge()) return
+    this.#replica.requestTimestamps(1, (now) => {
+      if (now !== undefined) this.#confirmedMs = physicalMs(now)
+      // Only `stop` leaves the timer unset.
+      if (this.#sweepTimer.pending) this.#startSweep()
+    })
+  }
+
+  #newSweep(): TombstoneSweep {
+    return new TombstoneSweep(this.#rows, Math.min(this.#context.wallMs, this.#confirmedMs))
+  }
+
+  #startSweep(): void {
+    const { writable, descriptor } = this.#replica
+    if (!writable || this.#outbound !== undefined || this.#sweep !== undefined) {
+      this.#sweepTimer.start(MAX_REPAIR_BACKOFF_MS)
+      return
+    }
+    this.#sweep = this.#newSweep()
+    this.#sweepPage(this.#sweep, this.#rows.keys.range(descriptor), descriptor.epoch.version)
+  }
+
+  #sweepPage(sweep: TombstoneSweep, range: KeyRange, version: number): void {
+    const limit = { rows: this.#replica.flare.region.pageRows, bytes: COMPARE_BYTES }
+    this.#rows.recent.pin()
+    this.#context.scan(range, limit, ({ rows, more }) => {
+      const { writable, descriptor } = this.#replica
+      const isValid = writable && descriptor.epoch.version === version
+      if (this.#sweep === sweep && isValid) sweep.visit(rows)
+      this.#rows.recent.release()
+      if (this.#sweep !== sweep) return
+      if (isValid && more) this.#sweepPage(sweep, rangeAfter(range, rows), version)
+      else this.#endSweep(isValid ? 'finish' : 'abort')
+    })
+  }
+
+  #endSweep(how: 'finish' | 'abort'): void {
+    this.#sweep?.[how]()
+    this.#sweep = undefined
+    this.schedule()
+  }
+
   #checkRange(range: Range): RegionError | undefined {
     if (!this.#replica.writable) return NOT_READY
     return containsRange(this.#replica.descriptor, range) ? undefined : { reason: 'not-here' }
@@ -203,7 +270,7 @@ export class AntiEntropy {
         outbound.start = sessionStart(startMs, local, remote)
         peer.synced = remote.synced
         if (this.#peers.isUnchanged(peer, remote) && !this.#canPurge()) return false
-        outbound.sweep = new TombstoneSweep(this.#rows)
+        outbound.sweep = this.#newSweep()
         return true
       },
       onPage: (rows) => outbound.sweep?.visit(rows),
@@ -260,51 +327,3 @@ function sessionStart(
     sealedEpoch: sealed ? local.mode.epoch : 0,
   }
 }
-
-/** Purges old tombstones and expired rows from the pages that a session reads, and measures the rest. */
-class TombstoneSweep {
-  readonly #rows: RowStore
-  readonly #horizonMs: number
-  readonly #previousOldestDeadMs: number
-  readonly #size = { rows: 0, bytes: 0 }
-  #oldestDeadMs = 0
-
-  constructor(rows: RowStore) {
-    this.#rows = rows
-    this.#horizonMs = rows.horizonMs
-    this.#previousOldestDeadMs = rows.state.oldestDeletionMs
-    // From here on the row store tracks only rows written during the sweep.
-    rows.updateState({ oldestDeletionMs: 0 })
-  }
-
-  visit(page: readonly Row[]): void {
-    const purgeable: (readonly [Row, HybridTimestamp])[] = []
-    for (const stored of page) {
-      const row = readEventualRow(stored)
-      if (isPurgeable(row, this.#horizonMs)) {
-        purgeable.push([stored, row.timestamp])
-        continue
-      }
-      this.#size.rows += 1
-      this.#size.bytes += diskBytesOf(stored)
-      this.#oldestDeadMs = earlier(this.#oldestDeadMs, deletionTimeOf(row) ?? 0)
-    }
-    this.#rows.purge(purgeable)
-  }
-
-  finish(): void {
-    this.#rows.setSize(this.#size)
-    this.#recordOldestDead(this.#oldestDeadMs)
-  }
-
-  abort(): void {
-    this.#recordOldestDead(this.#previousOldestDeadMs)
-  }
-
-  #recordOldestDead(deadMs: number): void {
-    this.#rows.updateState({ oldestDeletionMs: earlier(deadMs, this.#rows.state.oldestDeletionMs) })
-  }
-}
-
-/** The earlier of two times, where 0 means none. */
-const earlier = (a: number, b: number): number => (a === 0 ? b : b === 0 ? a : Math.min(a, b))

@@ -131,7 +131,10 @@ export class ClientRequests {
       this.#context.mark('eventual.future-version')
       return { reason: 'future-version' }
     }
-    return this.#admission.check(() => ops.some(({ action }) => action === 'put'), this.#rows.size)
+    return this.#admission.check(
+      () => ops.some(({ action }) => action === 'put'),
+      this.#rows.usedSize,
+    )
   }
 
   #readThenWrite(request: WriteRequest, caller: WriteCaller): void {

@@ -122,12 +122,14 @@ export class EventualReplica {
       ops.push(putEventualState(regionKeys(descriptor.id), { ...parent, size }))
       this.rows.addSize(-size.rows, -size.bytes)
     }
+    this.#antiEntropy.recountTombstones()
     return [...ops, this.rows.stateOp()]
   }
 
   onMerge(source: RegionId): void {
     const size = this.#inherit(source)?.size
     if (size !== undefined) this.rows.addSize(size.rows, size.bytes)
+    this.#antiEntropy.recountTombstones()
     this.#repair(this.#peers.all)
   }
 

@@ -26,6 +26,7 @@ import {
   UNSYNCED_STATE,
 } from '../../../../core/flaredb/eventual/types.ts'
 import type { DigestSum } from '../../../../core/flaredb/region/digest.ts'
+import { withoutTombstones } from '../../../../core/flaredb/region/limits.ts'
 import { physicalMs } from '../../../../core/flaredb/region/timestamps.ts'
 import type { RegionError, Size, Timestamp } from '../../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
@@ -64,6 +65,8 @@ export class RowStore {
   readonly outbox = new Outbox<Row>()
   /** The number of rows written since the replica was loaded. */
   writes = 0
+  /** When the earliest row that the last sweep has not counted as a tombstone was deleted, or expires. */
+  unsweptSinceMs: number
   /** For each other replica, the start of the last completed anti-entropy session with it. */
   repairTimesMs: readonly number[] = []
   readonly #replica: Replica
@@ -72,6 +75,8 @@ export class RowStore {
   #state: Omit<EventualState, 'size'>
   /** Deleting absent keys must not make the store compact again and again. */
   #freeableBytes: number
+  /** The keys in `recent` whose tombstones a sweep has taken out of the quota. Writing one must count as a new row. */
+  readonly #tombstoneKeys = new Set<string>()
 
   /** The size estimate is kept in `data`, which the region reads too. */
   constructor(replica: Replica, context: Context, state: EventualState, data: EventualData) {
@@ -81,6 +86,7 @@ export class RowStore {
     this.#state = state
     this.#data = data
     this.#freeableBytes = state.size.bytes
+    this.unsweptSinceMs = state.oldestDeletionMs || Infinity
     this.keys = new EventualKeys(replica.descriptor.namespace)
     this.clock = new HybridClock(writerOf(replica.options.incarnation), boundMs)
     this.recent = new RecentTimestamps({ ms: boundMs, counter: 0, writer: 0 })
@@ -97,6 +103,11 @@ export class RowStore {
   /** An estimate, which each complete anti-entropy session corrects. */
   get size(): Size {
     return this.#data.size
+  }
+
+  /** The size that counts towards the quota. */
+  get usedSize(): Size {
+    return withoutTombstones(this.size, this.#data.tombstones)
   }
 
   /** Tombstones older than this have reached all replicas and may be purged. */
@@ -180,8 +191,7 @@ export class RowStore {
     const ops: StoreOp[] = []
     let bytes = 0
     for (const [stored, timestamp] of rows) {
-      const latest = this.recent.get(keyToString(stored[0]))
-      if (latest !== undefined && compareTimestamps(latest, timestamp) !== 0) continue
+      if (this.#isOverwritten(stored, timestamp)) continue
       ops.push(deletionOf(stored))
       bytes += diskBytesOf(stored)
     }
@@ -189,6 +199,48 @@ export class RowStore {
     this.#context.mark('eventual.purged')
     this.addSize(-ops.length, -bytes)
     this.#context.write(ops)
+  }
+
+  /** Replaces expired rows with their tombstones, unless they were overwritten. The caller must have pinned `recent` since its read. */
+  dropValues(
+    rows: readonly (readonly [expired: Row, tombstone: Row, timestamp: HybridTimestamp])[],
+  ): void {
+    const ops = rows
+      .filter(([stored, , timestamp]) => !this.#isOverwritten(stored, timestamp))
+      .map(([[, old], [key, value]]): StoreOp => ({ type: 'put', key, value, frees: old.length }))
+    if (ops.length > 0) this.#context.write(ops)
+  }
+
+  #isOverwritten([key]: Row, timestamp: HybridTimestamp): boolean {
+    const latest = this.recent.get(keyToString(key))
+    return latest !== undefined && compareTimestamps(latest, timestamp) !== 0
+  }
+
+  /** Notes that a sweep has counted this row as a tombstone. */
+  noteTombstone([key]: Row): void {
+    const name = keyToString(key)
+    if (this.recent.get(name) !== undefined) this.#tombstoneKeys.add(name)
+  }
+
+  /** Bounds the memory of `noteTombstone`. A write to a key that is not in `recent` counts as a new row anyway. */
+  forgetOldTombstoneKeys(): void {
+    for (const name of this.#tombstoneKeys)
+      if (this.recent.get(name) === undefined) this.#tombstoneKeys.delete(name)
+  }
+
+  /** Call it when the region's range has changed, so that its tombstones are counted again. */
+  forgetTombstones(): void {
+    this.#data.tombstones = undefined
+    this.unsweptSinceMs = 0
+  }
+
+  /** Takes the result of a sweep. An idle region is asleep, and would not report by itself that its quota is free again. */
+  setMeasured(size: Size, tombstones: Size): void {
+    const before = this.usedSize
+    Object.assign(this.#data, { size, tombstones })
+    const { rows, bytes } = this.usedSize
+    if (rows !== before.rows || bytes !== before.bytes)
+      this.#context.send(this.#replica.peerAt(this.#replica.options.node), { kind: 'report' })
   }
 
   setSize(size: Size): void {
@@ -282,8 +334,9 @@ export class RowStore {
     ops.push({ type: 'put', key: stored[0], value: stored[1], frees })
     this.recent.set(name, row.timestamp)
     this.writes += 1
-    if (!overwrites) this.addSize(1, diskBytesOf(stored))
+    if (this.#tombstoneKeys.delete(name) || !overwrites) this.addSize(1, diskBytesOf(stored))
     const deadMs = deletionTimeOf(row)
+    this.unsweptSinceMs = Math.min(this.unsweptSinceMs, deadMs ?? Infinity)
     const { oldestDeletionMs } = this.#state
     if (deadMs !== undefined && (oldestDeletionMs === 0 || deadMs < oldestDeletionMs)) {
       this.#state = { ...this.#state, oldestDeletionMs: deadMs }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { regionActor } from '../../../../../src/actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../../../../src/base/ids.ts'
 import { unpackRows } from '../../../../../src/core/flaredb/region/packed-rows.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
@@ -124,4 +125,43 @@ test('an eventual region rejects strong requests and stale epochs', async () => 
   assert.equal(rejectionOf(await cluster.tryRead(n1, scanAll))?.reason, 'eventual-namespace')
   const stale = await cluster.tryWriteAt(n1, [['k', 'v']], { version: 0 })
   assert.equal(rejectionOf(stale)?.reason, 'epoch')
+})
+
+for (const nodes of [1, 3]) {
+  test(`expired and deleted keys free the quota of ${nodes} replicas, and live keys stay`, async () => {
+    const cluster = await EventualCluster.create({ nodes })
+    const [n1] = cluster.names as ThreeNodes
+    await cluster.writeAt(n1, [['expires', 'v']], { ttlMs: 1000 })
+    await cluster.writeAt(n1, [['lasts', 'v']], { ttlMs: 3_600_000 })
+    await cluster.writeAt(n1, [['deleted', undefined]])
+    const { namespace, id } = cluster.peer(n1)?.status.descriptor ?? assert.fail()
+    const quota = {
+      namespace,
+      name: 'cache',
+      bytes: { max: 0, used: 0 },
+      keys: { max: 2, used: 0 },
+    }
+    cluster
+      .node(n1)
+      .shard(0)
+      .external.send(regionActor.ref(n1, `${id}`), { kind: 'quota', quota })
+    await cluster.world.advance(10)
+    assert.equal((await cluster.tryWriteAt(n1, [['new', 'v']])).ok, false)
+    await cluster.world.advance(140_000)
+    await cluster.writeAt(n1, [['new', 'v']])
+    await cluster.converge()
+    assert.deepEqual(await cluster.disk(n1), ['deleted-', 'expires-', 'lasts=v', 'new=v'])
+  })
+}
+
+test('a replica that runs alone with a wrong date destroys no live key', async () => {
+  const cluster = await EventualCluster.create({ nodes: 3 })
+  const [n1] = cluster.names as ThreeNodes
+  await cluster.writeAt(n1, [['lasts', 'v']], { ttlMs: 3_600_000 })
+  await cluster.converge()
+  for (const name of cluster.names) cluster.crash(name)
+  cluster.world.clock.jumpWall(7_200_000)
+  cluster.start(n1)
+  await cluster.world.advance(150_000)
+  assert.deepEqual(await cluster.disk(n1), ['lasts=v'])
 })

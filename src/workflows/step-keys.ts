@@ -1,0 +1,104 @@
+/**
+ * Chooses the idempotency key of each step.
+ *
+ * A key is made of the journal's ID, the step's ID, and the number of the try in which the step got that key. It does not
+ * depend on the input, because an input that contains the time would otherwise get a new key after a restore.
+ *
+ * The invariant is that one key never goes out with two different requests. The plan of a retry (`retry-plan.ts`) cannot
+ * ensure that, since only the code knows the new input. So this file remembers the request that each replaced step last
+ * made, and compares it with the new one when the step begins again.
+ */
+
+import type { Command } from './commands.ts'
+import { findDifference, isSameInput } from './inputs.ts'
+import { type Entry, hasKey, isCertainRefusal, type Start } from './journal.ts'
+import type { TryFilter } from './tries.ts'
+
+/** The `code` of the error with which a run is parked by a `KeyConflict`. */
+export const INPUT_CHANGED = 'input-changed'
+
+/** A step may have done its work with one input, and the code now gives it another. Only an operator can choose its key. */
+export class KeyConflict extends Error {
+  readonly step: string
+
+  constructor(start: Start, command: Command, omit: readonly string[]) {
+    const change =
+      start.target === command.target
+        ? `had ${findDifference(start, command.input, omit) ?? 'fewer members in its input'}`
+        : `called ${start.target}, but now calls ${command.target}`
+    super(
+      `step "${start.id}" ${change}, and the earlier request may have taken effect; retry the run with the step in "undone" to give it a new idempotency key, or in "keepKey" to send the old key`,
+    )
+    this.step = start.id
+  }
+}
+
+/** Tells whether a command makes exactly the request that the journal has recorded. */
+export const isSameRequest = (start: Start, command: Command): boolean =>
+  start.type === command.type &&
+  start.target === command.target &&
+  isSameInput(start, command.input)
+
+/** What has been sent under a step's current key. */
+interface KeyUse {
+  readonly start: Start
+  readonly keyTry: number
+  /** True if all earlier tries under this key were refused. A refusal says nothing about the requests before it. */
+  readonly wasUnused: boolean
+  isRefused: boolean
+}
+
+export class StepKeys {
+  readonly #journal: string
+  readonly #filter: TryFilter
+  readonly #omit: readonly string[]
+  /** By step ID. It has only steps that a retry has replaced, so it stays empty in most runs. */
+  readonly #uses = new Map<string, KeyUse>()
+
+  constructor(journal: string, filter: TryFilter, omit: readonly string[]) {
+    this.#journal = journal
+    this.#filter = filter
+    this.#omit = omit
+  }
+
+  /** Takes each entry of the journal as it was recorded, after the filter has seen it. */
+  follow(entry: Entry): void {
+    if (entry.entry !== 'start' && entry.entry !== 'end') return
+    const { replacements, tries } = this.#filter
+    const { id } = entry
+    if (!replacements.has(id, 0) || tries < replacements.keyTryOf(id)) return
+    const use = this.#uses.get(id)
+    if (entry.entry === 'start') {
+      const keyTry = entry.keyTry ?? this.#keyTryOf(id)
+      const wasUnused = use?.keyTry !== keyTry || use.isRefused
+      this.#uses.set(id, { start: entry, keyTry, wasUnused, isRefused: false })
+    } else if (use?.wasUnused && isCertainRefusal(entry)) use.isRefused = true
+  }
+
+  /**
+   * For a step that is about to begin, returns the current try if the step needs a new key, and otherwise undefined. The
+   * caller must record that in the step's start. Throws a `KeyConflict` if either choice could be wrong.
+   */
+  renewalFor(id: string, command: Command): number | undefined {
+    const use = this.#uses.get(id)
+    const { replacements, tries } = this.#filter
+    if (use === undefined || isSameRequest(use.start, command)) return undefined
+    if (replacements.isKeyConfirmed(id)) return undefined
+    // A child can fail after some of its own steps have succeeded.
+    const hadNoEffect = use.start.type === 'run' && use.isRefused
+    // A message is applied again in any case. Its key only names the run that it may start.
+    if (hadNoEffect || !hasKey(use.start)) return tries
+    throw new KeyConflict(use.start, command, this.#omit)
+  }
+
+  /** Returns the text from which a step's key is derived, and whether an earlier try has used that key. */
+  keyOf(id: string, renewal?: number): { key: string; hasOldKey: boolean } {
+    const keyTry = renewal ?? this.#keyTryOf(id)
+    const hasOldKey = this.#filter.replacements.has(id, keyTry)
+    return { key: `${this.#journal}.${keyTry || ''}/${id}`, hasOldKey }
+  }
+
+  #keyTryOf(id: string): number {
+    return this.#uses.get(id)?.keyTry ?? this.#filter.replacements.keyTryOf(id)
+  }
+}
