@@ -327,7 +327,7 @@ export class RunChecker {
       this.retryOptions,
     )
     for (const [past, key] of replaced) this.#redone.set(past.id, { past, key })
-    // Their senders were told that the run had ended without an answer.
+    // The senders of these signals were told that the run had ended without an answer.
     if (this.end)
       this.signals.splice(0, Infinity, ...this.signals.filter(({ name }) => name !== 'ask'))
     this.#drop(replaced.keys(), staysFailed)

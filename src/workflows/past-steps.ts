@@ -30,7 +30,7 @@ export interface PastStep
   /** The position of its first start, in any try. */
   readonly order: number
   status: 'running' | 'completed' | 'failed' | 'cancelled'
-  /** It has failed or was cancelled, and no attempt of it has done its work or can be in progress. */
+  /** True if the step has failed or was cancelled, and none of its attempts has done its work or can be in progress. */
   isRefused?: boolean
   /** An earlier try of this effect may have done the work under the same key. */
   readonly hasUsedKey: boolean

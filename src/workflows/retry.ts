@@ -76,7 +76,7 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
     if (!(error instanceof ApplicationError)) throw error
     reply = error
   }
-  // Without the delay, it would spin while a full outbox holds up the replies to the waiters.
+  // Without the delay, the run would spin while a full outbox holds up the replies to the waiters.
   const isTelling = !isLive(state) && context.collections.waiters.count() > 0
   if (reply === undefined) context.setTimer('plan', isTelling ? TELLING_MS : 0)
   else {

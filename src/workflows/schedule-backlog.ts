@@ -49,7 +49,7 @@ export const collections = {
 }
 export type ScheduleContext = DurableContext<'tick', typeof collections>
 
-/** One handler's access to the due times. */
+/** Reads and moves a schedule's due times during one handler. */
 export class Backlog {
   readonly #state: ScheduleState
   readonly #context: ScheduleContext

@@ -278,7 +278,7 @@ export type StartOptions<Input = unknown, Signal = { name: string; value?: unkno
   readonly reuse?: 'never' | 'unless-completed' | 'always'
   /** Names the start, as the call's idempotency key does, so that a run which a restore has lost gets the same ID, keys and children again. Never use it for another run of the key. End users cannot set it. */
   readonly id?: string
-  /** It goes to the new run before that begins, or to the one in progress, whatever input that had. The reply is then that of the signal. */
+  /** A signal for the new run, or for the run in progress even if its input differs. The call then returns the signal's reply. */
   readonly signal?: Signal
 }
 

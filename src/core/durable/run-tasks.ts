@@ -156,7 +156,7 @@ export function applyReport(
     error: text || task.error,
     failed,
     worker: undefined,
-    // Its worker has survived it.
+    // The worker has survived this attempt.
     lost: undefined,
   }
   const record = replaceTask(before, rows, task, next)
