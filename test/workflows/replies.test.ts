@@ -184,3 +184,41 @@ it('a start with a signal reaches the run in progress, whatever its input', () =
     assert.equal(await run.startWith({ input: true, signal: { name: 'withdraw', value: 3 } }), 3)
     await assert.rejects(run.start(true), threw('already-started'))
   }))
+
+it('a retry does not replace a signal that an answered handler has taken', () => {
+  const signal = { input: z.void(), reply: z.void() }
+  const nested = defineWorkflow({
+    kind: 'nested',
+    input: z.void(),
+    signals: { outer: signal, inner: signal },
+    *run(_, flow) {
+      yield* flow.answer('outer', function* () {
+        yield* flow.answer('inner', function* () {
+          yield* flow.sleep('check', 1000)
+          throw new ApplicationError('refused')
+        })
+      })
+      yield* flow.sleep('rest', DAY)
+    },
+  })
+  return scenario({ actors: [nested] }, async ({ cluster, sleep }) => {
+    const run = cluster.workflow(nested, 'a', { waitMs: MINUTE })
+    await run.start()
+    await Promise.all([run.outer(), outcomeOf(run.inner())])
+    await run.cancel()
+    await sleep(MINUTE)
+    await assert.rejects(cluster.retry(nested, 'a', { from: 'inner' }), threw('answered'))
+  })
+})
+
+it('a run keeps only a thousand calls of result for their repeats', () =>
+  play(async ({ run, cluster, sleep }) => {
+    const result = (key: number) =>
+      outcomeOf(cluster.actor(wallet, 'a', { idempotencyKey: `${key}`, waitMs: 1 }).result())
+    await run.start(false)
+    for (let key = 1; key <= 1001; key++) await result(key)
+    await run.cancel()
+    await sleep(MINUTE)
+    assert.partialDeepStrictEqual(await result(1000), { status: 'cancelled' })
+    assert.equal(await result(1001), 'withdrawn')
+  }))

@@ -210,3 +210,16 @@ it('counts a long pause of a cron expression in several handlers, and each time 
     assert.partialDeepStrictEqual(await schedule.status(), { started: 1, skipped: 300, missed: 9 })
     await schedule.remove()
   }))
+
+it('logs the queued times of a schedule that is removed', async () => {
+  const lines: unknown[] = []
+  const world = new DurableWorld({
+    nodes: 1,
+    actors: [scheduleOf({ overlap: 'queue', input: () => DAY }), report],
+    telemetry: { userLog: { level: 'info', write: (_, written) => lines.push(...written) } },
+  })
+  await world.call('often/a', 'set', { everyMs: 1000 })
+  await world.cluster.world.advance(5000)
+  await world.call('often/a', 'remove')
+  assert.match(JSON.stringify(lines), /a schedule has skipped runs.*removed/)
+})

@@ -139,9 +139,11 @@ function setUp({ nodes = 1, timeoutMs = 60_000, attempts = 2 } = {}) {
   const start = async (key: string, ...inputs: string[]) =>
     (await world.call(`album/${key}`, 'start', inputs)) as number[]
   const moveToNodes = () => (code.album = defineAlbum({ ...here, name: 'resize' }))
+  const narrowInput = () => (code.album = defineAlbum({ ...resize, input: z.string().max(1) }))
   return {
     world,
     code,
+    narrowInput,
     advance,
     poll,
     take,
@@ -567,6 +569,9 @@ test('a run shows its lost attempts, is parked by the third, and gets one more f
   }
   await world.call('flow/a', 'start')
   assert.deepEqual([await lose(), await lose(), await lose()], [1, 2, 'parked'])
+  // A bundle that was built with 0.4.0 parks its run only for this cause.
+  const { error } = (await world.call('flow/a', 'status')) as RunStatus
+  assert.equal(error?.causes?.[0]?.name, 'HandlerUnavailable')
   assert.deepEqual(await poll(options), [])
   await world.call('flow/a', 'resume')
   await lose()
@@ -601,4 +606,13 @@ test('an attempt that is given back does not count, and its old ID is void', asy
     assert.match(await report(old, 'complete', '"stale"'), OVER)
   }
   assert.deepEqual(await results(), [])
+})
+
+test('an input that the deployed schema rejects too fails, instead of waiting for a newer worker', async () => {
+  const { world, take, report, start, results, narrowInput } = setUp({ attempts: 1 })
+  await start('a', 'webp')
+  narrowInput()
+  await world.restartAll()
+  await report(await take(), 'fail', JSON.stringify({ reason: 'invalid-input', message: 'no' }))
+  assert.partialDeepStrictEqual(await results(), [{ ok: false, error: { reason: 'threw' } }])
 })

@@ -1,7 +1,7 @@
 /**
  * Shares the matcher's memory among credentials, and a credential's part among its queues. Both levels use dynamic
- * thresholds (Choudhury and Hahne, 1998): a share is a fraction of what is still free, so whoever has much leaves room for
- * those that have little.
+ * thresholds (Choudhury and Hahne, 1998): a share is a fraction of what is still free, so a credential that has much leaves
+ * room for those that have little.
  */
 
 import { Holdings } from '../../../base/holdings.ts'

@@ -127,6 +127,32 @@ test('an eventual region rejects strong requests and stale epochs', async () => 
   assert.equal(rejectionOf(stale)?.reason, 'epoch')
 })
 
+/** Gives a replica the quota of its namespace, as the placement driver would. */
+async function limitKeys(cluster: EventualCluster, node: NodeName, max: number): Promise<void> {
+  const { namespace, id } = cluster.peer(node)?.status.descriptor ?? assert.fail()
+  const quota = { namespace, name: 'cache', bytes: { max: 0, used: 0 }, keys: { max, used: 0 } }
+  const { external } = cluster.node(node).shard(0)
+  external.send(regionActor.ref(node, `${id}`), { kind: 'quota', quota })
+  await cluster.world.advance(10)
+}
+
+for (const restarts of [false, true]) {
+  test(`a deleted key counts again once it is written, ${restarts ? 'after' : 'without'} a restart`, async () => {
+    const cluster = await EventualCluster.create({ nodes: 1 })
+    const [n1] = cluster.names as ThreeNodes
+    for (const key of ['a', 'b']) await cluster.writeAt(n1, [[key, undefined]])
+    await cluster.world.advance(140_000)
+    if (restarts) {
+      cluster.crash(n1)
+      cluster.start(n1)
+      await cluster.world.advance(140_000)
+    }
+    await limitKeys(cluster, n1, 2)
+    for (const key of ['a', 'b']) await cluster.writeAt(n1, [[key, 'v']])
+    assert.equal((await cluster.tryWriteAt(n1, [['c', 'v']])).ok, false)
+  })
+}
+
 for (const nodes of [1, 3]) {
   test(`expired and deleted keys free the quota of ${nodes} replicas, and live keys stay`, async () => {
     const cluster = await EventualCluster.create({ nodes })
@@ -134,18 +160,7 @@ for (const nodes of [1, 3]) {
     await cluster.writeAt(n1, [['expires', 'v']], { ttlMs: 1000 })
     await cluster.writeAt(n1, [['lasts', 'v']], { ttlMs: 3_600_000 })
     await cluster.writeAt(n1, [['deleted', undefined]])
-    const { namespace, id } = cluster.peer(n1)?.status.descriptor ?? assert.fail()
-    const quota = {
-      namespace,
-      name: 'cache',
-      bytes: { max: 0, used: 0 },
-      keys: { max: 2, used: 0 },
-    }
-    cluster
-      .node(n1)
-      .shard(0)
-      .external.send(regionActor.ref(n1, `${id}`), { kind: 'quota', quota })
-    await cluster.world.advance(10)
+    await limitKeys(cluster, n1, 2)
     assert.equal((await cluster.tryWriteAt(n1, [['new', 'v']])).ok, false)
     await cluster.world.advance(140_000)
     await cluster.writeAt(n1, [['new', 'v']])
