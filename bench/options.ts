@@ -20,7 +20,7 @@ import { LARGE_ROWS } from './rows/large.ts'
 import { LEADERBOARD_ROWS } from './rows/leaderboard.ts'
 import { LIFETIME_ROW } from './rows/lifetime.ts'
 import { MILLION_ACTORS_ROW } from './rows/million-actors.ts'
-import { OVERLOAD_ROW } from './rows/overload.ts'
+import { OVERLOAD_ROWS } from './rows/overload.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
 import { type Row, runsOn } from './rows/row.ts'
 import { SUBSCRIBER_ROWS } from './rows/subscribers.ts'
@@ -51,7 +51,7 @@ export const OPTIONAL_ROWS: readonly Row[] = [
   JSON_ROW,
   ...IDLE_REGION_ROWS,
   ...ACTOR_ROWS,
-  OVERLOAD_ROW,
+  ...OVERLOAD_ROWS,
   MILLION_ACTORS_ROW,
   LIFETIME_ROW,
   ...BACKUP_ROWS,

@@ -5,18 +5,21 @@ import type { ActorError } from '../../src/client/index.ts'
 import { ACTOR_FILES, connectActors } from './actor-calls.ts'
 import type { Row } from './row.ts'
 
-const CAPACITY_CLIENTS = 32
 const ACTORS = 10_000
 const TICK_MS = 10
 
 /** Returns the calls per second of clients that each wait for their last reply. */
-async function measureCapacity(call: () => Promise<unknown>, seconds: number): Promise<number> {
+async function measureCapacity(
+  call: () => Promise<unknown>,
+  clients: number,
+  seconds: number,
+): Promise<number> {
   const startMs = performance.now()
   let completed = 0
   const client = async () => {
     for (; performance.now() < startMs + 1000 * seconds; completed++) await call()
   }
-  await Promise.all(Array.from({ length: CAPACITY_CLIENTS }, client))
+  await Promise.all(Array.from({ length: clients }, client))
   return (1000 * completed) / (performance.now() - startMs)
 }
 
@@ -40,21 +43,29 @@ async function offer(call: () => Promise<unknown>, perSecond: number, seconds: n
   return { counts, rate }
 }
 
-export const OVERLOAD_ROW: Row = {
-  name: 'actor-overload',
-  title: 'Calls that compute, offered at twice the capacity of one node for 40 s',
+interface Load {
+  readonly name: string
+  readonly calls: string
+  readonly handler: string
+  /** The number of clients that saturates the node. */
+  readonly clients: number
+}
+
+const overloadRow = ({ name, calls: title, handler, clients }: Load): Row => ({
+  name,
+  title: `${title}, offered at twice the capacity of one node for 40 s`,
   metric: 'rate',
   cluster: 'overload',
   nodes: 1,
   peers: [],
   actors: ACTOR_FILES,
-  timeoutSeconds: 120,
+  timeoutSeconds: 150,
   async prepare(cluster, scale) {
     const callActor = await connectActors(cluster, 1)
     let calls = 0
-    const call = () => callActor(0, `${calls++ % ACTORS}`, 'compute', '1')
-    await measureCapacity(call, 5 * scale)
-    const capacity = await measureCapacity(call, 10 * scale)
+    const call = () => callActor(0, `${calls++ % ACTORS}`, handler, '1')
+    await measureCapacity(call, clients, 20 * scale)
+    const capacity = await measureCapacity(call, clients, 10 * scale)
     return {
       async run() {
         const { counts, rate } = await offer(call, 2 * capacity, 40 * scale)
@@ -72,4 +83,14 @@ export const OVERLOAD_ROW: Row = {
       },
     }
   },
-}
+})
+
+export const OVERLOAD_ROWS: readonly Row[] = [
+  overloadRow({
+    name: 'overload-compute',
+    calls: 'Calls that compute',
+    handler: 'compute',
+    clients: 32,
+  }),
+  overloadRow({ name: 'overload-add', calls: 'Calls of a counter', handler: 'add', clients: 1024 }),
+]

@@ -57,6 +57,8 @@ export class Observer implements Surroundings {
   readonly #gates = LIMITS.map(
     (limits) => new GateChecker('rate' in limits ? limits.rate : undefined),
   )
+  /** The keys of the runs that have yet to make an attempt which an operator has asked for. */
+  readonly #forced = new Set<string>()
 
   constructor(
     schedule: ScheduleChecker,
@@ -148,7 +150,10 @@ export class Observer implements Surroundings {
     const { backoffMs, maxBackoffMs } = patient.retry
     if (error?.message === PLANTED)
       earliest.set(id, nowMs + Math.min(maxBackoffMs, backoffMs * 2 ** retries) / 2)
-    if (handler === 'resume' || JSON.parse(state).retry?.isForced) earliest.clear()
+    // A retry only notes the operator's request. The next handler acts on it, even one that has just brought a failure.
+    const wasForced = this.#forced.delete(key)
+    if (JSON.parse(state).retry?.isForced) this.#forced.add(key)
+    if (handler === 'resume' || wasForced || this.#forced.has(key)) earliest.clear()
     for (const task of result.type === 'returned' ? result.effects : [])
       assert.ok(nowMs >= (earliest.get(task) ?? 0), 'a parked step has not waited for its backoff')
   }

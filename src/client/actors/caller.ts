@@ -5,6 +5,7 @@ import { Sequencer } from '../../base/sequencer.ts'
 import { SESSION_MS } from '../../core/durable/limits.ts'
 import type { CallRequest } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
+import { Admission } from './admission.ts'
 import type { OpenCall } from './call-line.ts'
 import { CallLine } from './call-line.ts'
 import { ActorError, BEHIND_OTHERS, errorOf, invalid, notApplied } from './error.ts'
@@ -61,24 +62,33 @@ interface Sending extends Delivery {
 const MAX_IDLE_LINES = 10_000
 
 const BEHIND = { ok: false, problem: { code: 'early', text: BEHIND_OTHERS } } as const
+const NOT_ADMITTED = {
+  ok: false,
+  problem: {
+    code: 'overloaded',
+    text: 'the call was not sent, because this client starts calls faster than they end; send fewer calls at a time, or add capacity',
+  },
+} as const
 const ABORTED = { ok: false, problem: { code: 'invalid', text: 'the call was aborted' } } as const
 
 export class Caller {
-  readonly #transport: ActorTransport
+  readonly #transport: Pick<ActorTransport, 'clock' | 'request'>
   readonly #clock: ClientClock
   readonly #timeoutMs: number
   /** What a call gets beyond its timeout while earlier ones hold it back, and what it needs at least. */
   readonly #spareMs: number
   readonly #sequencer = new Sequencer()
+  readonly #admission: Admission
   readonly #lines = new Map<string, CallLine>()
   /** Oldest first. */
   readonly #idleLines = new Set<string>()
   #session: { readonly id: string; readonly sinceMs: number } | undefined
   #opening: Promise<TransportOutcome<string>> | undefined
 
-  constructor(transport: ActorTransport, timeoutMs: number) {
+  constructor(transport: Pick<ActorTransport, 'clock' | 'request'>, timeoutMs: number) {
     this.#transport = transport
     this.#clock = transport.clock
+    this.#admission = new Admission(transport.clock)
     this.#timeoutMs = timeoutMs
     this.#spareMs = timeoutMs / 4
   }
@@ -110,19 +120,15 @@ export class Caller {
       try {
         return await this.#send(sending)
       } finally {
+        this.#admission.leave(call)
         if (line.isIdle) this.#putAway(name, line)
       }
     })
   }
 
   async #send(sending: Sending): Promise<Delivered> {
-    const { line, call, deadlineMs } = sending
-    // With little time left after waiting for its number, the call would only end as undetermined.
-    const isLate = leftMs(this.#clock, deadlineMs) < this.#spareMs
-    const retriesUntil = (problem: Problem) => this.#retriesUntil(sending, problem)
-    const outcome = isLate
-      ? BEHIND
-      : await withRetries(this.#clock, () => this.#attemptInTurn(sending), retriesUntil)
+    const { line, call } = sending
+    const outcome = await this.#admitAndAttempt(sending)
     const { pending, request } = sending
     if (outcome.ok || outcome.problem.code === 'threw') {
       line.end(call, 'answered')
@@ -139,6 +145,17 @@ export class Caller {
     this.#retire(pending.session)
     line.end(call, problem.code === 'session-expired' ? 'refused' : 'given-up')
     throw undetermined(sending, pending, problem)
+  }
+
+  async #admitAndAttempt(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
+    const { call, deadlineMs } = sending
+    // With little time left after waiting for its number or for a slot, the call would only end as undetermined.
+    if (leftMs(this.#clock, deadlineMs) < this.#spareMs) return BEHIND
+    const untilMs = deadlineMs - Math.min(ATTEMPT_MS, this.#timeoutMs / 2)
+    const isAdmitted = this.#admission.tryEnter(call) || (await this.#admission.wait(call, untilMs))
+    if (!isAdmitted) return NOT_ADMITTED
+    const retriesUntil = (problem: Problem) => this.#retriesUntil(sending, problem)
+    return withRetries(this.#clock, () => this.#attemptInTurn(sending), retriesUntil)
   }
 
   /** A call that was early because of one that has ended since need not back off. */
