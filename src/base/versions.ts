@@ -29,7 +29,7 @@ export function versionMismatch(
   subject: string,
   version: number,
   supported = VERSIONS,
-  fixIfOld = 'run Plasma 0.4.0 on every node first, and run plasma upgrade finalize with that release',
+  fixIfOld = 'first upgrade every node to Plasma 0.4.0, one release at a time as CHANGELOG.md describes, and with that release run plasma upgrade finalize and deploy your code again',
 ): string | undefined {
   const problem = `${subject} has cluster version ${version}, but this release supports ${formatVersions(supported)}`
   if (version > supported.max) return `${problem}; install a newer release of Plasma`

@@ -34,20 +34,29 @@ async function startCalls(t: TestContext, count: number) {
   return { sent, refusals, advance }
 }
 
-test('calls wait for a slot, and are refused unsent when too little time is left', async (t) => {
-  const { sent, refusals, advance } = await startCalls(t, 2 * SLOTS + 2)
-  await advance(1000)
+test('calls wait for a slow node, and are refused unsent when too little time is left', async (t) => {
+  const { sent, refusals, advance } = await startCalls(t, 4 * SLOTS)
+  // Until its first answer, the node cannot be told from one that is stuck, so a second set of calls is sent.
+  await advance(600)
+  for (let answers = 0; answers < 14; answers++) {
+    assert.equal(sent.length, (answers < 10 ? 2 : 3) * SLOTS)
+    sent[answers]?.()
+    await advance(400)
+  }
+  assert.deepEqual(refusals, Array(SLOTS).fill('overloaded'))
+})
+
+test('stuck calls that have taken all slots hold back others only briefly', async (t) => {
+  const { sent, advance } = await startCalls(t, 2 * SLOTS + 1)
   assert.equal(sent.length, SLOTS)
-  sent[0]?.()
-  await advance(1000)
-  assert.equal(sent.length, SLOTS + 1)
-  await advance(4100)
-  assert.deepEqual([sent.length, refusals], [2 * SLOTS + 1, ['overloaded']])
+  await advance(1100)
+  assert.equal(sent.length, 2 * SLOTS + 1)
 })
 
 test('calls that are stuck do not hold back others while the node answers quickly', async (t) => {
   const { sent, advance } = await startCalls(t, SLOTS + 10)
+  await advance(300)
   sent.at(-1)?.()
-  await advance(600)
+  await advance(300)
   assert.equal(sent.length, SLOTS + 10)
 })

@@ -1,6 +1,6 @@
 /** An earlier release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
 
-// @covers upgrades sim/real/soak/remains.ts
+// @covers upgrades src/node/actors/manifest.ts sim/real/soak/remains.ts
 
 import assert from 'node:assert/strict'
 import { copyFileSync, globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -5,7 +5,8 @@
  * Calls without a slot wait in order, and one that has waited too long is refused without having been sent.
  *
  * A call normally holds its slot until it ends. But calls to one unavailable region must not take all slots, so a slow call
- * loses its slot once a later call has ended quickly, which shows that there is no overload, or once its first attempt is over.
+ * loses its slot if it looks stuck rather than queued. An overloaded node answers steadily, but late. So a call looks stuck if a
+ * later one was answered quickly, if no call is being answered at all, or if its first attempt is over.
  */
 
 import { Fifo } from '../../base/fifo.ts'
@@ -27,7 +28,8 @@ export class Admission {
   readonly #admittedMs = new Map<object, number>()
   readonly #waiting = new Fifo<Waiter>()
   #isCheckScheduled = false
-  /** When the latest call that has ended quickly had got its slot. */
+  #lastAnswerMs = -Infinity
+  /** When the latest call that was answered quickly had got its slot. */
   #quickCallMs = -Infinity
 
   constructor(clock: ClientClock) {
@@ -47,13 +49,16 @@ export class Admission {
     return new Promise((resolve) => this.#waiting.push({ call, untilMs, resolve }))
   }
 
+  /** Notes that an actor has answered the call. */
+  onAnswer(call: object): void {
+    this.#lastAnswerMs = this.#clock.nowMs()
+    const sinceMs = this.#admittedMs.get(call) ?? -Infinity
+    if (this.#lastAnswerMs - sinceMs < SLOW_MS) this.#quickCallMs = sinceMs
+  }
+
   /** Frees the call's slot, if it still has one. */
   leave(call: object): void {
-    const sinceMs = this.#admittedMs.get(call)
-    if (sinceMs === undefined) return
-    if (this.#clock.nowMs() - sinceMs < SLOW_MS) this.#quickCallMs = sinceMs
-    this.#admittedMs.delete(call)
-    this.#admitWaiting()
+    if (this.#admittedMs.delete(call)) this.#admitWaiting()
   }
 
   #admitWaiting(): void {
@@ -77,9 +82,11 @@ export class Admission {
   }
 
   #freeOldSlots(): void {
+    const nowMs = this.#clock.nowMs()
+    const isSilent = nowMs - this.#lastAnswerMs >= SLOW_MS
     for (const [call, sinceMs] of this.#admittedMs) {
-      const limitMs = sinceMs <= this.#quickCallMs ? SLOW_MS : ATTEMPT_MS
-      if (this.#clock.nowMs() - sinceMs < limitMs) return
+      const limitMs = isSilent || sinceMs <= this.#quickCallMs ? SLOW_MS : ATTEMPT_MS
+      if (nowMs - sinceMs < limitMs) return
       this.#admittedMs.delete(call)
     }
   }

@@ -131,6 +131,7 @@ export class Caller {
     const outcome = await this.#admitAndAttempt(sending)
     const { pending, request } = sending
     if (outcome.ok || outcome.problem.code === 'threw') {
+      this.#admission.onAnswer(call)
       line.end(call, 'answered')
       if (!outcome.ok) throw errorOf(outcome.problem)
       return { request: must(request, 'an answer follows a request'), answer: outcome.value }

@@ -97,7 +97,7 @@ async function readPreamble(input: Input): Promise<void> {
     'is a backup that',
     version,
     { ...VERSIONS, min: FIRST_VERSION },
-    'restore it with Plasma 0.4.0, run plasma upgrade finalize, and take a new backup',
+    'restore it with Plasma 0.4.0, run plasma upgrade finalize, deploy your code again with that release, and take a new backup',
   )
   if (mismatch !== undefined) throw new InvalidBackup(mismatch)
 }

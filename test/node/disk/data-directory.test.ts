@@ -100,7 +100,7 @@ describe('a data directory is rejected', () => {
     ],
     'of an older format': [
       write('FORMAT', '{"diskVersion":7}'),
-      /cluster version 7, .* run Plasma 0\.4\.0/,
+      /cluster version 7, .* to Plasma 0\.4\.0/,
     ],
     'without its key': [remove('key'), /key is missing/],
     "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
@@ -148,7 +148,7 @@ describe('a data directory in another format is rejected and left untouched', ()
 
   for (const [name, run] of Object.entries(commands)) {
     it(`by ${name}`, async () => {
-      const tooOld = /has cluster version 2[12], .* run Plasma 0\.4\.0 .* plasma upgrade finalize/
+      const tooOld = /has cluster version 2[12], .* to Plasma 0\.4\.0, .* plasma upgrade finalize/
       const unfinalized = { roster: { clusterVersion: 22 } }
       for (const [format, message] of [
         [{ diskVersion: 21 }, tooOld],
