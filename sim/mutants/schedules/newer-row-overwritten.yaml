@@ -1,7 +1,7 @@
 # Pushed rows arrive late, after the replica has accepted newer writes of the same keys.
 schedule: 1
 name: eventual rows arrive late
-seed: 6
+seed: 7
 cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m } }
 workload: { clients: 1, keys: 2, operations: 5, mix: [get], eventual-until: 7s }
 timeline:
