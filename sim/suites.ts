@@ -20,6 +20,7 @@ import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
 import { generateLifetimeSchedule, runLifetime } from './lifetime/suite.ts'
+import { generatePlacementSchedule } from './placement/generate.ts'
 import {
   createRealtimeSuite,
   generateMixedSchedule,
@@ -46,6 +47,7 @@ export const SUITES = [
   'expiry',
   'lifetime',
   'maintenance',
+  'placement',
 ] as const
 export type Suite = (typeof SUITES)[number]
 
@@ -67,6 +69,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   expiry: generateExpirySchedule,
   lifetime: generateLifetimeSchedule,
   maintenance: generateMaintenanceSchedule,
+  placement: generatePlacementSchedule,
 }
 
 export const scheduleForSeed = (

@@ -21,6 +21,22 @@ groups:
           summary: "{{ $labels.instance }} has no Chainfire leader"
           description: The node cannot reach a majority of the voters. Run plasma doctor on it.
 
+      - alert: PlasmaRegionsUnavailable
+        expr: max by (job) (plasma_placement_unavailable_regions) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} regions have no majority, so their keys, actors and workflows are unavailable"
+          description: Start the nodes that are down. If they are lost, see docs/guides/recovery.md.
+
+      - alert: PlasmaRegionsUnderReplicated
+        expr: max by (job) (plasma_placement_underreplicated_regions) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} regions have fewer live replicas than they should"
+          description: plasma status says what the cluster can still lose. See docs/guides/fault-tolerance.md.
+
       - alert: PlasmaFrequentElections
         expr: increase(plasma_leader_changes_total[15m]) > 4
         for: 5m

@@ -166,6 +166,8 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'expiry')
     return [...EXPIRY_MARKS, 'durable.session-loaded', 'durable.session-swept']
   if (suite === 'lifetime') return LIFETIME_MARKS
+  if (suite === 'placement')
+    return ['placement.spare-crashed', 'driver.moved', 'membership.joined', 'membership.removed']
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.

@@ -61,6 +61,7 @@ export const ALL_MARKS = [
   'lifetime.old-call-refused',
   'lifetime.record-deleted',
   'lifetime.restored',
+  'placement.spare-crashed',
   'member.deceived',
   'member.disk-replaced',
   'member.intrusion',

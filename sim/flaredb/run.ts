@@ -17,6 +17,7 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
+import { PlacementPhases } from '../placement/phases.ts'
 import { checkAborts } from './checkers/aborts.ts'
 import { checkAtomicity } from './checkers/atomicity.ts'
 import { checkBackups } from './checkers/backups.ts'
@@ -178,6 +179,8 @@ export class FlareSuite implements Suite {
       const { scheduler } = this.#world
       if (this.#schedule.workload.until?.mark === 'driver.source-destroyed') yield this.#merged()
       yield new ContentionChecker(scheduler, this.#calls, this.#keys.lists, () => this.#anyRouter())
+      const { flare } = this.#schedule.cluster
+      if (flare?.locations) yield* new PlacementPhases(this.#world, flare).phases()
       // The replicas and subscribers must catch up with those transactions too.
       yield this.#recovered(time)
     } finally {

@@ -213,6 +213,13 @@ async function addOperatorCommands(program: Command): Promise<void> {
     process.exitCode = await runStatus(target, { ...options, json: options.json === true })
   })
 
+  await addOnDemand(
+    program,
+    'ok-to-stop',
+    'Check that the cluster stays available without some nodes',
+    () => import('./status/ok-to-stop.ts'),
+  )
+
   const doctor = program
     .command('doctor')
     .description('Explain why a node does not start or cannot reach its peers')

@@ -19,6 +19,7 @@ import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { clusterReport } from '../api/membership/cluster-report.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
+import { SharedSurvey } from '../api/membership/shared-survey.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import { VERSION_0_5 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -80,21 +81,31 @@ export function pageGuard({ allowedOrigins, access }: NodeSpec): HttpGuard {
   return (request) => origins.checkPage(headerFieldsOf(request))?.message
 }
 
-/** The report at `/cluster`, on either port. */
-export function clusterPage(
+/** The reports at `/cluster` and `/tolerance`, on either port. */
+export function clusterReports(
   spec: NodeSpec,
   external: ReadyShard['external'],
   roster: () => Roster | undefined,
 ) {
   const { cluster, version, access, sync, tree } = spec
   const clientUrl = `${spec.tls ? 'https' : 'http'}://${spec.advertised.client}`
-  return clusterReport({
+  const survey = new SharedSurvey({
+    node: tree.node,
+    external,
+    hasFlare: tree.flare !== undefined,
+    roster,
+  })
+  const report = clusterReport({
     reporter: { cluster, node: tree.node, version, access, noSync: !sync, clientUrl },
     roster,
     groups: [CHAINFIRE, SYSTEM],
     external,
     flare: tree.flare && flareRouter(spec, external),
   })
+  return {
+    '/cluster': async () => ({ ...(await report()), tolerance: survey.recent() }),
+    '/tolerance': () => survey.fresh(),
+  }
 }
 
 /** The shard request that delivers the members' client URLs. */
@@ -213,7 +224,7 @@ export async function startClientServer(
         checks: accessChecks(access, platform.clock),
         protect: access.protect,
         reports: {
-          '/cluster': clusterPage(spec, ready.external, roster),
+          ...clusterReports(spec, ready.external, roster),
           '/deployments': () => deploymentsPage(new DeploymentStore(policy.store)),
         },
         extraRoutes: consolePages(packageFile('src/api/admin/console')),

@@ -27,7 +27,7 @@ import type { ControlResponse } from '../runtime/threads/protocol.ts'
 import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { type AccessControl, accessChecks, createAccessControl } from './access-control.ts'
-import { clusterPage, nodeChecks, VERSIONS } from './client-server.ts'
+import { clusterReports, nodeChecks, VERSIONS } from './client-server.ts'
 import { packageFile } from './config/own-files.ts'
 import { groupLoadHandler } from './debug/group-load.ts'
 import { chainfireRouter, flareRouter } from './routers.ts'
@@ -125,7 +125,7 @@ export function nodeRoutes(
     protect: accessControl.protect,
     reports: {
       '/status': () => statusReport(report),
-      '/cluster': clusterPage(spec, shards.external, roster),
+      ...clusterReports(spec, shards.external, roster),
     },
     extraRoutes: {
       ...consolePages(packageFile('src/api/admin/console')),

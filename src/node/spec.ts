@@ -22,6 +22,7 @@ import type { LogLevel } from '../base/ports.ts'
 import type { KindManifest } from '../core/durable/deployments.ts'
 import { DURABLE_LIMITS, type DurableLimits, withRetention } from '../core/durable/limits.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
+import { parseLabel } from '../core/membership/failure-domains.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
@@ -236,12 +237,15 @@ function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
 }
 
-export function flareOptions({ flare, limits, debug }: NodeConfig): FlareOptions | undefined {
+export function flareOptions({
+  cluster,
+  flare,
+  limits,
+  debug,
+}: NodeConfig): FlareOptions | undefined {
   if (!flare.enabled) return undefined
-  const labels = flare.labels.map((label) => {
-    const [name = '', value = ''] = label.split('=')
-    return { name, value }
-  })
+  const labels = flare.labels.map(parseLabel)
+  const { leaderZone } = cluster
   const { replicas, deadSeconds, regionBytes: splitBytes } = flare
   const scale = splitBytes / FLARE_OPTIONS.region.splitBytes
   const { region, placement: defaults } = FLARE_OPTIONS
@@ -252,7 +256,7 @@ export function flareOptions({ flare, limits, debug }: NodeConfig): FlareOptions
   const scaled = { ...region, splitBytes, maxBytes: region.maxBytes * scale, versionCacheBytes }
   // A store still accepts writes after it has received the largest region.
   const minFreeBytes = limits.minFreeBytes + scaled.maxBytes
-  const placement = { ...defaults, replicas, deadMs, silentMs, merge, minFreeBytes }
+  const placement = { ...defaults, replicas, leaderZone, deadMs, silentMs, merge, minFreeBytes }
   if (debug.retentionSeconds > 0) {
     placement.keepVersionsMs = 1000 * debug.retentionSeconds
     merge.cooldownMs = placement.keepVersionsMs

@@ -316,8 +316,12 @@ async function stopNode(running: NodeComponents): Promise<void> {
   certificates?.close()
   const { node, groups, flare } = spec.tree
   const effects = finishEffects(running)
-  if (flare !== undefined) await transferRegionLeaders(shards.external, spec.tree, shards, links)
+  const handOverRegions = () =>
+    flare && transferRegionLeaders(shards.external, spec.tree, shards, links)
+  await handOverRegions()
   await effects
+  // While the effects were finishing, the placement driver may have moved leaders back here.
+  await handOverRegions()
   await transferGroupLeaders(shards.external, node, groups, links)
   // Flush the HTTP port's audit records while the shards that store them are still running.
   await http.close(0)

@@ -1,5 +1,6 @@
 /** A model of the replies to membership changes. */
 
+import { VERSION_0_5 } from '../../../src/base/versions.ts'
 import type { Change } from '../../../src/core/membership/changes.ts'
 import type { Member, Roster } from '../../../src/core/membership/roster.ts'
 
@@ -97,11 +98,14 @@ export function replicaWarningProblem(
   before: Roster,
   change: Change,
   { roster, member, warnings }: Reply,
-  replicas = 0,
+  setting: number | 'auto' = 0,
 ): string | undefined {
   // Otherwise the reply also contains other changes.
   if (roster.version !== before.version + 1) return undefined
-  const nodes = stayingIn(roster).length
+  // With five voters, no removal leaves fewer nodes than auto asks for.
+  const replicas = setting === 'auto' ? 3 : setting
+  const usesLearners = roster.clusterVersion < VERSION_0_5
+  const nodes = stayingIn(roster).filter(({ role }) => usesLearners || role !== 'learner').length
   const state = before.members.find(({ id }) => id === member.id)?.state
   const leaves = change.type === 'remove' && (state === 'joining' || state === 'active')
   const expected = leaves && nodes < replicas ? `only ${nodes} of ${replicas} replicas` : undefined

@@ -112,6 +112,12 @@ export interface FlareSpec {
   readonly modeChanges: boolean
   /** Number of change feed subscribers on the default namespace. */
   readonly subscribers: number
+  /** As in a config file. By default 3, so that five nodes have room to move replicas. */
+  readonly replicas?: number | 'auto' | undefined
+  /** The zone and rack of n1, n2 and so on, such as `a/1`. With them, the run ends by checking placement and fault tolerance. */
+  readonly locations?: readonly string[] | undefined
+  /** As `cluster.leaderZone` in a config file. */
+  readonly leaderZone?: string | undefined
 }
 
 /** Delays a share of some operations, in parts per million, by a time within a range. */

@@ -111,6 +111,17 @@ const flare = mapping<FlareSpec>({
     false,
   ),
   subscribers: optional('subscribers', integer(0, 16), 'Change feed subscribers', 0),
+  replicas: optional(
+    'replicas',
+    z.union([z.literal('auto'), integer(1, 9)]),
+    'Replicas per region, or auto; by default 3',
+  ),
+  locations: optional(
+    'locations',
+    list(text(31)),
+    'The zone and rack of n1, n2 and so on, such as a/1',
+  ),
+  leaderZone: optional('leader-zone', text(31), 'The zone in which all leaders should be'),
 })
 
 type ClusterKeys = Omit<ClusterSpec, 'keepEntries'> & { readonly keepEntries?: number | undefined }

@@ -21,6 +21,8 @@ export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOption
     oracle: { windowMs, leaseMs: 500 },
     placement: {
       ...FLARE_OPTIONS.placement,
+      replicas: spec.replicas ?? 3,
+      leaderZone: spec.leaderZone,
       silentMs: Math.min(3000, deadMs / 2),
       deadMs,
       keepVersionsMs,
@@ -44,6 +46,13 @@ export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOption
     },
   }
 }
+
+/** Returns the zone and the rack of a node, as far as the schedule gives them. */
+export const locationOf = (spec: FlareSpec | undefined, node: string): string[] =>
+  spec?.locations?.[Number(node.slice(1)) - 1]?.split('/', 2) ?? []
+
+export const labelsOf = (spec: FlareSpec | undefined, node: string): FlareOptions['labels'] =>
+  locationOf(spec, node).map((value, level) => ({ name: level === 0 ? 'zone' : 'rack', value }))
 
 /** Small limits, so that a short run signs many checkpoints, a single node trims its audit log, and the members trim the administrative chain. */
 export const auditOptions = (node: string): AuditOptions => ({

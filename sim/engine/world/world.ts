@@ -39,7 +39,7 @@ import { Network } from './network.ts'
 import { SimNode } from './node.ts'
 import { Randomness } from './random.ts'
 import { Scheduler } from './scheduler.ts'
-import { auditOptions, flareOptions } from './service-options.ts'
+import { auditOptions, flareOptions, labelsOf } from './service-options.ts'
 import { KEEP_REVISIONS, KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
 import { WorkChecker } from './work.ts'
 
@@ -215,7 +215,7 @@ export class World {
   }
 
   /** The configured number of replicas of a region. Undefined without FlareDB. */
-  get regionReplicas(): number | undefined {
+  get regionReplicas(): number | 'auto' | undefined {
     return this.#options?.placement.replicas
   }
 
@@ -397,7 +397,7 @@ export class World {
       incarnation: files.incarnation,
       rejoin: files.rejoined,
       limits,
-      flare: this.#options,
+      flare: this.#options && { ...this.#options, labels: labelsOf(cluster.flare, name) },
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     const suite = this.#events.suite?.()

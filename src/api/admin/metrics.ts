@@ -355,6 +355,10 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_flare_namespace_max_keys: 'The version quota of a namespace; 0 if unlimited.',
   plasma_placement_stores: 'Registered stores. Reported by the placement driver leader.',
   plasma_placement_regions: 'Known regions. Reported by the placement driver leader.',
+  plasma_placement_unavailable_regions:
+    'Regions without a majority of live voters. Reported by the placement driver leader.',
+  plasma_placement_underreplicated_regions:
+    'Regions with fewer live voters than they should have. Reported by the placement driver leader.',
   plasma_placement_safe_point_age_ms:
     'How far the GC safe point trails the oracle. It exceeds the GC life time while a service, a lock or an unreported region holds it back.',
   plasma_placement_safe_point_silent:

@@ -7,6 +7,7 @@ import { type GroupStatus, groupActor } from '../../actors/chainfire/group/proto
 import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { StoreView } from '../../core/flaredb/placement/types.ts'
 import type { Member, Roster } from '../../core/membership/roster.ts'
+import type { Tolerance } from '../../core/membership/tolerance.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 
@@ -22,7 +23,10 @@ export interface ReportingNode {
   readonly clientUrl?: string
 }
 
-export interface ClusterReport extends ReportingNode, ClusterHealth {}
+export interface ClusterReport extends ReportingNode, ClusterHealth {
+  /** What the cluster could survive a few seconds ago. Absent from the first report after a pause. */
+  readonly tolerance?: Tolerance | undefined
+}
 
 export interface ClusterHealth {
   /** The voters and learners that have joined. */

@@ -35,9 +35,10 @@ const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
 export async function fetchStatus<Report = StatusReport>(
   { url, credentials, token }: StatusTarget,
   path = '/status',
+  timeoutMs = REQUEST_TIMEOUT_MS,
 ): Promise<StatusResult<Report>> {
   try {
-    const { status, body } = await getPage(`${url}${path}`, credentials(), token)
+    const { status, body } = await getPage(`${url}${path}`, credentials(), token, timeoutMs)
     if (status === 200) return { report: JSON.parse(body) as Report }
     if (body.includes('requires TLS')) return { report: undefined, failure: NEEDS_TLS }
     return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
@@ -69,9 +70,11 @@ export async function getPage(
   url: string,
   credentials: Credentials | undefined,
   token?: string,
+  timeoutMs = REQUEST_TIMEOUT_MS,
 ): Promise<{ readonly status: number; readonly body: string }> {
   const response = await get(url, {
     ...credentials,
+    signal: AbortSignal.timeout(timeoutMs),
     ...(token && { headers: { authorization: `Bearer ${token}` } }),
   })
   return { status: response.statusCode ?? 0, body: await text(response) }
@@ -83,10 +86,9 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
   const url = hostname === undefined ? text : text.replace(hostname, withoutZone(hostname))
   const options = hostname === undefined ? given : { ...given, hostname }
   return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
     const request = url.startsWith('https:')
-      ? getSecure(url, { allowPartialTrustChain: true, ...options, signal, agent: false }, resolve)
-      : getPlain(url, { ...options, signal, agent: false }, resolve)
+      ? getSecure(url, { allowPartialTrustChain: true, ...options, agent: false }, resolve)
+      : getPlain(url, { ...options, agent: false }, resolve)
     request.on('error', reject)
   })
 }

@@ -1,38 +1,36 @@
-/** `plasma status`: prints the status of each node as tables or JSON. */
+/** `plasma status`: prints the status of each node, and what the cluster can survive, as tables or JSON. */
 
-import { type CredentialFlags, credentialsOf } from '../auth/credentials.ts'
-import { loadNodeConfigs } from '../node-configs.ts'
-import { fetchStatus, targetOf } from './client.ts'
-import { linksTable, type NodeStatus, nodesTable, shardsTable } from './tables.ts'
+import { fetchStatus } from './client.ts'
+import { linksTable, nodesTable, shardsTable } from './tables.ts'
+import { fetchTolerance, type TargetFlags, targetsAt } from './targets.ts'
 
-export interface StatusOptions extends CredentialFlags {
+export interface StatusOptions extends TargetFlags {
   readonly json: boolean
-  readonly token?: string
 }
 
 const TABLES = [nodesTable, linksTable, shardsTable]
 
 /** Returns the exit code: 1 if a node did not respond. */
 export async function runStatus(location: string, options: StatusOptions): Promise<number> {
-  const statuses = await Promise.all(fetchAll(location, options))
-  if (options.json) console.log(JSON.stringify(statuses, null, 2))
-  else console.log(TABLES.flatMap((table) => table(statuses) || []).join('\n\n'))
-  return statuses.every(({ report }) => report !== undefined) ? 0 : 1
-}
-
-function fetchAll(location: string, flags: StatusOptions): Promise<NodeStatus>[] {
-  const given = credentialsOf(flags)
-  const { token } = flags
-  const address = /^(?:(https?):\/\/)?([^/]+:\d+)\/?$/.exec(location)
-  if (address !== null) {
-    const [, scheme = given === undefined ? 'http' : 'https', hostAndPort] = address
-    const target = { url: `${scheme}://${hostAndPort}`, credentials: () => given, token }
-    return [
-      fetchStatus(target).then((result) => ({ name: result.report?.node ?? location, ...result })),
-    ]
+  const targets = targetsAt(location, options)
+  const statuses = await Promise.all(
+    targets.map(async (target) => {
+      const result = await fetchStatus(target)
+      return { name: target.name ?? result.report?.node ?? location, ...result }
+    }),
+  )
+  const { report: tolerance } = await fetchTolerance(targets.filter((_, i) => statuses[i]?.report))
+  if (options.json)
+    console.log(
+      JSON.stringify(
+        statuses.map((status) => ({ ...status, tolerance })),
+        null,
+        2,
+      ),
+    )
+  else {
+    console.log(TABLES.flatMap((table) => table(statuses) || []).join('\n\n'))
+    if (tolerance !== undefined) console.log(`\n ${tolerance.text.replaceAll('. ', '.\n ')}`)
   }
-  return loadNodeConfigs(location, []).map(async ({ config }) => ({
-    name: config.node,
-    ...(await fetchStatus(targetOf(config, given, token))),
-  }))
+  return statuses.every(({ report }) => report !== undefined) ? 0 : 1
 }

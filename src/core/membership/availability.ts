@@ -2,7 +2,15 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import { type Observation, storeOf } from './plan.ts'
-import { type Member, memberWithId, nodesOf, type Roster, votersOf } from './roster.ts'
+import { replicationOf } from './replication.ts'
+import {
+  type Member,
+  memberWithId,
+  nodesOf,
+  type Roster,
+  stayingMembers,
+  votersOf,
+} from './roster.ts'
 
 export interface ClusterHealth extends Observation {
   /** The members that have just replied to the leader, and the leader. */
@@ -48,24 +56,24 @@ export function storeObstacle(
   if (storeOf(health, member)?.state !== 'up') return undefined
   const canReceive = (other: Member): boolean =>
     other !== member && health.up.has(other.name) && storeOf(health, other)?.state === 'up'
-  if (staying(roster).some(canReceive)) return undefined
+  if (regionHosts(roster).some(canReceive)) return undefined
   return (
     `the FlareDB regions of ${member.name} would have nowhere to go, because all other stores are ` +
     'down or draining; first start one, set one up, or add a node'
   )
 }
 
-/** The members that will be left once all joins, replacements and removals are complete. */
-function staying({ members }: Roster): Member[] {
-  const joined = members.filter(({ state }) => state === 'joining' || state === 'active')
-  return joined.filter(({ id }) => !joined.some(({ replaces }) => replaces === id))
+/** Returns the members that stay, and that may hold replicas of regions. */
+function regionHosts(roster: Roster): Member[] {
+  const { learners } = replicationOf(roster, 'auto')
+  return stayingMembers(roster).filter(({ name }) => !learners.has(name))
 }
 
 /** The warning for a change of `member`, after which the roster is `roster`. */
 export function voterWarnings(roster: Roster, member: Member): string[] {
   if (member.role !== 'voter' || memberWithId(roster, member.replaces) !== undefined) return []
   const reserved = member.state === 'added' ? 1 : 0
-  const voters = staying(roster).filter(({ role }) => role === 'voter').length + reserved
+  const voters = stayingMembers(roster).filter(({ role }) => role === 'voter').length + reserved
   if (voters % 2 === 1) return []
   const tolerated = voters / 2 - 1
   const effect =
@@ -80,10 +88,12 @@ export function voterWarnings(roster: Roster, member: Member): string[] {
 
 /** The warning for a removal, after which the roster is `roster`. */
 export function replicaWarnings(roster: Roster, { flare }: Observation): string[] {
-  const stores = staying(roster).length
-  if (flare === undefined || stores >= flare.replicas) return []
+  if (flare === undefined) return []
+  const stores = regionHosts(roster).length
+  const { replicas } = replicationOf(roster, flare.replicas)
+  if (stores >= replicas) return []
   return [
-    `FlareDB will keep only ${stores} of ${flare.replicas} replicas of each region until more nodes join`,
+    `FlareDB will keep only ${stores} of ${replicas} replicas of each region until more nodes join`,
   ]
 }
 
@@ -92,9 +102,10 @@ export function regionWarnings(roster: Roster, member: Member, health: ClusterHe
   const { name } = member
   const { flare, up } = health
   if (flare === undefined || up.has(name) || storeOf(health, member)?.state === 'gone') return []
-  const nodes = nodesOf(roster)
+  const { replicas, learners } = replicationOf(roster, flare.replicas)
+  const nodes = nodesOf(roster).filter((node) => !learners.has(node))
   const down = nodes.filter((node) => !up.has(node))
-  if (down.length * 2 < Math.min(flare.replicas, nodes.length)) return []
+  if (down.length * 2 < Math.min(replicas, nodes.length)) return []
   return [
     `FlareDB regions with replicas on ${listOf(down)} may have no quorum, and ${name} cannot leave ` +
       `until they have one; if these nodes are lost, run plasma flare recover`,

@@ -13,6 +13,7 @@ import {
   peerOf,
   planGroup,
 } from './group-plan.ts'
+import type { ReplicaSetting } from './replication.ts'
 import {
   type Member,
   memberId,
@@ -38,7 +39,7 @@ export interface Observation {
 
 export interface FlareObservation {
   /** The configured number of replicas of a region. */
-  readonly replicas: number
+  readonly replicas: ReplicaSetting
   /** Undefined if the placement driver did not reply. */
   readonly stores: readonly StoreStatus[] | undefined
 }

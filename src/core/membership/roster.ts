@@ -25,7 +25,7 @@ export const memberKey = text(64)
 export const incarnation = text(64)
 export const peerUrls = list(text(256), 4)
 
-/** Voters and learners replicate the `chainfire` and `system` groups. A store hosts only regions. */
+/** Voters and learners replicate the `chainfire` and `system` groups. Voters and stores host FlareDB's regions. */
 export type Role = Infer<typeof role>
 export const role = oneOf('voter', 'learner', 'store')
 
@@ -92,6 +92,12 @@ export const replicasOf = ({ members }: Roster): NodeName[] =>
 /** The voters that have caught up and are not leaving. Raft's configuration may briefly differ. */
 export const votersOf = ({ members }: Roster): NodeName[] =>
   namesOf(members.filter(({ state, role }) => state === 'active' && role === 'voter'))
+
+/** The members that will be left once all joins, replacements and removals are complete. */
+export function stayingMembers({ members }: Roster): Member[] {
+  const joined = members.filter(({ state }) => state === 'joining' || state === 'active')
+  return joined.filter(({ id }) => !joined.some(({ replaces }) => replaces === id))
+}
 
 /** A reserved place is skipped, because it may have the name of the member that it will replace. */
 export const memberNamed = ({ members }: Roster, name: string): Member | undefined =>

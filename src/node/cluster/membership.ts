@@ -64,8 +64,16 @@ export function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
  * Settings for which the current leader's value applies. They may differ during a rolling change,
  * with a warning.
  */
-export function tuningSettings({ raft, limits, flare, unsafe, debug }: NodeConfig): Setting[] {
+export function tuningSettings({
+  cluster,
+  raft,
+  limits,
+  flare,
+  unsafe,
+  debug,
+}: NodeConfig): Setting[] {
   return Object.entries({
+    'cluster.leaderZone': cluster.leaderZone ?? 'unset',
     'raft.tickMs': raft.tickMs,
     'raft.electionTicks': raft.electionTicks,
     'limits.keepRevisions': limits.keepRevisions,

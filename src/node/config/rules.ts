@@ -80,6 +80,15 @@ const RULES: readonly Rule[] = [
       fix: 'use different ports for client, http and users',
     }
   },
+  ({ cluster, flare }) => {
+    if (cluster.leaderZone === undefined || flare.enabled) return undefined
+    const message = "needs FlareDB's placement driver, which knows the zones and moves the leaders"
+    return {
+      path: ['cluster', 'leaderZone'],
+      message,
+      fix: 'remove it, or set flare.enabled to true',
+    }
+  },
   ({ links }) => {
     if (!links.host.includes(':')) return undefined
     const message = `${links.host} is an IPv6 address, but links between nodes use IPv4 only`

@@ -59,6 +59,13 @@ const cluster = z
       .describe(
         'The initial members, in any order. Read only when the cluster is bootstrapped. Omit it on a node that joined with a ticket',
       ),
+    leaderZone: z
+      .string({ error: 'must be the name of a zone in flare.labels, like east-1' })
+      .min(1)
+      .optional()
+      .describe(
+        'The zone in which the leaders of Chainfire and of all regions should be. See flare.labels',
+      ),
   })
   .describe('Settings that must be the same on all nodes')
 
@@ -207,10 +214,15 @@ const flare = z.strictObject({
     .array(label)
     .max(16, { error: 'may have at most 16 labels' })
     .default([])
-    .describe('Failure domain labels, such as zone=east-1. Replicas are spread across them'),
-  replicas: integer(1, 9)
+    .describe(
+      'The failure domains of this node from the largest to the smallest, such as [zone=east-1, rack=7]. Replicas are spread over them in that order',
+    ),
+  replicas: z
+    .union([z.literal('auto'), integer(1, 9)], { error: 'must be auto, or an integer from 1 to 9' })
     .default(FLARE_OPTIONS.placement.replicas)
-    .describe('Number of replicas per region, limited by the number of stores'),
+    .describe(
+      'Number of replicas per region, limited by the number of voters and stores. auto is 5 in a cluster of at least five voters, and otherwise 3',
+    ),
   deadSeconds: integer(10, 1_000_000)
     .default(FLARE_OPTIONS.placement.deadMs / 1000)
     .describe("Seconds without a heartbeat after which a store's replicas are replaced"),

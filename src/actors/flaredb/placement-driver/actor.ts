@@ -177,7 +177,11 @@ class PlacementDriver implements Actor<DriverProtocol> {
   }
 
   #expectedStores(): number {
-    return this.#deps.roster()?.members.filter(({ state }) => state === 'active').length ?? 0
+    return (
+      this.#deps
+        .roster()
+        ?.members.filter(({ state, role }) => state === 'active' && role !== 'learner').length ?? 0
+    )
   }
 
   #onWriteFailed(): void {

@@ -102,7 +102,12 @@ export class LeaderState {
 
   view(): ClusterView {
     const { nowMs } = this.context
-    return new ClusterView(this.cluster, this.limits, { nowMs, sinceMs: this.#sinceMs })
+    return new ClusterView(
+      this.cluster,
+      this.limits,
+      { nowMs, sinceMs: this.#sinceMs },
+      this.deps.confirmedRoster(),
+    )
   }
 
   /** Starts writing the changes made to `cluster`. */

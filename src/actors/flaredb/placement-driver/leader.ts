@@ -1,6 +1,7 @@
 /** A leading placement driver: routes requests to its components, and runs their periodic work. */
 
 import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.ts'
+import { regionHealth } from '../../../core/flaredb/placement/region-health.ts'
 import { MAX_SPLIT_PARTS } from '../../../core/flaredb/region/types.ts'
 import {
   type CallerOf,
@@ -11,6 +12,7 @@ import {
 } from '../../../runtime/index.ts'
 import { LeadershipCheck } from '../../chainfire/system/group.ts'
 import { Admin } from './admin.ts'
+import { GroupLeaders } from './group-leaders.ts'
 import { StoreHeartbeats } from './heartbeats.ts'
 import {
   type AnyCaller,
@@ -46,6 +48,7 @@ export class Leader {
   readonly #watermark: Watermark
   readonly #merges: Merges
   readonly #scheduler: Scheduler
+  readonly #groupLeaders: GroupLeaders
   readonly #modeChanges: ModeChanges
   readonly #namespaces: Namespaces
   readonly #admin: Admin
@@ -67,6 +70,7 @@ export class Leader {
     this.#watermark = new Watermark(state)
     this.#merges = new Merges(state, scheduleUrgentStep)
     this.#scheduler = new Scheduler(state, this.#merges)
+    this.#groupLeaders = new GroupLeaders(state)
     this.#modeChanges = new ModeChanges(state)
     this.#namespaces = new Namespaces(state, this.#modeChanges, expectedStores)
     this.#admin = new Admin(state, scheduleUrgentStep)
@@ -114,7 +118,13 @@ export class Leader {
   stop(): void {
     this.#tickTimer.cancel()
     this.#stepTimer.cancel()
-    this.#setGauges({ stores: 0, regions: 0, moves: 0 })
+    this.#setGauges({
+      stores: 0,
+      regions: 0,
+      moves: 0,
+      unavailable_regions: 0,
+      underreplicated_regions: 0,
+    })
     this.#namespaces.clearGauges()
     this.#state.stop()
     this.#safePoint.stop()
@@ -152,8 +162,16 @@ export class Leader {
     this.#recovery.tick()
     this.#safePoint.tick()
     this.#watermark.tick()
+    this.#groupLeaders.tick(view)
+    const { unavailable, underReplicated } = regionHealth(view)
     const { stores, regions, moves } = this.#state.cluster
-    this.#setGauges({ stores: stores.size, regions: regions.size, moves: moves.size })
+    this.#setGauges({
+      stores: stores.size,
+      regions: regions.size,
+      moves: moves.size,
+      unavailable_regions: unavailable,
+      underreplicated_regions: underReplicated,
+    })
     this.#namespaces.updateGauges()
     if (this.#hasOperators) this.#stepTimer.start(STEP_INTERVAL_MS)
     this.#state.flush()

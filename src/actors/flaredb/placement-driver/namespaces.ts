@@ -159,11 +159,11 @@ export class Namespaces {
 
   /** Rejects the caller and returns undefined if too few stores are available. */
   #create(name: string, mode: NamespaceMode, caller: AnyCaller): Namespace | undefined {
-    const { cluster, ids, limits } = this.#state
+    const { cluster, ids } = this.#state
     const view = this.#state.view()
-    const stores = pickStores(view, limits.replicas)
+    const stores = pickStores(view)
     // A new leader waits for heartbeats from this many stores.
-    const minStores = Math.max(1, Math.min(limits.replicas, this.#expectedStores()))
+    const minStores = Math.max(1, Math.min(view.replication.replicas, this.#expectedStores()))
     if (stores.length === 0 || (stores.length < minStores && !view.isWarmedUp)) {
       const text = `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
       reject(caller, 'no-leader', text)

@@ -18,7 +18,6 @@ import {
 } from '../../../base/schema.ts'
 import {
   description,
-  MAX_LABELS,
   name,
   namespaceView,
   regionAction,
@@ -44,6 +43,7 @@ import {
   splitIds,
   timestampSchema as timestamp,
 } from '../../../core/flaredb/region/types.ts'
+import { MAX_LABELS } from '../../../core/membership/failure-domains.ts'
 import { declareActor, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
 

@@ -153,8 +153,8 @@ export class Recovery {
 
   /** Returns the reason if it must be repeated. */
   #finish(lost: readonly NamespaceRange[], recreate: boolean): string | undefined {
-    const { cluster, context, ids, limits } = this.#state
-    const stores = pickStores(this.#state.view(), limits.replicas)
+    const { cluster, context, ids } = this.#state
+    const stores = pickStores(this.#state.view())
     if (recreate && lost.length > 0 && stores.length === 0) return 'no store accepts replicas'
     for (const range of lost) {
       const { namespace, from, to } = range

@@ -113,7 +113,7 @@ export class Splits {
   /** If the cluster has only one thread for both parts, a split costs a scan, and halves their batches. */
   get #canSpreadLoad(): boolean {
     const { descriptor, flare, options } = this.#replica
-    const isOnlyStore = descriptor.peers.length === 1 && flare.placement.replicas > 1
+    const isOnlyStore = descriptor.peers.length === 1 && flare.placement.replicas !== 1
     return !isOnlyStore || options.workers > 1 || options.userThreads > 1
   }
 

@@ -38,10 +38,19 @@ export const latestRevision = ({ members }) =>
 
 /** The cluster's overall health, followed by any further warnings. @param {Report} report @returns {readonly Notice[]} */
 export function healthNotices(report) {
-  const notices = [availability(report), ...alarmNotices(report)]
+  const notices = [availability(report), ...toleranceNotices(report), ...alarmNotices(report)]
   if (!report.noSync) return notices
   const text = `unsafe.noSync is enabled on ${report.node}: a machine crash can lose acknowledged writes.`
   return [...notices, notice('error', text)]
+}
+
+/** A single node is not expected to survive anything. @param {Report} report @returns {readonly Notice[]} */
+function toleranceNotices({ tolerance, members }) {
+  if (tolerance === undefined) return []
+  const { spareNodes, criticalZones = [], text } = tolerance
+  if (spareNodes < 0) return [notice('error', text)]
+  if (members.length === 1) return []
+  return [notice(spareNodes === 0 || criticalZones.length > 0 ? 'warning' : 'ok', text)]
 }
 
 const ALARM_EFFECTS = {

@@ -4,6 +4,9 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { domainOverlap, zoneOf } from '../../membership/failure-domains.ts'
+import { type Replication, replicationOf } from '../../membership/replication.ts'
+import type { Roster } from '../../membership/roster.ts'
 import type { RegionDescriptor, RegionPeer } from '../region/types.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { livenessOf, storeOf } from './heartbeats.ts'
@@ -45,12 +48,14 @@ export const scoreOf = ({ bytes }: RegionInfo): number => 1 + bytes / SCORE_BYTE
 export class ClusterView {
   readonly cluster: ClusterState
   readonly limits: PlacementLimits
+  readonly replication: Replication
   readonly #time: ViewTime
   readonly #loads = new Map<NodeName, ProjectedLoad>()
   /** The stores that accept new replicas, computed on first use. */
   #available: readonly StoreRecord[] | undefined
 
-  constructor(cluster: ClusterState, limits: PlacementLimits, time: ViewTime) {
+  constructor(cluster: ClusterState, limits: PlacementLimits, time: ViewTime, roster?: Roster) {
+    this.replication = replicationOf(roster, limits.replicas)
     this.cluster = cluster
     this.limits = limits
     this.#time = time
@@ -128,10 +133,23 @@ export class ClusterView {
     )
   }
 
+  /** Whether the store is meant to hold replicas: it is neither draining nor removed, and its node is no learner. */
+  takesReplicas({ name, state }: StoreRecord): boolean {
+    return state === 'up' && !this.replication.learners.has(name)
+  }
+
+  /** Returns the live stores that are meant to hold replicas. */
   liveStores(): readonly StoreRecord[] {
     return [...this.cluster.stores.values()].filter(
-      ({ name, state }) => state === 'up' && this.liveness(name) === 'live',
+      (store) => this.takesReplicas(store) && this.liveness(store.name) === 'live',
     )
+  }
+
+  /** Whether the node is in the zone that the operator prefers for leaders. */
+  isInLeaderZone(name: NodeName): boolean {
+    const { leaderZone } = this.limits
+    const store = this.cluster.stores.get(name)
+    return leaderZone !== undefined && store !== undefined && zoneOf(store) === leaderZone
   }
 
   #hasSpace({ name }: StoreRecord): boolean {
@@ -171,16 +189,6 @@ export class ClusterView {
   }
 }
 
-/** Counts the labels, and thus failure domains, that two stores have in common. */
-const sharedLabels = (a: StoreRecord, b: StoreRecord): number =>
-  a.labels.filter(({ name, value }) =>
-    b.labels.some((label) => label.name === name && label.value === value),
-  ).length
-
-/** Counts the labels that a store shares with each of `others`. Lower is better isolated. */
-export const labelOverlap = (store: StoreRecord, others: readonly StoreRecord[]): number =>
-  others.reduce((sum, other) => sum + sharedLabels(store, other), 0)
-
 /** Returns the stores of a region's voters, except for `excludedPeer` and lost data directories. */
 export function voterStores(
   view: ClusterView,
@@ -192,7 +200,7 @@ export function voterStores(
     .flatMap((peer) => storeOf(view.cluster, peer) ?? [])
 }
 
-/** Returns the candidate that shares the fewest labels with `others`, or else the emptiest. */
+/** Returns the candidate that shares the fewest failure domains with `others`, or else the emptiest. */
 export function bestStore(
   view: ClusterView,
   candidates: readonly StoreRecord[],
@@ -205,8 +213,8 @@ export function bestStore(
   return best
 }
 
-/** Greedily picks up to `count` stores for a new region. It is empty, so a full store is better than none. */
-export function pickStores(view: ClusterView, count: number): readonly StoreRecord[] {
+/** Greedily picks the stores for a new region. It is empty, so a full store is better than none. */
+export function pickStores(view: ClusterView): readonly StoreRecord[] {
   const picked: StoreRecord[] = []
   const bestOf = (stores: readonly StoreRecord[]) =>
     bestStore(
@@ -214,7 +222,7 @@ export function pickStores(view: ClusterView, count: number): readonly StoreReco
       stores.filter((store) => !picked.includes(store)),
       picked,
     )
-  while (picked.length < count) {
+  while (picked.length < view.replication.replicas) {
     const next = bestOf(view.candidates(undefined)) ?? bestOf(view.liveStores())
     if (next === undefined) break
     picked.push(next)
@@ -228,8 +236,8 @@ function isBetterStore(
   b: StoreRecord,
   others: readonly StoreRecord[],
 ): boolean {
-  const byOverlap = labelOverlap(a, others) - labelOverlap(b, others)
-  if (byOverlap !== 0) return byOverlap < 0
+  const byOverlap = domainOverlap(a, others) - domainOverlap(b, others)
+  if (byOverlap !== 0n) return byOverlap < 0
   const byScore = view.load(a.name).score - view.load(b.name).score
   return byScore === 0 ? a.name < b.name : byScore < 0
 }

@@ -1,12 +1,16 @@
 /** Scheduling limits of the placement driver. Correctness does not depend on any of them. */
 
+import type { ReplicaSetting } from '../../membership/replication.ts'
+
 export interface PlacementLimits {
   /** A store without a heartbeat for this long receives no new replicas. */
   readonly silentMs: number
   /** The replicas of a store without a heartbeat for this long are replaced. */
   readonly deadMs: number
   /** The number of voters per region, if there are enough stores. */
-  readonly replicas: number
+  readonly replicas: ReplicaSetting
+  /** The zone in which the leaders of all Raft groups should be, while it has a voter of theirs that runs. */
+  readonly leaderZone?: string | undefined
   /** A store with less free space receives no new replicas. */
   readonly minFreeBytes: number
   /** Concurrent moves to or from one store, and in the whole cluster. */
@@ -42,7 +46,7 @@ export interface MergeLimits {
 export const PLACEMENT_LIMITS: PlacementLimits = {
   silentMs: 10_000,
   deadMs: 30 * 60_000,
-  replicas: 3,
+  replicas: 'auto',
   minFreeBytes: 1024 * 1024 * 1024,
   maxMovesPerStore: 2,
   maxMoves: 16,

@@ -7,9 +7,10 @@
  */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
+import { domainOverlap } from '../../membership/failure-domains.ts'
 import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import type { RegionId, RegionPeer } from '../region/types.ts'
-import { bestStore, type ClusterView, labelOverlap, scoreOf, voterStores } from './cluster-view.ts'
+import { bestStore, type ClusterView, scoreOf, voterStores } from './cluster-view.ts'
 import { storeOf } from './heartbeats.ts'
 import { mergeObstacle } from './merge.ts'
 import type { StoreRecord } from './records.ts'
@@ -108,16 +109,35 @@ const drain: Rule = {
   },
 }
 
+/** Takes replicas off the roster's learners, where Plasma 0.4.0 may have put them. */
+const leaveLearners: Rule = {
+  name: 'leave-learners',
+  check(region, view) {
+    const { descriptor } = region
+    const misplaced = votersOf(region).find(({ store }) => view.replication.learners.has(store))
+    if (misplaced === undefined) return noOperator('no replica is on a learner')
+    const reason = `${misplaced.store} is a learner, on which no majority may depend`
+    const to = bestStore(
+      view,
+      view.candidates(descriptor),
+      voterStores(view, descriptor, misplaced.peer),
+    )
+    if (to === undefined && !canShrink(region, misplaced, view))
+      return noOperator(`${reason}, but no other store can accept a replica`)
+    return { type: 'move', to, remove: misplaced.peer, reason }
+  },
+}
+
 /**
  * Whether a replica may be removed without a successor: the cluster has become too small for it,
  * and the others keep a quorum. A store that is only silent or full may still take it later.
  */
 function canShrink(region: RegionInfo, removed: RegionPeer, view: ClusterView): boolean {
   const hasSpareStore = [...view.cluster.stores.values()].some(
-    ({ name, state }) =>
-      state === 'up' &&
-      view.liveness(name) !== 'dead' &&
-      !region.descriptor.peers.some(({ store }) => store === name),
+    (store) =>
+      view.takesReplicas(store) &&
+      view.liveness(store.name) !== 'dead' &&
+      !region.descriptor.peers.some((peer) => peer.store === store.name),
   )
   const others = votersOf(region).filter(({ peer }) => peer !== removed.peer)
   return !hasSpareStore && others.filter((peer) => view.isLive(peer)).length * 2 > others.length
@@ -127,7 +147,7 @@ const enoughReplicas: Rule = {
   name: 'enough-replicas',
   check(region, view) {
     const voters = votersOf(region).length
-    const { replicas } = view.limits
+    const { replicas } = view.replication
     if (voters === replicas) return noOperator(`it has ${voters} replicas, as configured`)
     return voters < replicas
       ? addReplica(region, view, voters)
@@ -136,27 +156,29 @@ const enoughReplicas: Rule = {
 }
 
 function addReplica({ descriptor }: RegionInfo, view: ClusterView, voters: number): RuleResult {
-  const reason = `it has ${voters} of ${view.limits.replicas} replicas`
+  const reason = `it has ${voters} of ${view.replication.replicas} replicas`
   const to = bestStore(view, view.candidates(descriptor), voterStores(view, descriptor))
   if (to === undefined) return noOperator(`${reason}, but no other store can accept one`)
   return { type: 'move', to, remove: undefined, reason }
 }
 
 /**
- * Removes the voter that shares most labels with the others, or else the one on the fullest store.
+ * Removes a voter that is down, because the removal of another could leave the region without a majority. If all are live,
+ * it removes the one that shares most failure domains with the others, or else the one on the fullest store.
  */
 function removeReplica(region: RegionInfo, view: ClusterView, voters: number): RuleResult {
-  const cost = (peer: RegionPeer): readonly [number, number] => {
+  const overlap = (peer: RegionPeer): bigint => {
     const store = storeOf(view.cluster, peer)
-    if (store === undefined) return [Number.POSITIVE_INFINITY, 0]
-    const others = voterStores(view, region.descriptor, peer.peer)
-    return [labelOverlap(store, others), view.load(peer.store).score]
+    return store ? domainOverlap(store, voterStores(view, region.descriptor, peer.peer)) : 0n
   }
-  const [surplus] = [...votersOf(region)].sort((a, b) => {
-    const [costA, costB] = [cost(a), cost(b)]
-    return costB[0] - costA[0] || costB[1] - costA[1] || a.peer - b.peer
-  })
-  const reason = `it has ${voters} replicas but needs only ${view.limits.replicas}`
+  const [surplus] = votersOf(region).toSorted(
+    (a, b) =>
+      Number(view.isLive(a)) - Number(view.isLive(b)) ||
+      Number(overlap(b) - overlap(a)) ||
+      storeScore(b, view) - storeScore(a, view) ||
+      a.peer - b.peer,
+  )
+  const reason = `it has ${voters} replicas but needs only ${view.replication.replicas}`
   return { type: 'move', to: undefined, remove: surplus?.peer, reason }
 }
 
@@ -183,16 +205,69 @@ const spread: Rule = {
       const store = storeOf(view.cluster, peer)
       if (store === undefined) continue
       const others = voterStores(view, descriptor, peer.peer)
-      const current = labelOverlap(store, others)
-      const to = current === 0 ? undefined : bestStore(view, view.candidates(descriptor), others)
+      const current = domainOverlap(store, others)
+      const to = current === 0n ? undefined : bestStore(view, view.candidates(descriptor), others)
       if (to === undefined) continue
-      const proposed = labelOverlap(to, others)
+      const proposed = domainOverlap(to, others)
       if (proposed >= current) continue
-      const reason = `${peer.store} shares ${current} labels with the other replicas, ${to.name} ${proposed}`
+      const reason = `${to.name} shares fewer failure domains with the other replicas than ${peer.store}`
       return { type: 'move', to, remove: peer.peer, reason }
     }
-    return noOperator('no store shares fewer labels with the other replicas')
+    return noOperator('no store shares fewer failure domains with the other replicas')
   },
+}
+
+/** Moves the leader into the preferred zone. With more zones than replicas, a replica may have to move there first. */
+const leaderZone: Rule = {
+  name: 'leader-zone',
+  check(region, view) {
+    const { leader } = region
+    const zone = view.limits.leaderZone
+    if (zone === undefined) return noOperator('no zone is preferred (cluster.leaderZone)')
+    if (leader === undefined) return noOperator('its leader is unknown')
+    if (view.isInLeaderZone(leader)) return noOperator(`its leader is in zone ${zone}`)
+    const reason = `leaders should be in zone ${zone}`
+    const successor = bestSuccessor(region, view, 'leaders')
+    if (successor !== undefined && view.isInLeaderZone(successor.store))
+      return { type: 'transfer', to: successor.peer, reason }
+    return (
+      moveIntoLeaderZone(region, view, reason) ??
+      noOperator(`${reason}, but no replica there can lead`)
+    )
+  },
+}
+
+const replicasInLeaderZone = ({ descriptor }: RegionInfo, view: ClusterView): RegionPeer[] =>
+  descriptor.peers.filter(({ store }) => view.isInLeaderZone(store))
+
+function moveIntoLeaderZone(
+  region: RegionInfo,
+  view: ClusterView,
+  reason: string,
+): Operator | undefined {
+  if (!allLive(region, view) || replicasInLeaderZone(region, view).length > 0) return undefined
+  for (const peer of fullestFirst(region, view)) {
+    const to = successorStore(region, peer, view, ({ name }) => view.isInLeaderZone(name))
+    if (to !== undefined) return { type: 'move', to, remove: peer.peer, reason }
+  }
+  return undefined
+}
+
+const fullestFirst = ({ descriptor }: RegionInfo, view: ClusterView): RegionPeer[] =>
+  descriptor.peers.toSorted((a, b) => storeScore(b, view) - storeScore(a, view))
+
+/** Returns the best wanted store to which a replica can move without making the region less spread. */
+function successorStore(
+  { descriptor }: RegionInfo,
+  peer: RegionPeer,
+  view: ClusterView,
+  isWanted: (store: StoreRecord) => boolean,
+): StoreRecord | undefined {
+  const store = storeOf(view.cluster, peer)
+  if (store === undefined) return undefined
+  const others = voterStores(view, descriptor, peer.peer)
+  const best = bestStore(view, view.candidates(descriptor).filter(isWanted), others)
+  return best && domainOverlap(best, others) <= domainOverlap(store, others) ? best : undefined
 }
 
 /**
@@ -206,20 +281,15 @@ const balanceReplicas: Rule = {
   name: 'balance-replicas',
   check(region, view) {
     if (!allLive(region, view)) return noOperator(NOT_ALL_LIVE)
-    const { descriptor } = region
     const score = scoreOf(region)
-    const byScore = [...descriptor.peers].sort((a, b) => storeScore(b, view) - storeScore(a, view))
-    for (const peer of byScore) {
-      const store = storeOf(view.cluster, peer)
-      if (store === undefined) continue
-      const others = voterStores(view, descriptor, peer.peer)
-      const candidates = view
-        .candidates(descriptor)
-        .filter((candidate) => labelOverlap(candidate, others) <= labelOverlap(store, others))
-        .filter(
-          ({ name }) => storeScore(peer, view) - view.load(name).score > score + MIN_SCORE_GAIN,
-        )
-      const to = bestStore(view, candidates, others)
+    for (const peer of fullestFirst(region, view)) {
+      // The rule `leader-zone` would move the last replica of that zone back.
+      const mustStayInZone =
+        view.isInLeaderZone(peer.store) && replicasInLeaderZone(region, view).length === 1
+      const isWanted = ({ name }: StoreRecord) =>
+        storeScore(peer, view) - view.load(name).score > score + MIN_SCORE_GAIN &&
+        (!mustStayInZone || view.isInLeaderZone(name))
+      const to = successorStore(region, peer, view, isWanted)
       if (to === undefined) continue
       const reason = `${peer.store} has score ${formatScore(storeScore(peer, view))}, ${to.name} ${formatScore(view.load(to.name).score)}`
       return { type: 'move', to, remove: peer.peer, reason }
@@ -282,12 +352,16 @@ const lacksCode = (store: NodeName, { descriptor }: RegionInfo, { cluster }: Clu
 
 const NO_SUCCESSOR = 'no other replica is eligible to lead'
 
-/** The eligible follower whose store has the least of a measure. */
-const bestSuccessor = (region: RegionInfo, view: ClusterView, measure: 'leaders' | 'busyMs') =>
-  votersOf(region)
-    .filter((peer) => peer.store !== region.leader && canLead(peer, view))
-    .filter((peer) => !lacksCode(peer.store, region, view))
+/** Returns the eligible follower whose store has the least of a measure. Only the preferred zone is eligible, if it can lead at all. */
+function bestSuccessor(region: RegionInfo, view: ClusterView, measure: 'leaders' | 'busyMs') {
+  const able = votersOf(region).filter(
+    (peer) => canLead(peer, view) && !lacksCode(peer.store, region, view),
+  )
+  const preferred = able.filter(({ store }) => view.isInLeaderZone(store))
+  return (preferred.length > 0 ? preferred : able)
+    .filter(({ store }) => store !== region.leader)
     .sort((a, b) => view.load(a.store)[measure] - view.load(b.store)[measure] || a.peer - b.peer)[0]
+}
 
 const storeScore = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).score
 
@@ -340,8 +414,10 @@ const RULES: readonly Rule[] = [
   strayLearners,
   replaceLost,
   drain,
+  leaveLearners,
   enoughReplicas,
   spread,
+  leaderZone,
   balanceReplicas,
   balanceWork,
   balanceLeaders,

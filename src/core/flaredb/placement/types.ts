@@ -15,6 +15,7 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
+import { MAX_LABELS } from '../../membership/failure-domains.ts'
 import {
   descriptor,
   key,
@@ -25,7 +26,6 @@ import {
 } from '../region/types.ts'
 import { lowWatermark } from '../region/watermarks.ts'
 
-export const MAX_LABELS = 16
 export const description = text(400)
 export const name: Schema<string> = text(64)
 
@@ -40,7 +40,7 @@ export const storeState = oneOf('up', 'draining', 'gone')
 export type StoreLiveness = Infer<typeof storeLiveness>
 const storeLiveness = oneOf('live', 'silent', 'dead')
 
-/** A failure domain, such as `zone=east-1`. Replicas are spread over the values of each label. */
+/** A failure domain, such as `zone=east-1`. See `core/membership/failure-domains.ts`. */
 export interface StoreLabel extends Infer<typeof storeLabel> {}
 export const storeLabel = struct({ name, value: name })
 

@@ -117,7 +117,7 @@ test('a namespace is created across zones, and dropped with all its regions', ()
   }
   cluster.sendHeartbeats()
   const { state, ids } = cluster
-  const stores = pickStores(cluster.view, 3)
+  const stores = pickStores(cluster.view)
   assert.deepEqual(new Set(stores.map(({ labels }) => labels[0]?.value)), new Set(['a', 'b', 'c']))
   const namespace = createNamespace(state, ids, 'cache', 'eventual', stores)
   const changes = state.takeChanges()

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import { labelOverlap, voterStores } from '../../../../src/core/flaredb/placement/cluster-view.ts'
+import { voterStores } from '../../../../src/core/flaredb/placement/cluster-view.ts'
 import { storeOf } from '../../../../src/core/flaredb/placement/heartbeats.ts'
 import { explain } from '../../../../src/core/flaredb/placement/rules.ts'
 import { LIMITS, ModelCluster, type ModelRegion, type ModelStore } from './model-cluster.ts'
@@ -98,16 +98,11 @@ test('replicas and leaders end up balanced, and the replicas of each region in d
   const view = cluster.view
   for (const region of cluster.state.regions.all()) {
     const stores = voterStores(view, region.descriptor)
-    for (const store of stores) {
-      assert.equal(
-        labelOverlap(
-          store,
-          stores.filter((other) => other !== store),
-        ),
-        0,
-        'two replicas share a zone',
-      )
-    }
+    assert.equal(
+      new Set(stores.map(({ labels }) => labels[0]?.value)).size,
+      3,
+      'two replicas share a zone',
+    )
   }
   const leaders = names.map((name) => view.load(name).leaders)
   assert.ok(Math.max(...leaders) - Math.min(...leaders) <= 2, `leaders ${leaders}`)

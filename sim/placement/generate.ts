@@ -1,0 +1,36 @@
+/** Generates schedules for the `placement` suite: clusters with zones, racks and learners that grow and shrink under faults. */
+
+import { generateTimeline } from '../engine/faults/generate.ts'
+import { generateMembership } from '../engine/faults/generate-membership.ts'
+import type { FlareSpec, Schedule } from '../engine/faults/schedule.ts'
+import { Randomness } from '../engine/world/random.ts'
+import { FAULTS_START_US, generateFlareSchedule } from '../flaredb/generate.ts'
+
+const NEVER_DEAD_MS = 30 * 60_000
+
+export function generatePlacementSchedule(seed: number, operations = 300): Schedule {
+  const randomness = new Randomness(seed)
+  const random = randomness.stream('placement', '')
+  const base = generateFlareSchedule(seed, operations)
+  const shape = { ...base.cluster, nodes: random.between(3, 5), shards: 0 }
+  const { steps, joiningNodes } = generateMembership(randomness, shape, true)
+  const zones = ['a', 'b', 'c', 'd'].slice(0, random.between(2, 4))
+  const flare: FlareSpec = {
+    ...(base.cluster.flare as FlareSpec),
+    // A replica that moved during the final outages would change what the cluster has said about them.
+    deadMs: NEVER_DEAD_MS,
+    merge: false,
+    replicas: random.pick(['auto', 'auto', 3] as const),
+    locations: Array.from(
+      { length: shape.nodes + joiningNodes },
+      () => `${random.pick(zones)}/${random.between(1, 2)}`,
+    ),
+    leaderZone: random.pick([undefined, 'a']),
+  }
+  const cluster = { ...shape, joiningNodes, flare }
+  // The checkers of regions do not model a disk that is wiped.
+  const timeline = generateTimeline(randomness, cluster, steps)
+    .filter(({ fault }) => fault.kind !== 'wipe')
+    .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
+  return { ...base, name: `placement seed ${seed}`, cluster, timeline }
+}

@@ -1,0 +1,131 @@
+/**
+ * The last phases of a run with zones. The healed cluster must come to follow the rules of placement. Then nodes crash one by
+ * one, for as long as the cluster says that it can lose one. Right after each crash, a survey must not promise more than the
+ * model allows. Soon afterwards it must say exactly what the model says, which requires that every group has a leader again.
+ */
+
+import { surveyCluster, type ToleranceReport } from '../../src/api/membership/survey.ts'
+import { must } from '../../src/base/assert.ts'
+import { stoppedBy } from '../../src/core/membership/tolerance.ts'
+import type { FlareSpec } from '../engine/faults/schedule.ts'
+import type { Phase } from '../engine/suite.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import type { World } from '../engine/world/world.ts'
+import { PlacementModel, subsetsOf, survives } from './model.ts'
+
+const TIMEOUT_US = 120_000_000
+const POLL_US = 500_000
+/** The replicas have stopped moving if they have stayed in place for this long. */
+const STABLE_US = 8_000_000
+
+export class PlacementPhases {
+  readonly #world: World
+  readonly #model: PlacementModel
+  readonly #crashed: SimNode[] = []
+  #report: ToleranceReport | undefined
+
+  constructor(world: World, spec: FlareSpec) {
+    this.#world = world
+    this.#model = new PlacementModel(world, spec)
+  }
+
+  *phases(): Iterable<Phase> {
+    const world = this.#world
+    const random = world.randomness.stream('placement', 'crashes')
+    yield this.#placed()
+    for (;;) {
+      yield this.#until(() => this.#surveyDifferences())
+      const { quorums } = must(this.#report, 'the phase has made a survey')
+      const spare = world.members.filter(
+        ({ name, up }) => up && stoppedBy(quorums, [name]).length === 0,
+      )
+      if (spare.length === 0) break
+      const node = random.pick(spare)
+      world.mark('placement.spare-crashed', node.name)
+      world.onExit(node.name)
+      node.crash()
+      this.#crashed.push(node)
+    }
+    for (const node of this.#crashed.splice(0)) node.start()
+    yield this.#until(() => this.#surveyDifferences())
+  }
+
+  #placed(): Phase {
+    let last = { layout: '', sinceUs: 0 }
+    return this.#until(async () => {
+      const { nowUs } = this.#world.scheduler
+      const layout = JSON.stringify(this.#model.groups())
+      if (layout !== last.layout) last = { layout, sinceUs: nowUs }
+      return nowUs - last.sinceUs < STABLE_US
+        ? ['replicas or leaders keep moving']
+        : this.#model.brokenRules()
+    })
+  }
+
+  /** Makes a survey, and describes where it differs from the model. A promise that the model denies is a violation at once. */
+  async #surveyDifferences(): Promise<string[]> {
+    const report = await this.#survey()
+    const groups = this.#model.groups()
+    const down = this.#crashed.map(({ name }) => name)
+    const led = groups.filter(({ voters }) => voters.length > 0)
+    const isFatal = (lost: readonly string[]) => !survives(led, [...down, ...lost])
+    const fatalSets = subsetsOf(report.nodes).filter(isFatal)
+    const promised = fatalSets.find((lost) => stoppedBy(report.quorums, lost).length === 0)
+    if (promised !== undefined)
+      this.#world.reportViolation(
+        'placement',
+        `with [${down}] down, the cluster wrongly says that [${promised}] may stop`,
+      )
+    if (led.length < groups.length) return [`with [${down}] down, a region has no leader`]
+
+    const byZone = Map.groupBy(report.nodes, (node) => this.#model.zoneOf(node))
+    const criticalZones = [...byZone]
+      .filter(([zone, nodes]) => zone && isFatal(nodes))
+      .map(([zone]) => zone)
+      .sort()
+    const spareNodes = Math.min(...fatalSets.map((lost) => lost.length)) - 1
+    this.#report = report
+    if (report.spareNodes === spareNodes && `${report.criticalZones ?? []}` === `${criticalZones}`)
+      return []
+    return [
+      `with [${down}] down, ${spareNodes} nodes are spare and the zones [${criticalZones}] are critical, but the report is: ${report.text}`,
+    ]
+  }
+
+  #survey(): Promise<ToleranceReport> {
+    const { members, microtasks } = this.#world
+    const node = must(
+      members.findLast(({ shards }) => shards[0]),
+      'a majority runs',
+    )
+    const external = microtasks.wrap(must(node.shards[0], 'the node runs').external)
+    return surveyCluster({
+      node: node.name,
+      external,
+      hasFlare: true,
+      roster: () => node.files.roster,
+    })
+  }
+
+  /** Returns a phase that lasts until `findProblems` finds none. */
+  #until(findProblems: () => Promise<string[]>): Phase {
+    const { scheduler, microtasks } = this.#world
+    const deadlineUs = scheduler.nowUs + TIMEOUT_US
+    let problems = ['the check has not ended']
+    const pollAfter = (us: number) =>
+      scheduler.after(us, { node: '', kind: 'recovery' }, async () => {
+        microtasks.requestDrain()
+        problems = await findProblems()
+        if (problems.length > 0 && scheduler.nowUs + POLL_US < deadlineUs) pollAfter(POLL_US)
+      })
+    pollAfter(0)
+    return {
+      deadlineUs,
+      get done() {
+        return problems.length === 0
+      },
+      violations: () =>
+        problems.map((message) => ({ invariant: 'placement', message, atUs: scheduler.nowUs })),
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Moves the leaders of Chainfire and of the system group into the zone of `cluster.leaderZone`. The placement driver does
+ * this because it knows the nodes' labels. The rule `leader-zone` does the same for regions.
+ */
+
+import { type GroupId, groupId, type PeerId } from '../../../base/ids.ts'
+import type { ClusterView } from '../../../core/flaredb/placement/cluster-view.ts'
+import type { GroupView } from '../../../core/membership/group-plan.ts'
+import { votersOf } from '../../../core/membership/roster.ts'
+import { groupActor } from '../../chainfire/group/protocol.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import type { LeaderState } from './leader-state.ts'
+
+const GROUPS = [groupId('chainfire'), SYSTEM]
+const CHECK_INTERVAL_MS = 5000
+
+export class GroupLeaders {
+  readonly #state: LeaderState
+  /** The successor that the last check has chosen for each group. */
+  readonly #chosen = new Map<GroupId, PeerId | undefined>()
+  #nextCheckMs = 0
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  tick(view: ClusterView): void {
+    const { nowMs, self } = this.#state.context
+    if (view.limits.leaderZone === undefined || nowMs < this.#nextCheckMs) return
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS
+    for (const group of GROUPS) {
+      this.#state.ask(groupActor.ref(self.node, group), { kind: 'get-view' }, (result) => {
+        if (result.ok) this.#check(group, result.value, view)
+      })
+    }
+  }
+
+  #check(
+    group: GroupId,
+    { leader, peers, configurationIndex }: GroupView,
+    view: ClusterView,
+  ): void {
+    const previous = this.#chosen.get(group)
+    this.#chosen.delete(group)
+    const leaderNode = peers.find(({ peer }) => peer === leader)?.node
+    const roster = this.#state.deps.confirmedRoster()
+    if (roster === undefined || leaderNode === undefined || view.isInLeaderZone(leaderNode)) return
+    const preferred = votersOf(roster).filter((node) => view.isInLeaderZone(node))
+    const successor = peers.find(
+      ({ node, role, replication }) =>
+        role === 'voter' && replication === 'current' && preferred.includes(node),
+    )?.peer
+    this.#chosen.set(group, successor)
+    // A node that has just handed over its leadership in order to stop is gone by the second check.
+    if (successor === undefined || successor !== previous) return
+    const step = { type: 'transfer', peer: successor } as const
+    this.#state.ask(
+      groupActor.ref(leaderNode, group),
+      { kind: 'reconfigure', step, configurationIndex },
+      () => {},
+    )
+  }
+}

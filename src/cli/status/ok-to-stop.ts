@@ -1,0 +1,81 @@
+/** `plasma ok-to-stop`: tells a script whether every Raft group keeps its majority without some nodes, like Ceph's command of that name. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from 'commander'
+import { describeQuorum, stoppedBy } from '../../core/membership/tolerance.ts'
+import { withCredentialFlags } from '../auth/credentials.ts'
+import { secondsOption, withTokenFlag } from '../flags.ts'
+import { EXIT, printNotice } from '../output.ts'
+import type { StatusTarget } from './client.ts'
+import { fetchTolerance, type TargetFlags, targetsAt } from './targets.ts'
+
+interface Flags extends TargetFlags {
+  readonly at: string
+  readonly wait?: boolean
+  /** In milliseconds. */
+  readonly timeout: number
+  readonly json?: boolean
+}
+
+interface Verdict {
+  readonly exitCode: number
+  readonly reason: string
+}
+
+const POLL_INTERVAL_MS = 1000
+
+export function defineCommand(command: Command): void {
+  withCredentialFlags(withTokenFlag(command))
+    .argument('<nodes...>', 'names of the nodes that would be down at the same time')
+    .option(
+      '--at <target>',
+      'whom to ask: a config directory, a config file, or an HTTP address',
+      '.',
+    )
+    .option('--wait', 'wait until the nodes may be stopped')
+    .addOption(secondsOption('--timeout', 'how long to wait', 600))
+    .option('--json', 'print JSON, which is the default for a pipe')
+    .action(run)
+}
+
+async function run(nodes: readonly string[], flags: Flags): Promise<void> {
+  const targets = targetsAt(flags.at, flags)
+  const { exitCode, reason } = await waitForVerdict(
+    () => judge(targets, nodes),
+    flags.wait ? flags.timeout : 0,
+  )
+  const isJson = flags.json || !process.stdout.isTTY
+  console.log(isJson ? JSON.stringify({ ok: exitCode === EXIT.ok, nodes, reason }) : reason)
+  process.exitCode = exitCode
+}
+
+async function waitForVerdict(ask: () => Promise<Verdict>, timeoutMs: number): Promise<Verdict> {
+  const deadlineMs = performance.now() + timeoutMs
+  for (let shown = ''; ; await sleep(POLL_INTERVAL_MS)) {
+    const verdict = await ask()
+    const isFinal = verdict.exitCode === EXIT.ok || verdict.exitCode === EXIT.notFound
+    if (isFinal || performance.now() >= deadlineMs) return verdict
+    if (verdict.reason !== shown) printNotice(`waiting: ${verdict.reason}`)
+    shown = verdict.reason
+  }
+}
+
+async function judge(targets: readonly StatusTarget[], nodes: readonly string[]): Promise<Verdict> {
+  const { report, failure = 'name a running node with --at' } = await fetchTolerance(targets)
+  if (report === undefined)
+    return { exitCode: EXIT.unavailable, reason: `no node has answered; ${failure}` }
+  // A misspelled name would always be safe to stop.
+  const unknown = nodes.find((node) => !report.nodes.includes(node))
+  if (unknown !== undefined)
+    return {
+      exitCode: EXIT.notFound,
+      reason: `${unknown} is not a member; the members are ${report.nodes.join(', ')}`,
+    }
+  const names = new Intl.ListFormat('en').format(nodes)
+  const [stopped] = stoppedBy(report.quorums, nodes)
+  if (stopped === undefined) return { exitCode: EXIT.ok, reason: `${names} may be stopped` }
+  return {
+    exitCode: EXIT.refused,
+    reason: `${names} may not be stopped, because ${describeQuorum(stopped)}`,
+  }
+}

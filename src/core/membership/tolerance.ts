@@ -1,0 +1,78 @@
+/**
+ * Computes what a cluster can survive. A cluster serves everything while each of its Raft groups has a majority of healthy
+ * voters, so every answer here follows from a list of those groups. `plasma status`, `plasma ok-to-stop` and the console get that list
+ * from `api/membership/survey.ts`, the gauges get it from the stores' heartbeats, and `plasma config check` from config files.
+ */
+
+/** The voters of one Raft group. */
+export interface Quorum {
+  /** Such as `Chainfire` or `region 12`. */
+  readonly name: string
+  /** The number of voters, including those that are down or have lost their disk. */
+  readonly voters: number
+  /** The nodes of the voters that run and have caught up. It is empty if the group is known to have no leader. */
+  readonly healthy: readonly string[]
+  /** The group is in the middle of changing its voters, so a majority of `voters` may not be enough. */
+  readonly isChanging?: boolean
+}
+
+export interface Tolerance {
+  /** How many more nodes can fail, whichever they are. It is -1 if some group is unavailable already. */
+  readonly spareNodes: number
+  /** The zones whose loss would stop some group. Undefined if the nodes have no zones. */
+  readonly criticalZones: readonly string[] | undefined
+  /** Says the same for an operator, and names a group that sets each limit. */
+  readonly text: string
+}
+
+/** Returns how many more voters the group can lose after the `lost` nodes, or -1 if it has no majority without them. */
+export function spareVoters(
+  { voters, healthy, isChanging }: Quorum,
+  lost: readonly string[] = [],
+): number {
+  const left = healthy.filter((node) => !lost.includes(node)).length
+  const majority = Math.floor(voters / 2) + 1
+  const needed = isChanging ? Math.max(majority, healthy.length) : majority
+  return Math.max(-1, left - needed)
+}
+
+/** Returns the groups that would have no majority without the `lost` nodes. That includes those which have none now. */
+export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): Quorum[] =>
+  quorums.filter((quorum) => spareVoters(quorum, lost) < 0)
+
+/** Returns a clause such as "region 12 has 2 of 3 voters healthy (n1, n2)". */
+export function describeQuorum({ name, voters, healthy, isChanging }: Quorum): string {
+  if (healthy.length === 0) return `${name} has no leader`
+  if (isChanging) return `${name} is changing its voters`
+  return `${name} has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
+}
+
+/** `quorums` must not be empty. `zones` gives the zone of each node that has one. */
+export function toleranceOf(
+  quorums: readonly Quorum[],
+  zones: ReadonlyMap<string, string>,
+): Tolerance {
+  const weakest = quorums.reduce((a, b) => (spareVoters(b) < spareVoters(a) ? b : a))
+  const spareNodes = spareVoters(weakest)
+  const losses = zoneLosses(quorums, zones)
+  const criticalZones = zones.size > 0 ? losses.map(({ zone }) => zone) : undefined
+  if (spareNodes < 0) {
+    const text = `Part of the cluster is unavailable, because ${describeQuorum(weakest)}.`
+    return { spareNodes, criticalZones, text }
+  }
+  const nodes = ['no more nodes', 'any 1 node'][spareNodes] ?? `any ${spareNodes} nodes`
+  const sentences = [`The cluster can lose ${nodes}, because ${describeQuorum(weakest)}.`]
+  if (criticalZones?.length === 0) sentences.push('It can lose any one zone.')
+  for (const { zone, stopped } of losses)
+    sentences.push(`The loss of zone ${zone} would stop ${stopped.name}.`)
+  return { spareNodes, criticalZones, text: sentences.join(' ') }
+}
+
+/** Returns each zone whose loss would stop some group, with the first such group. */
+function zoneLosses(quorums: readonly Quorum[], zones: ReadonlyMap<string, string>) {
+  return [...new Set(zones.values())].sort().flatMap((zone) => {
+    const nodes = [...zones.keys()].filter((node) => zones.get(node) === zone)
+    const [stopped] = stoppedBy(quorums, nodes)
+    return stopped === undefined ? [] : [{ zone, stopped }]
+  })
+}
