@@ -242,6 +242,8 @@ const PACKAGES = {
   'openid-client': ['src/cli'],
   picocolors: ['src/cli'],
   pkijs: ['src/cli'],
+  '@aws-sdk/client-s3': ['src/node/backup'],
+  'age-encryption': ['src/node/backup'],
 }
 
 /** Code that also runs in the simulator and must not use Node's built-in modules. */

@@ -239,6 +239,13 @@ groups:
           summary: "A thread of {{ $labels.instance }} is often blocked for {{ $value | humanizeDuration }}"
           description: Check for CPU contention, swapping and slow actor handlers.
 
+      - alert: PlasmaCertificateExpiring
+        expr: plasma_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires within two weeks"
+          description: Renew it with plasma cert renew. The node needs no restart.
+
       - alert: PlasmaClockOffset
         expr: abs(plasma_clock_offset_seconds) > 5
         for: 5m

@@ -90,7 +90,7 @@ export function grpcOptionsOf(
   { limits, meter, log }: ActorServerOptions,
   { port, gate, callInterceptor = () => undefined, onCompleted }: PortRules,
 ): PortGrpcOptions {
-  const slowLog = new SlowLog(log, limits.slowMs)
+  const slowLog = new SlowLog(log, limits)
   const latency = new CallLatency(meter)
   return {
     maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,

@@ -1,6 +1,6 @@
 /** Loads the node configs that a command-line argument names. */
 
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { topLevelKeys } from '../node/config/document.ts'
 import { loadConfig } from '../node/config/load.ts'
@@ -13,18 +13,34 @@ export interface ConfiguredNode {
   readonly config: NodeConfig
 }
 
-/** Loads one config file, or all node configs of a directory in name order. `onSkip` gets its other YAML files. */
-export function loadNodeConfigs(
-  path: string,
-  sets: readonly string[],
-  onSkip = (_file: string): void => {},
-): ConfiguredNode[] {
-  const found = isDirectory(path) ? yamlFilesIn(path) : [path]
-  const files = found.filter((file) => file === path || describesNode(file))
-  for (const file of found) if (!files.includes(file)) onSkip(file)
+/**
+ * Returns one config file, or all node configs of a directory in name order. `onSkip` gets its other YAML files. A directory
+ * without configs of its own may have a folder for each machine, as from `plasma init`.
+ */
+export function nodeConfigFiles(path: string, onSkip = (_file: string): void => {}): string[] {
+  if (!isDirectory(path)) return [path]
+  const found = yamlFilesIn(path)
+  const own = found.filter(describesNode)
+  for (const file of found) if (!own.includes(file)) onSkip(file)
+  const inFolders = () =>
+    readdirSync(path)
+      .sort()
+      .map((name) => join(path, name, `${name}.yaml`))
+  const files =
+    own.length > 0 ? own : inFolders().filter((file) => existsSync(file) && describesNode(file))
   if (files.length === 0) {
     throw new NodeError(`no config files in ${path}; create them with plasma init ${path}`)
   }
+  return files
+}
+
+/** Loads the files that `nodeConfigFiles` returns. */
+export function loadNodeConfigs(
+  path: string,
+  sets: readonly string[],
+  onSkip?: (file: string) => void,
+): ConfiguredNode[] {
+  const files = nodeConfigFiles(path, onSkip)
   const nodes = files.map((file) => ({
     file,
     config: loadConfig({ file, environment: process.env, sets }),

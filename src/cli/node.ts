@@ -5,9 +5,8 @@
 import { flushCompileCache } from 'node:module'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
-import type { NodeConfig } from '../node/config/schema.ts'
-import { inspectDataDirectory } from '../node/disk/data-directory.ts'
-import { startNode } from '../node/start.ts'
+import { isUnusedDirectory } from '../node/disk/data-directory.ts'
+import { type RunningNode, startNode } from '../node/start.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
 
 export interface NodeCommandOptions {
@@ -21,11 +20,19 @@ export interface NodeCommandOptions {
 
 /** Resolves once the node is running. The signal handlers exit the process. */
 export async function runNodeCommand(options: NodeCommandOptions): Promise<void> {
-  const parsed = loadParsedConfig({
-    file: options.config,
-    environment: process.env,
-    sets: options.set,
-  })
+  const load = () =>
+    loadParsedConfig({ file: options.config, environment: process.env, sets: options.set })
+  // On a terminal, SIGHUP means that the terminal has closed. Otherwise it asks for a reload, which waits for the start.
+  const reloads = !process.stdout.isTTY
+  const started = Promise.withResolvers<RunningNode>()
+  let isStopping = false
+  if (reloads)
+    process.on('SIGHUP', async () => {
+      const running = await started.promise
+      if (!isStopping) await running.reload(() => load().config)
+    })
+  const parsed = load()
+  const { data: path, cluster, node: name } = parsed.config
   // The parent was killed, so nothing waits for a graceful shutdown.
   onParentExit(() => process.exit(0))
   // Node writes the cache only on a clean exit, so a restart after a crash would compile again.
@@ -33,12 +40,16 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
   const node = await startNode(parsed.config, {
     ...options,
     rejoin:
-      options.rejoin || (options.rejoinIfEmpty === parsed.config.node && isEmpty(parsed.config)),
+      options.rejoin ||
+      (options.rejoinIfEmpty === name &&
+        isUnusedDirectory({ path, clusterName: cluster.name, node: name })),
     locate: (path) => parsed.merged.locate(path),
     variablesIn: (value) => parsed.merged.variablesIn(value),
     version: versionOfPackage(),
   })
+  started.resolve(node)
   const shutdown = (force: boolean): void => {
+    isStopping = true
     if (force) process.exit(130)
     node.stop().then(
       () => process.exit(0),
@@ -48,12 +59,5 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
       },
     )
   }
-  // On a terminal, SIGHUP means that the terminal closed. Otherwise it reloads the certificates.
-  onShutdownSignal(shutdown, process.stdout.isTTY ? undefined : node.reloadCertificates)
-}
-
-/** A start that the cluster has refused leaves only an identity. */
-function isEmpty({ data, cluster, node }: NodeConfig): boolean {
-  const identity = inspectDataDirectory({ path: data, clusterName: cluster.name, node })?.identity
-  return identity?.cluster === undefined && identity?.restore === undefined
+  onShutdownSignal(shutdown, reloads ? () => {} : undefined)
 }

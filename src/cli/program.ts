@@ -117,11 +117,17 @@ async function addNodeCommands(program: Command): Promise<void> {
     .command('init')
     .description('Generate the config files of a new cluster')
     .argument('[directory]', 'output directory', '.')
-    .option('--nodes <names>', 'comma-separated node names', 'n1,n2,n3')
+    .option(
+      '--nodes <names>',
+      'comma-separated node names; for several machines, each as NAME=ADDRESS',
+      'n1,n2,n3',
+    )
+    .option('--zones <names>', 'the zone of each node, comma-separated')
+    .option('--dht <nodes>', "for machines behind NAT: a DHT's bootstrap nodes, or public")
     .option('--name <name>', 'cluster name', 'plasma')
     .option(
       '--host <host>',
-      'address that all nodes listen on (default: 127.0.0.1, but 0.0.0.0 for the links of a single node)',
+      'address that all nodes listen on (default: 127.0.0.1, but 0.0.0.0 for several machines and for the links of a single node)',
     )
     .option('--advertise <host>', 'host to advertise to clients, if different from --host')
     .option('--port <port>', 'client port of the first node; each further node adds 100', '2379')
@@ -134,18 +140,20 @@ async function addNodeCommands(program: Command): Promise<void> {
     .option('--tls', 'generate a CA, node certificates and a client certificate')
     .option(
       '--ca-key <file>',
-      "save the CA's key, to issue more client certificates (default: discard it)",
+      "save the CA's key, to issue more client certificates (default: certs/ca.key for several machines, and otherwise discard it)",
     )
     .action(async (directory: string, options) => {
-      const { initCluster } = await import('./init/command.ts')
+      const { initCluster, nextSteps } = await import('./init/command.ts')
       for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
-      console.log(`start the cluster: plasma up ${directory}`)
-      if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
-      if (options.tls && options.access === 'open')
-        console.log("certs/client.key can add nodes, so keep it off the nodes' machines")
-      if (options.access === 'open') return
-      console.log('then, in that directory, create an administrator: plasma iam bootstrap NAME')
+      for (const step of nextSteps(directory, options)) console.log(step)
     })
+
+  await addOnDemand(
+    program,
+    'cert',
+    'Issue and renew the certificates of nodes and clients',
+    () => import('./init/cert-command.ts'),
+  )
 
   program
     .command('node')
@@ -243,15 +251,12 @@ async function addOperatorCommands(program: Command): Promise<void> {
   addRecoverCommand(program)
   addSkipEntryCommand(program)
 
-  program
-    .command('config')
-    .description('Inspect the config file format')
-    .command('schema')
-    .description('Print the JSON Schema of the config file')
-    .action(async () => {
-      const { configJsonSchema } = await import('../node/config/schema.ts')
-      console.log(JSON.stringify(configJsonSchema(), null, 2))
-    })
+  await addOnDemand(
+    program,
+    'config',
+    'Check config files, or print their format',
+    () => import('./config.ts'),
+  )
 }
 
 /** Loaded on demand, because they import the gRPC client. */

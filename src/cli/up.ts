@@ -46,7 +46,11 @@ export async function runUp(
     view?.freeze()
     for (const { child } of running) child.kill(force ? 'SIGKILL' : 'SIGTERM')
   }
-  onShutdownSignal(stop)
+  const reload = (): void => {
+    for (const { child } of running) child.kill('SIGHUP')
+  }
+  // On a terminal, SIGHUP means that the terminal has closed.
+  onShutdownSignal(stop, view === undefined ? reload : undefined)
   onParentExit(() => stop())
   void Promise.all(running.map(({ child }) => child.exit)).then(() => ended.abort())
   if (followStartup !== undefined) {

@@ -63,7 +63,7 @@ export function createAccessControl(
   const audit = createAuditClient(spec, external, roster)
   const tokens = createTokenComponents({ ...spec.tokens, ...common, policy, bootstrap, audit })
   const { authenticator } = tokens
-  const { callsPerSecond } = spec
+  const callsPerSecond = () => spec.callsPerSecond
   const deployments = spec.tree.flare && new DeploymentStore(policy.store)
   const catalog = new Catalog(spec.configured, deployments)
   const deps = audit && { audit, meter, callsPerSecond, kinds: catalog }

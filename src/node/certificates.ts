@@ -3,9 +3,9 @@
  * unusable, the error is logged and the old certificates stay in use.
  */
 
-import { X509Certificate } from 'node:crypto'
-import type { Log } from '../base/ports.ts'
+import type { Log, Meter } from '../base/ports.ts'
 import { checkIdentity, type TlsIdentity } from '../rpc/tls.ts'
+import { certificateProblems, firstToExpire } from './config/certificate-problems.ts'
 import type { TlsConfig } from './config/schema.ts'
 import { readTlsFiles } from './config/tls-files.ts'
 import { NodeError } from './error.ts'
@@ -21,13 +21,16 @@ export interface CurrentTls {
 export interface CertificateWatcherOptions {
   readonly tls: TlsConfig
   readonly current: CurrentTls
+  /** The hosts that the certificate should cover. */
+  readonly hosts?: readonly string[]
+  readonly meter?: Meter
   readonly log: Log
   /** Called with new certificates, which apply to future connections. */
   onReload(identity: TlsIdentity): void
 }
 
 const RELOAD_INTERVAL_MS = 10_000
-const EXPIRY_WARNING_MS = 30 * 86_400_000
+const WARNING_INTERVAL_MS = 86_400_000
 
 /** Throws `NodeError` if the files are unusable. */
 export function readTlsIdentity(tls: TlsConfig): TlsIdentity {
@@ -48,6 +51,7 @@ export function readTlsIdentity(tls: TlsConfig): TlsIdentity {
 export class CertificateWatcher {
   readonly #options: CertificateWatcherOptions
   readonly #timer: NodeJS.Timeout
+  #checkedMs = 0
   #lastError = ''
 
   constructor(options: CertificateWatcherOptions) {
@@ -59,6 +63,8 @@ export class CertificateWatcher {
   /** Reads the files, and switches to them if they changed and are usable. */
   reload(): void {
     const { tls, current, log, onReload } = this.#options
+    // A certificate comes close to its expiry without any change to its file.
+    if (Date.now() - this.#checkedMs >= WARNING_INTERVAL_MS) this.#warnAboutValidity()
     try {
       const identity = readTlsIdentity(tls)
       this.#lastError = ''
@@ -81,16 +87,15 @@ export class CertificateWatcher {
 
   /** Only warns: rejecting an expired certificate is up to each client. */
   #warnAboutValidity(): void {
-    const { tls, current, log } = this.#options
-    const { validFromDate, validToDate } = new X509Certificate(current.identity.cert)
-    const file = tls.cert
-    const until = validToDate.toISOString()
-    const remainingMs = validToDate.getTime() - Date.now()
-    if (remainingMs <= 0)
-      log.warn({ file, until }, 'certificate has expired; clients will reject it')
-    else if (remainingMs <= EXPIRY_WARNING_MS) log.warn({ file, until }, 'certificate expires soon')
-    if (validFromDate.getTime() > Date.now()) {
-      log.warn({ file, from: validFromDate.toISOString() }, 'certificate is not valid yet')
-    }
+    const { tls, current, hosts = [], log, meter } = this.#options
+    this.#checkedMs = Date.now()
+    const expiryMs = firstToExpire(current.identity).validToDate.getTime()
+    meter?.gauge('plasma_certificate_expiry_timestamp_seconds', expiryMs / 1000)
+    for (const { message, ...fields } of certificateProblems(
+      current.identity,
+      hosts,
+      this.#checkedMs,
+    ))
+      log.warn({ file: tls.cert, ...fields }, message)
   }
 }

@@ -58,13 +58,11 @@ export function nodeChecks(
   disk: () => StoreStats,
   flare: AsyncFlareRouter,
 ): NodeChecks {
-  // The threshold below which Raft groups and regions reject puts.
-  const { minFreeBytes } = tree.limits
   const space: Check = {
     name: 'disk_space',
     run: async () =>
-      disk().freeBytes < minFreeBytes
-        ? `less than limits.minFreeBytes (${minFreeBytes}) is free, so writes are rejected`
+      disk().freeBytes < tree.limits.minFreeBytes
+        ? `less than limits.minFreeBytes (${tree.limits.minFreeBytes}) is free, so writes are rejected`
         : undefined,
   }
   const timestamps: Check = {
@@ -268,7 +266,9 @@ function createMembership(
       ownId ||= memberIdOf(deps.roster(), node)
       return ownId
     },
-    autoCompaction: spec.tree.limits.keepMs > 0 || spec.tree.limits.keepRevisions > 0,
+    get autoCompaction() {
+      return spec.tree.limits.keepMs > 0 || spec.tree.limits.keepRevisions > 0
+    },
     clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
     ticketContacts: (roster, given) => ticketContacts(spec.inviter, roster, given),
   }

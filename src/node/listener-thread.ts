@@ -56,7 +56,8 @@ async function startUsersServer(
     endUsers: must(endUsers, 'the port is part of the section `users`'),
     projects: authorizer && new ProjectAccess(authorizer, access.policy),
     tracer,
-    limits: { ...spec.clientLimits, maxConnections },
+    // A copy would miss reloads of the config. This thread has its own spec, and no other port.
+    limits: Object.assign(spec.clientLimits, { maxConnections }),
     memory: new MemoryBudget({ limitBytes: memoryBytesOf(spec.tree, platform.shard), meter, log }),
   })
   const close = async (): Promise<void> => {

@@ -159,11 +159,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       durable: durableLimits(config),
       ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
     },
-    audit: {
-      allowsEvery: config.audit.allows,
-      whenFull: config.audit.whenFull,
-      capacity: AUDIT_BUFFER_RECORDS,
-    },
+    audit: auditBufferOptions(config),
     configured: input.configured ?? [],
     deployed: deployedOf(config),
     data: config.data,
@@ -174,7 +170,13 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     clientAddress: input.clientAddress,
     tls,
     compressLinks: config.links.compress,
-    inviter: { name: config.node, data: config.data, links: config.links, tls: config.tls },
+    inviter: {
+      name: config.node,
+      data: config.data,
+      links: config.links,
+      tls: config.tls,
+      secret: [config.cluster.secret].flat()[0] as string,
+    },
     http: localAddress(config.http.host, httpPort),
     advertised: {
       client: advertisedAddress({ ...config.client, port: clientPort }, config.links.host),
@@ -199,6 +201,31 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     logLevel: config.log.level,
     faults: config.debug.faults,
   }
+}
+
+/** The parts of a spec that a reload of the config can change. */
+export type LiveSettings = ReturnType<typeof liveSettingsOf>
+
+export function liveSettingsOf(config: NodeConfig) {
+  const { maxTxnOps, maxWatchers, slowMs } = clientLimits(config)
+  return {
+    spec: { logLevel: config.log.level, callsPerSecond: config.iam.callsPerSecond },
+    clientLimits: { maxTxnOps, maxWatchers, slowMs },
+    groupLimits: groupLimits(config),
+    audit: auditBufferOptions(config),
+    flare: flareOptions(config),
+  }
+}
+
+/** Changes the spec's objects in place, because the components of the thread hold references to them. */
+export function applyLiveSettings(spec: NodeSpec, settings: LiveSettings): void {
+  Object.assign(spec, settings.spec)
+  Object.assign(spec.clientLimits, settings.clientLimits)
+  Object.assign(spec.tree.limits, settings.groupLimits)
+  Object.assign(spec.audit, settings.audit)
+  if (spec.tree.flare === undefined || settings.flare === undefined) return
+  Object.assign(spec.tree.flare, { labels: settings.flare.labels })
+  Object.assign(spec.tree.flare.placement, settings.flare.placement)
 }
 
 /** The default caches and queues of an actor process are meant for a heap of this size. */
@@ -231,6 +258,12 @@ function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed']
 
 /** Audit records buffered per thread, which amounts to a few megabytes. */
 const AUDIT_BUFFER_RECORDS = 8_192
+
+const auditBufferOptions = ({ audit }: NodeConfig): AuditBufferOptions => ({
+  allowsEvery: audit.allows,
+  whenFull: audit.whenFull,
+  capacity: AUDIT_BUFFER_RECORDS,
+})
 
 function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   const signingSeed = new Uint8Array(Buffer.from(keySeed, 'hex'))

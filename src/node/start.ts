@@ -26,7 +26,7 @@ import {
   maintainCredentials,
 } from './access-control.ts'
 import { ActorProcesses } from './actors/processes.ts'
-import { backupDeps, scheduleBackups } from './backup/wiring.ts'
+import { backupDeps, NodeBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS, pageGuard } from './client-server.ts'
 import { ClientUrlStore } from './cluster/client-urls.ts'
@@ -35,17 +35,21 @@ import { NodeLinks } from './cluster/links.ts'
 import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
+import { advertisedHosts } from './config/certificate-problems.ts'
 import { packageFile } from './config/own-files.ts'
 import { actorMemoryOf, layoutOf, type NodeConfig, usersListenerOf } from './config/schema.ts'
 import { SIZING } from './config/sizing.ts'
 import { DeploymentFollower } from './deploy/follower.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
+import { watchPaths } from './doctor/path-watch.ts'
 import { EXIT_FATAL, logAndExit, NodeError } from './error.ts'
 import { nodeGateway, nodeRoutes, startHttpAccessControl } from './http-routes.ts'
+import { joinFromConfig } from './join/from-config.ts'
 import { serveJoiners } from './join/welcome.ts'
 import { connectionLimits, openFileLimit } from './os/file-limit.ts'
 import { claimPort, resolveListenHost } from './os/ports.ts'
+import { reloadConfig } from './reload.ts'
 import { buildNodeSpec, type ClaimedPort, type NodeSpec } from './spec.ts'
 import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
@@ -62,8 +66,8 @@ export interface RunningNode {
    * Transfers leadership, completes requests in flight, and closes the servers and then the store.
    */
   stop(): Promise<void>
-  /** Reloads the TLS certificates. Undefined without TLS. */
-  readonly reloadCertificates: (() => void) | undefined
+  /** Applies the config that `load` returns, as far as that needs no restart, and reloads the TLS certificates. Logs the outcome. */
+  reload(load: () => NodeConfig): Promise<void>
 }
 
 /** Throws `NodeError` or `ConfigError` for problems that the operator can fix. */
@@ -76,6 +80,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const { locate, variablesIn } = options
   const processes = new ActorProcesses({ ...telemetry, config: file, locate, variablesIn })
   const configured = await processes.loadConfigured()
+  if (!options.rejoin) await joinFromConfig(file, log)
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
   if (!options.rejoin) checkNotRecovering(config.data)
@@ -111,6 +116,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     log,
   })
   const links = await nodeLinks.open()
+  watchPaths(links, () => membership.roster, log)
   // The old store stays in place until the cluster has responded. A restored node is the only voter
   // of its groups, so it would serve before the cluster is bootstrapped.
   const isRestored = directory.identity.restore !== undefined
@@ -174,13 +180,18 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     slots,
     memory: thread.memory,
   })
-  const certificates = watchCertificates({ config, spec, shards, http, log: thread.log })
-  const stopBackups = scheduleBackups(config, backupDeps(spec, shards.external, thread), thread)
+  const certificates = watchCertificates({ config, spec, shards, http, ...telemetry })
+  const backups = new NodeBackups(config, backupDeps(spec, shards.external, thread), thread)
   announce(config, spec, links, thread.log)
+  const restartBackups = () => backups.restart()
   return {
-    reloadCertificates: certificates && (() => certificates.reload()),
+    reload: (load) =>
+      reloadConfig(
+        { config, spec, shards, links, processes, certificates, log, restartBackups },
+        load,
+      ),
     stop() {
-      stopBackups()
+      backups.stop()
       follower.close()
       return stopNode({ config, spec, shards, links, http, access, certificates, log: thread.log })
     },
@@ -208,7 +219,8 @@ function logSizing(config: NodeConfig, log: Log): void {
   else log.info(fields, 'sized for the memory limit')
 }
 
-type CertificateDeps = Pick<NodeComponents, 'config' | 'spec' | 'shards' | 'http' | 'log'>
+type CertificateDeps = Pick<NodeComponents, 'config' | 'spec' | 'shards' | 'http' | 'log'> &
+  Pick<NodeThread, 'meter'>
 
 function watchCertificates({
   config,
@@ -216,11 +228,14 @@ function watchCertificates({
   shards,
   http,
   log,
+  meter,
 }: CertificateDeps): CertificateWatcher | undefined {
   if (config.tls === undefined || spec.tls === undefined) return undefined
   return new CertificateWatcher({
     tls: config.tls,
     current: spec.tls,
+    hosts: advertisedHosts(config),
+    meter,
     log,
     onReload(identity) {
       void shards.requestServers(CERTIFICATES, identity)

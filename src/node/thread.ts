@@ -24,9 +24,12 @@ import { type NodeClientServer, startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { SIZING } from './config/sizing.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
-import { CHAINFIRE, type NodeSpec } from './spec.ts'
-import { openLogger } from './telemetry/logger.ts'
+import { applyLiveSettings, CHAINFIRE, type LiveSettings, type NodeSpec } from './spec.ts'
+import { openLogger, setLogLevel } from './telemetry/logger.ts'
 import { serveTelemetry } from './telemetry/shard-report.ts'
+
+/** The shard request that delivers the `LiveSettings` of a reloaded config. */
+export const SETTINGS = 'settings'
 
 /** The shard request that injects a `DiskFault`. */
 export const DISK_FAULT = 'disk-fault'
@@ -123,6 +126,10 @@ export function manageServer(
     spec.deployed.status = status as CodeStatus
     const catalog = server?.access.catalog
     if (catalog !== undefined) catalog.isLoaded = await catalog.refresh()
+  })
+  ready.serve(SETTINGS, (settings) => {
+    applyLiveSettings(spec, settings as LiveSettings)
+    setLogLevel(spec.logLevel)
   })
   ready.serve(CERTIFICATES, (identity) => {
     if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity

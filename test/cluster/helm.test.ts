@@ -146,7 +146,7 @@ describe('the Helm chart', { skip }, () => {
         return pods.length === 3
       },
     )
-    assert.equal(at(pods, 0).spec.terminationGracePeriodSeconds, 76)
+    assert.equal(at(pods, 0).spec.terminationGracePeriodSeconds, 196)
     const service = `kubectl get service ${at(pods, 0).spec.subdomain}`
     assert.equal(
       await kubernetes.ok(`${service} -o jsonpath={.spec.publishNotReadyAddresses}`),

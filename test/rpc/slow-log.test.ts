@@ -36,10 +36,10 @@ const completedCall = (durationMs: number): CompletedCall => ({
 
 test('logs calls at or above the threshold, and none if the threshold is 0', () => {
   const { lines, log } = new WarningLog()
-  const slow = new SlowLog(log, 500)
+  const slow = new SlowLog(log, { slowMs: 500 })
   slow.record(completedCall(499.9), 0)
   slow.record(completedCall(500), 0)
-  new SlowLog(log, 0).record(completedCall(1e9), 0)
+  new SlowLog(log, { slowMs: 0 }).record(completedCall(1e9), 0)
   assert.deepEqual(lines, [
     { call: 'flaredb.v1.Kv/Get', ms: 500, code: 0, unlogged: undefined, msg: 'slow call' },
   ])
@@ -47,7 +47,7 @@ test('logs calls at or above the threshold, and none if the threshold is 0', () 
 
 test('logs at most ten lines per second, then reports how many were skipped', () => {
   const { lines, log } = new WarningLog()
-  const slow = new SlowLog(log, 500)
+  const slow = new SlowLog(log, { slowMs: 500 })
   for (let i = 0; i < 25; i++) slow.record(completedCall(600), 1000 + i)
   assert.equal(lines.length, 10)
   slow.record(completedCall(600), 2000)

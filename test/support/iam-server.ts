@@ -105,7 +105,7 @@ async function run(
       : trustingAuthenticator,
     audit,
     meter: NOOP_METER,
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
     kinds: new Map(actors.map((each) => [each.kind, each])),
   })
   const common = {

@@ -6,6 +6,9 @@ image: ""
 # 1, 3, 5, 7 or 9. It cannot be changed later.
 replicas: 3
 
+# For how long a pod that is told to stop first waits until the cluster can do without it (plasma ok-to-stop).
+okToStopSeconds: 120
+
 # The name of a Secret whose key `secret` has the cluster secret, or "[OLD, NEW]" during a rotation.
 # By default, the chart generates one.
 clusterSecret: ""

@@ -62,7 +62,7 @@ function watchHandler({
   const frames = new WatchFrames((header) => headerOf(membership, header))
   const memory = new WatchMemory(limits.watchBufferBytes)
   const pacer = new TurnBudget(REQUESTS_PER_TURN)
-  const quotas = new WatchQuota(limits.maxWatchers)
+  const quotas = new WatchQuota(limits)
   return (call) => {
     const quota = quotas.open()
     let awaitsCreates = false
@@ -182,11 +182,11 @@ interface StreamQuota {
 
 /** Bounds the number of watchers, and with it their memory, on a thread and on each of its streams. */
 class WatchQuota {
-  readonly #maxWatchers: number
+  readonly #limits: { readonly maxWatchers: number }
   #used = 0
 
-  constructor(maxWatchers: number) {
-    this.#maxWatchers = maxWatchers
+  constructor(limits: { readonly maxWatchers: number }) {
+    this.#limits = limits
   }
 
   /** A stream gets at most half, so that one client that leaks watchers does not lock out the others. */
@@ -199,8 +199,8 @@ class WatchQuota {
     return {
       take: ({ key, rangeEnd }) => {
         const weight = 1 + Math.floor((key.length + rangeEnd.length) / WATCHER_BYTES)
-        if (used + weight > this.#maxWatchers / 2) return tooMany('stream')
-        if (this.#used + weight > this.#maxWatchers) return tooMany('server')
+        if (used + weight > this.#limits.maxWatchers / 2) return tooMany('stream')
+        if (this.#used + weight > this.#limits.maxWatchers) return tooMany('server')
         add(weight)
         // After `close` there is nothing left to give back.
         return () => add(-Math.min(weight, used))

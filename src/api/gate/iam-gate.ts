@@ -88,7 +88,7 @@ export interface IamGateDeps {
   readonly audit: GateAudit
   readonly meter: Meter
   /** The limit per principal on this thread; 0 is unlimited. */
-  readonly callsPerSecond: number
+  readonly callsPerSecond: () => number
   /** The durable kinds that this node has loaded. */
   readonly kinds: KindLookup
 }
@@ -103,7 +103,7 @@ export class IamGate implements Gate, Authorizer {
   readonly #waiting = new WaitingCalls()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
-  readonly #rateLimit: RateLimit
+  readonly #callsPerSecond: () => number
   #seconds = 0
 
   constructor({ policy, authenticator, audit, meter, callsPerSecond, kinds }: IamGateDeps) {
@@ -117,7 +117,12 @@ export class IamGate implements Gate, Authorizer {
       onRevision: () => this.#recheckStreams(),
     })
     this.#audit = audit
-    this.#rateLimit = { burst: callsPerSecond, intervalMs: 1000 / callsPerSecond }
+    this.#callsPerSecond = callsPerSecond
+  }
+
+  get #rateLimit(): RateLimit {
+    const burst = this.#callsPerSecond()
+    return { burst, intervalMs: 1000 / burst }
   }
 
   admit(
@@ -239,7 +244,11 @@ export class IamGate implements Gate, Authorizer {
   async #awaitRate(call: InterceptedStream): Promise<void> {
     const name = subjectOf(admittedCaller(call).principal)
     do await sleep(RATE_RETRY_MS, undefined, { ref: false })
-    while (!call.isClosed && this.#calls.isExhausted(name, this.#rateLimit, performance.now()))
+    while (
+      !call.isClosed &&
+      this.#rateLimit.burst > 0 &&
+      this.#calls.isExhausted(name, this.#rateLimit, performance.now())
+    )
   }
 
   #recordMetrics(result: Rejection, startMs: number): Rejection {

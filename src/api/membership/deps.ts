@@ -7,6 +7,7 @@ import type { ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
 import type { InviteStore } from './invite-store.ts'
+import type { Ticket } from './ticket.ts'
 
 export interface MembershipDeps {
   readonly node: NodeName
@@ -33,6 +34,7 @@ export interface TicketContacts {
   readonly keys: readonly Bytes[]
   /** As `host:port`. */
   readonly addresses: readonly string[]
+  readonly dht?: Ticket['dht']
   /** Why a node might be unable to join, and what to change. */
   readonly warnings: readonly string[]
 }

@@ -85,7 +85,7 @@ async function create(
   }
   const contacts = deps.ticketContacts(roster, request.addresses)
   if (typeof contacts === 'string') return statusOf({ code: 'invalid', message: contacts })
-  const { keys, addresses, warnings } = contacts
+  const { keys, addresses, dht, warnings } = contacts
   const named = keys.map((key) => Buffer.from(key).toString('hex'))
   const secret = randomBytes(SECRET_BYTES)
   const audit = auditInfoOf('cluster:invite:create', '', call)
@@ -108,7 +108,7 @@ async function create(
   })
   if (!stored.ok) return statusOf(errorOf(stored.problem))
   const clusterId = Buffer.from(roster.clusterId, 'hex')
-  const ticket = formatTicket({ clusterId, secret, expiresMs, keys, addresses })
+  const ticket = formatTicket({ clusterId, secret, expiresMs, keys, addresses, dht })
   return { ticket, invite: wireInvite(invite), addresses, warnings }
 }
 

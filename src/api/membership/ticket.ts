@@ -8,6 +8,7 @@ import { createSigner, sha256 } from '../../base/crypto.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import type { Signer } from '../../base/ports.ts'
 import {
+  added,
   bytes,
   count,
   type Infer,
@@ -15,13 +16,14 @@ import {
   MalformedMessage,
   struct,
   text,
+  type WithOptional,
 } from '../../base/schema.ts'
 import { MAX_TICKET_KEYS } from '../../core/membership/invites.ts'
 
 export const SECRET_BYTES = 16
 export const MAX_TICKET_ADDRESSES = 12
 
-export interface Ticket extends Infer<typeof schema> {}
+export type Ticket = WithOptional<Infer<typeof schema>, 'dht'>
 const schema = struct({
   /** 8 bytes. */
   clusterId: bytes(8),
@@ -32,6 +34,8 @@ const schema = struct({
   keys: list(bytes(32), MAX_TICKET_KEYS),
   /** `host:port` of those members' links. */
   addresses: list(text(256), MAX_TICKET_ADDRESSES),
+  /** The outside DHT in which those members can be found too. Without bootstrap nodes, it is the public DHT. */
+  dht: added(struct({ bootstrap: list(text(256), MAX_TICKET_ADDRESSES), joinToken: bytes(32) })),
 })
 
 const PREFIX = 'plasma1_'
@@ -40,7 +44,7 @@ const CHECKSUM_BYTES = 4
 const checksumOf = (body: Bytes): Bytes => sha256(body).subarray(0, CHECKSUM_BYTES)
 
 export function formatTicket(ticket: Ticket): string {
-  const body = pack(schema.encode(ticket))
+  const body = pack(schema.encode({ dht: undefined, ...ticket }))
   return `${PREFIX}${Buffer.from(concatBytes(body, checksumOf(body))).toString('base64url')}`
 }
 

@@ -12,16 +12,19 @@ import {
   fileError,
   INCOMPLETE_SUFFIX,
   isIncomplete,
+  isObjectUrl,
   readBackupFile,
   saveBackupFile,
 } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
+import { readFlagFile } from '../auth/credentials.ts'
 import { secondsOption } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, formatSize, printNotice } from '../output.ts'
 import { barOf } from '../progress.ts'
 import { type ClusterFlags, type Session, withAdminSession, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
+import { addStorageCommands, CONFIG_FLAG, s3ConfigAt } from './storage.ts'
 import { formatSummary } from './summary.ts'
 
 interface BackupFlags extends ClusterFlags {
@@ -49,16 +52,24 @@ export function defineCommand(backup: Command): void {
   backup
     .command('verify')
     .description('Check a backup file without a cluster, and print what it contains')
-    .argument('<file>', 'the backup, or - for the standard input')
+    .argument('<file>', 'the backup, its s3:// URL, or - for the standard input')
+    .option(...CONFIG_FLAG)
+    .option('--identity <file>', 'the private key of an encrypted backup')
     .option('--json', 'print JSON, which is the default for a pipe')
-    .action(async (file: string) => {
+    .action(async (file: string, { config, identity }) => {
+      const access = { s3: await s3ConfigAt(config), keyFile: readFlagFile('--identity', identity) }
       const json = backup.opts().json === true || !process.stdout.isTTY
-      report(console.log, file, await readBackupFile(file), json)
+      report(console.log, file, await readBackupFile(file, undefined, undefined, access), json)
     })
+  addStorageCommands(backup)
 }
 
 async function create({ client, out }: Session, flags: BackupFlags, file = ''): Promise<void> {
   if (file === '') throw new NodeError('the name of the file is empty')
+  if (isObjectUrl(file))
+    throw new NodeError(
+      'only scheduled backups go to a bucket; set backup.s3 in the config, or name a file',
+    )
   // Exiting removes the partial file.
   onShutdownSignal(() => process.exit(130))
   const download = () => withProgress(client.backup({ idleMs: flags.timeout }))

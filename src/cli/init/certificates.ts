@@ -127,6 +127,23 @@ export class Authority {
     ])
   }
 
+  /**
+   * Signs a certificate again for `days`, with the same subject and key. Only one file then changes, so that no reader can
+   * find a new certificate beside an old key. `hosts` are added to its names.
+   */
+  async renew(cert: string, days: number, hosts: readonly string[]): Promise<string> {
+    const certificate = Certificate.fromBER(Uint8Array.from(new X509Certificate(cert).raw))
+    stamp(certificate, days)
+    certificate.issuer = this.#certificate.subject
+    certificate.extensions = (certificate.extensions ?? []).map((each) => {
+      if (each.extnID === OID.authorityKey) return this.#authorityKey()
+      if (each.extnID !== OID.alternativeNames) return each
+      return alternativeNames({ hosts }, each.parsedValue.altNames)
+    })
+    await certificate.sign(this.#key, 'SHA-256')
+    return pem('CERTIFICATE', certificate.toSchema().toBER())
+  }
+
   async #sign(request: CertificateRequest, extensions: Extension[]): Promise<CertificateWithKey> {
     const keys = await newKeys()
     const certificate = await unsignedCertificate(request, keys.publicKey)
@@ -156,16 +173,21 @@ async function unsignedCertificate(
 ): Promise<Certificate> {
   const certificate = new Certificate()
   certificate.version = 2
-  certificate.serialNumber = new Integer({ valueHex: toPositiveInteger(randomBytes(16)) })
   certificate.subject = distinguishedName([
     ...organizations.map((each) => [OID.organization, each] as const),
     [OID.commonName, name],
   ])
-  const nowMs = Date.now()
-  certificate.notBefore.value = new Date(nowMs - BACKDATE_MS)
-  certificate.notAfter.value = new Date(nowMs + days * DAY_MS)
+  stamp(certificate, days)
   await certificate.subjectPublicKeyInfo.importKey(publicKey)
   return certificate
+}
+
+/** Gives a certificate a new serial number, and makes it valid from now on. */
+function stamp(certificate: Certificate, days: number): void {
+  const nowMs = Date.now()
+  certificate.serialNumber = new Integer({ valueHex: toPositiveInteger(randomBytes(16)) })
+  certificate.notBefore.value = new Date(nowMs - BACKDATE_MS)
+  certificate.notAfter.value = new Date(nowMs + days * DAY_MS)
 }
 
 /** PKI.js would put all attributes into one unsorted set, which is not valid DER. */
@@ -204,7 +226,10 @@ function keyIdentifier({ subjectPublicKeyInfo }: Certificate): OctetString {
   return new OctetString({ valueHex: Uint8Array.from(hash).buffer })
 }
 
-function alternativeNames({ hosts, uri }: CertificateRequest): Extension {
+function alternativeNames(
+  { hosts, uri }: Pick<CertificateRequest, 'hosts' | 'uri'>,
+  existing: readonly GeneralName[] = [],
+): Extension {
   const uris = uri === undefined ? [] : [new GeneralName({ type: 6, value: uri })]
   const names = hosts.map((host) => {
     const address = parseIp(host)
@@ -215,7 +240,7 @@ function alternativeNames({ hosts, uri }: CertificateRequest): Extension {
   return extension(
     OID.alternativeNames,
     false,
-    new GeneralNames({ names: [...names, ...uris] }).toSchema(),
+    new GeneralNames({ names: [...existing, ...names, ...uris] }).toSchema(),
   )
 }
 
@@ -243,15 +268,20 @@ export interface NewFile {
 }
 
 /** Long, because replacing the CA affects every client. */
-const AUTHORITY_DAYS = 3650
-const CERTIFICATE_DAYS = 825
+export const AUTHORITY_DAYS = 3650
+export const CERTIFICATE_DAYS = 825
+
+export interface CertifiedNode {
+  readonly name: string
+  /** The names and addresses by which clients reach the node, besides its name and loopback. */
+  readonly hosts: readonly string[]
+  /** Where its files go. */
+  readonly directory: string
+}
 
 export interface CertifiedCluster {
-  readonly names: readonly string[]
+  readonly nodes: readonly CertifiedNode[]
   readonly cluster: string
-  /** Address that the nodes listen on. */
-  readonly host: string
-  readonly advertise?: string | undefined
   /** Where to write the CA's key. Default: it is discarded, because it can sign for any principal. */
   readonly caKey?: string | undefined
 }
@@ -259,54 +289,62 @@ export interface CertifiedCluster {
 /** The name of the node CA's files. No node can have it. */
 export const NODE_AUTHORITY = 'node_ca'
 
-/** Generates a CA, the node CA, a certificate for each node, and one for a client. */
+export const pairFiles = (
+  directory: string,
+  name: string,
+  { cert, key }: CertificateWithKey,
+): NewFile[] => [
+  { path: join(directory, `${name}.crt`), text: cert, secret: false },
+  { path: join(directory, `${name}.key`), text: key, secret: true },
+]
+
+/** Generates a CA, the node CA, a certificate for each node, and one for a client. The client's goes into `directory`. */
 export async function newCertificates(
   directory: string,
-  { names, cluster, host, advertise, caKey }: CertifiedCluster,
+  { nodes, cluster, caKey }: CertifiedCluster,
 ): Promise<NewFile[]> {
   const authority = await Authority.create(`${cluster} CA`, AUTHORITY_DAYS)
-  const pair = (name: string, { cert, key }: CertificateWithKey): NewFile[] => [
-    { path: join(directory, `${name}.crt`), text: cert, secret: false },
-    { path: join(directory, `${name}.key`), text: key, secret: true },
-  ]
-  const nodes = await Promise.all(
-    names.map(async (name) =>
-      pair(
-        name,
-        await authority.issue({
-          name,
-          hosts: hostsOf(name, host, advertise ?? name),
-          days: CERTIFICATE_DAYS,
-        }),
-      ),
-    ),
-  )
-  const uri = `spiffe://${cluster}/service-account/client`
-  const client = await authority.issue({ name: 'client', hosts: [], uri, days: CERTIFICATE_DAYS })
   const issuer = await authority.issueNodeAuthority(`${cluster} node CA`, AUTHORITY_DAYS)
+  const days = CERTIFICATE_DAYS
+  const files: NewFile[] = []
+  for (const each of new Set([directory, ...nodes.map((node) => node.directory)])) {
+    files.push({ path: join(each, 'ca.crt'), text: authority.issued.cert, secret: false })
+    files.push(...pairFiles(each, NODE_AUTHORITY, issuer))
+  }
+  if (caKey !== undefined) files.push({ path: caKey, text: authority.issued.key, secret: true })
+  for (const { name, hosts, directory: own } of nodes)
+    files.push(
+      ...pairFiles(own, name, await authority.issue({ name, hosts: hostsOf(name, hosts), days })),
+    )
+  const uri = `spiffe://${cluster}/service-account/client`
   return [
-    { path: join(directory, 'ca.crt'), text: authority.issued.cert, secret: false },
-    ...(caKey === undefined ? [] : [{ path: caKey, text: authority.issued.key, secret: true }]),
-    ...pair(NODE_AUTHORITY, issuer),
-    ...nodes.flat(),
-    ...pair('client', client),
+    ...files,
+    ...pairFiles(
+      directory,
+      'client',
+      await authority.issue({ name: 'client', hosts: [], uri, days }),
+    ),
   ]
 }
 
-/** Generates a joining node's key, and its certificate followed by those of `issuer`. */
+/** Generates a node's key, and its certificate followed by those of `issuer`. */
 export async function issueNodeCertificate(
   issuer: CertificateWithKey,
   name: string,
   hosts: readonly string[],
+  days = CERTIFICATE_DAYS,
 ): Promise<CertificateWithKey> {
   const authority = await Authority.load(issuer)
-  const request = { name, hosts: hostsOf(name, '0.0.0.0', ...hosts), days: CERTIFICATE_DAYS }
-  const { cert, key } = await authority.issue(request)
+  const { cert, key } = await authority.issue({ name, hosts: hostsOf(name, hosts), days })
   return { cert: `${cert}${issuer.cert}`, key }
 }
 
-/** All known names and addresses by which clients may reach the node. */
-function hostsOf(name: string, host: string, ...others: readonly string[]): string[] {
-  const bound = isWildcard(host) ? machineAddresses() : [withoutZone(host)]
-  return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, ...others])]
-}
+const hostsOf = (name: string, hosts: readonly string[]): string[] => [
+  ...new Set([name, 'localhost', '127.0.0.1', '::1', ...hosts]),
+]
+
+/** Returns the names and addresses by which clients may reach a node that listens on this machine at `host`. */
+export const hostsOfThisMachine = (host: string): string[] => [
+  hostname(),
+  ...(isWildcard(host) ? machineAddresses() : [withoutZone(host)]),
+]

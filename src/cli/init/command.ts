@@ -4,55 +4,23 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
-import { parseFirstPort, portsOf } from '../../local/ports.ts'
-import {
-  canonicalHost,
-  isWildcard,
-  localAddress,
-  parseAdvertised,
-} from '../../node/config/addresses.ts'
+import { join, resolve } from 'node:path'
 import { APPS, appActors } from '../../node/config/apps.ts'
 import { checkConfig } from '../../node/config/load.ts'
 import { ConfigError } from '../../node/config/problem.ts'
-import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
-import { makeDirectory } from '../../node/os/directories.ts'
 import type { NewFile } from './certificates.ts'
+import { type Layout, type LayoutOptions, layoutOf, type NewNode, splitList } from './layout.ts'
+import { writeNewFiles } from './write-files.ts'
 
-export interface InitOptions {
-  /** Comma-separated node names. */
-  readonly nodes: string
+export interface InitOptions extends LayoutOptions {
   readonly name: string
-  /** Default: loopback, except for the links of a single node, which others will join. */
-  readonly host?: string
-  /** The host to advertise to clients. */
-  readonly advertise?: string
-  /** Client port of the first node. */
-  readonly port: string
-  readonly access: NodeConfig['access']
   /** Whether to generate a CA, node certificates and a client certificate. */
   readonly tls?: boolean
-  /** Where to write the CA's key. Default: it is discarded. */
+  /** Where to write the CA's key. Default: beside the client's certificate if the nodes run elsewhere, and otherwise nowhere. */
   readonly caKey?: string
   /** Comma-separated applications whose actors the nodes load. */
   readonly apps?: string
-}
-
-interface NewCluster {
-  readonly names: readonly string[]
-  readonly cluster: string
-  readonly host: string
-  readonly linksHost: string
-  /** A single node with the default host. It has nobody to dial. */
-  readonly awaitsJoiners: boolean
-  readonly advertise: string | undefined
-  readonly firstPort: number
-  readonly secret: string
-  readonly access: NodeConfig['access']
-  readonly tls: boolean
-  readonly caKey: string | undefined
 }
 
 /** The certificate directory, relative to the config files. */
@@ -60,102 +28,95 @@ const CERTIFICATES = 'certs'
 
 /** Returns the paths written. Fails without writing anything if one of them exists. */
 export async function initCluster(directory: string, options: InitOptions): Promise<string[]> {
-  const cluster = newCluster(options)
-  const configs = cluster.names.map((name, i) => ({
-    path: join(directory, `${name}.yaml`),
-    text: configText(i, cluster) + actorsText(options),
+  const { tls, caKey } = options
+  if (caKey !== undefined && !tls) throw new NodeError('--ca-key needs --tls')
+  const layout = layoutOf(options)
+  const secret = randomBytes(24).toString('base64url')
+  const configs = layout.nodes.map((node) => ({
+    path: join(directory, node.folder, `${node.name}.yaml`),
+    text: configText(node, layout, options, secret) + actorsText(options),
     secret: true,
   }))
-  validateConfig(configs[0]?.text as string)
-  const files = [...configs, ...(cluster.tls ? await certificatesOf(directory, cluster) : [])]
-  const existing = files.find(({ path }) => existsSync(path))
-  if (existing !== undefined) {
-    throw new NodeError(`${existing.path} already exists; remove it or choose another directory`)
-  }
+  for (const { text } of configs) validateConfig(text)
+  const files = [...configs, ...(tls ? await certificatesOf(directory, layout, options) : [])]
   if (new Set(files.map(({ path }) => resolve(path))).size < files.length) {
-    throw new NodeError(
-      `--ca-key ${cluster.caKey} is another file of the cluster; choose another path`,
-    )
+    throw new NodeError(`--ca-key ${caKey} is another file of the cluster; choose another path`)
   }
-  for (const { path, text, secret } of files) {
-    try {
-      makeDirectory(dirname(path))
-      writeFileSync(path, text, { mode: secret ? 0o600 : 0o644 })
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException
-      throw new NodeError(`cannot write ${path} (${code}); choose another directory`)
-    }
-  }
-  return files.map(({ path }) => path)
+  return writeNewFiles(files)
 }
 
-function newCluster(options: InitOptions): NewCluster {
-  const { nodes, name, port, access, tls = false, caKey } = options
-  if (caKey !== undefined && !tls) throw new NodeError('--ca-key needs --tls')
-  const host = canonicalHost(options.host ?? '127.0.0.1')
-  if (host === undefined) {
-    throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
-  }
-  const given = options.advertise === undefined ? undefined : parseAdvertised(options.advertise)
-  if (options.advertise !== undefined && (given === undefined || given.port !== undefined)) {
-    throw new NodeError(
-      `--advertise ${options.advertise} must be a host that clients can dial, without a port`,
-    )
-  }
-  const names = nodes.split(',').map((each) => each.trim())
-  const reserved = names.find((each) => tls && ['ca', 'client'].includes(each))
-  if (reserved !== undefined) {
-    throw new NodeError(`--tls writes its own ${reserved}.crt; give node ${reserved} another name`)
-  }
-  const firstPort = parseFirstPort(port, names.length)
-  const awaitsJoiners = options.host === undefined && names.length === 1
-  // Links use IPv4 only. The nodes share one host, so loopback connects them.
-  const ipv4Host = host.includes(':') ? '127.0.0.1' : host
-  const linksHost = awaitsJoiners || isWildcard(host) ? '0.0.0.0' : ipv4Host
-  const secret = randomBytes(24).toString('base64url')
-  return {
-    names,
-    cluster: name,
-    host,
-    linksHost,
-    awaitsJoiners,
-    advertise: given?.host,
-    firstPort,
-    secret,
-    access,
-    tls,
-    caKey,
-  }
+/** Tells the operator what to do with the new files. */
+export function nextSteps(directory: string, options: InitOptions): string[] {
+  const { isSpread, nodes } = layoutOf(options)
+  const { tls, access } = options
+  return [
+    isSpread
+      ? `copy each node's folder, such as ${join(directory, `${nodes[0]?.folder}`)}, to its machine, and run there: plasma up FOLDER`
+      : `start the cluster: plasma up ${directory}`,
+    nodes.length === 1 && 'add a node: plasma invite, in that directory',
+    tls &&
+      !isSpread &&
+      access === 'open' &&
+      "certs/client.key can add nodes, so keep it off the nodes' machines",
+    access === 'iam' &&
+      'then, in that directory, create an administrator: plasma iam bootstrap NAME',
+    tls &&
+      isSpread &&
+      `${join(directory, CERTIFICATES)} has the keys for clients, so keep it off the nodes' machines`,
+  ].filter((step) => typeof step === 'string')
 }
 
-async function certificatesOf(directory: string, cluster: NewCluster): Promise<NewFile[]> {
-  const { newCertificates } = await import('./certificates.ts')
-  return newCertificates(join(directory, CERTIFICATES), cluster)
+async function certificatesOf(
+  directory: string,
+  layout: Layout,
+  options: InitOptions,
+): Promise<NewFile[]> {
+  const { hostsOfThisMachine, newCertificates } = await import('./certificates.ts')
+  const { isSpread, host } = layout
+  const nodes = layout.nodes.map(({ name, folder, advertise }) => {
+    if (['ca', 'client'].includes(name))
+      throw new NodeError(`--tls writes its own ${name}.crt; give node ${name} another name`)
+    if (folder === CERTIFICATES)
+      throw new NodeError(`--tls writes its own folder ${folder}; give node ${name} another name`)
+    const hosts = [...(isSpread ? [] : hostsOfThisMachine(host)), advertise ?? name]
+    return { name, hosts, directory: join(directory, folder, CERTIFICATES) }
+  })
+  const own = join(directory, CERTIFICATES)
+  const caKey = options.caKey ?? (isSpread ? join(own, 'ca.key') : undefined)
+  return newCertificates(own, { nodes, cluster: options.name, caKey })
 }
 
-function configText(i: number, options: NewCluster): string {
-  const { names, cluster, host, linksHost, advertise, firstPort, secret, access, tls } = options
-  const ports = portsOf(firstPort, i)
-  const links = (options.awaitsJoiners ? [] : names).map(
-    (_, other) => `"${localAddress(linksHost, portsOf(firstPort, other).links)}"`,
-  )
+const quotedList = (items: readonly string[]): string =>
+  `[${items.map((item) => JSON.stringify(item)).join(', ')}]`
+
+function configText(
+  { name, ports, advertise, zone }: NewNode,
+  layout: Layout,
+  options: InitOptions,
+  secret: string,
+): string {
+  const { nodes, host, linksHost, bootstrap } = layout
+  const { name: cluster, access, tls, dht } = options
   const advertised = advertise === undefined ? '' : `, advertise: "${advertise}"`
-  return `# Node ${names[i]} of the cluster ${cluster}. \`plasma config schema\` describes every key.
+  const dhtText =
+    dht === undefined ? '' : `\n  dht: ${dht === 'public' ? dht : quotedList(splitList(dht))}`
+  const zoneText = zone === undefined ? '' : `flare:\n  labels: ${quotedList([`zone=${zone}`])}\n`
+  return `# Node ${name} of the cluster ${cluster}. \`plasma config schema\` describes every key.
 cluster:
   name: ${cluster}
   secret: ${secret}
-  nodes: [${names.join(', ')}]
-node: ${names[i]}
-data: ./data/${names[i]}
+  nodes: [${nodes.map((node) => node.name).join(', ')}]
+node: ${name}
+data: ./data/${name}
 client: { host: "${host}", port: ${ports.client}${advertised} }
 http: { host: "${host}", port: ${ports.http}${advertised} }
 links:
   host: "${linksHost}"
   port: ${ports.links}
-  bootstrap: [${links.join(', ')}]
+  bootstrap: ${quotedList(bootstrap)}${dhtText}
 access: ${access}
 shards: auto
-${tls ? tlsText(names[i] as string) : ''}`
+${zoneText}${tls ? tlsText(name) : ''}`
 }
 
 /** The sections of a config that load actors. Throws `NodeError`. */
@@ -185,7 +146,6 @@ const tlsText = (name: string): string => `tls:
   issuerKey: ./${CERTIFICATES}/node_ca.key
 `
 
-/** Validates one config. The others differ only in node name and ports. */
 function validateConfig(text: string): void {
   try {
     checkConfig({ file: 'config', text, environment: {}, sets: [] })

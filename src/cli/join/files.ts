@@ -83,7 +83,8 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
     links: {
       host: linksHostOf(host) ?? (isLoopback(observedHost) ? observedHost : ANY_HOST),
       port: ports.links,
-      bootstrap: [...new Set([address, ...addresses])],
+      // If only the DHT has led to a member, the ticket's addresses are probably those of private networks.
+      bootstrap: address === undefined ? [] : [...new Set([address, ...addresses])],
     },
     ...(tls && { tls: tls.section }),
   }
@@ -111,8 +112,14 @@ async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: Join
     return `./${CERTIFICATES}/${free}`
   }
   const { ca, issuer } = welcome.tls
-  const { issueNodeCertificate, NODE_AUTHORITY } = await import('../init/certificates.ts')
-  const hosts = [observedHost, ...clientHosts(draftConfig(local, name))]
+  const { hostsOfThisMachine, issueNodeCertificate, NODE_AUTHORITY } = await import(
+    '../init/certificates.ts'
+  )
+  const hosts = [
+    ...hostsOfThisMachine(ANY_HOST),
+    observedHost,
+    ...clientHosts(draftConfig(local, name)),
+  ].filter(Boolean)
   const own = issuer && !certificate ? await issueNodeCertificate(issuer, name, hosts) : undefined
   // `ca.crt` is the CA's. No node name has an underscore.
   const stem = name === 'ca' ? 'ca_node' : name

@@ -16,6 +16,12 @@ interface InviteFlags extends ClusterFlags {
   readonly address?: readonly string[]
 }
 
+export const addressOption = (): Option =>
+  new Option(
+    '--address <host[:port]>',
+    "another address of this member's links for the ticket, such as a public one (repeatable)",
+  ).argParser(collect)
+
 export function defineCommand(invite: Command): void {
   const role = new Option('--role <role>', 'role of the new node (default: voter)')
   withClusterFlags(invite)
@@ -23,11 +29,7 @@ export function defineCommand(invite: Command): void {
     .addOption(role.choices(['voter', 'learner', 'store']))
     .option('--expires <duration>', 'lifetime of the ticket, such as 10m or 2d (default: 1h)')
     .option('--member <id>', 'give the node the place that "member add" has reserved')
-    .option(
-      '--address <host[:port]>',
-      "another address of the node's links, such as a public one (repeatable)",
-      collect,
-    )
+    .addOption(addressOption())
     .hook('preAction', useLocalNode)
     .action(
       withAdminSession<InviteFlags>(async ({ client, out }, { role, expires, member, address }) => {
@@ -69,7 +71,7 @@ export function printTicket(out: Output, created: CreatedInvite, json: object = 
     '',
     `This ticket (invite ${invite.id}) admits one ${invite.role} until ${timeOf(invite.expiresMs)}. Keep it secret.`,
     'On the new machine, run: plasma join TICKET',
-    `It must reach one of these UDP addresses: ${addresses.join(', ')}. To add another, use plasma invite --address.`,
+    `It must reach the DHT of links.dht, if there is one, or one of these UDP addresses: ${addresses.join(', ')}. To add another, use --address.`,
   ]
   console.error(lines.join('\n'))
   for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))

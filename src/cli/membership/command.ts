@@ -6,7 +6,7 @@ import { connect } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { MemberChange, NewMember } from '../../client/membership/members.ts'
 import { secondsOption } from '../flags.ts'
-import { printTicket } from '../join/invite.ts'
+import { addressOption, printTicket } from '../join/invite.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, printNotice } from '../output.ts'
 import {
@@ -21,6 +21,7 @@ import { waitForChange } from './wait.ts'
 
 interface ChangeFlags extends ClusterFlags {
   readonly role?: NewMember['role']
+  readonly address?: readonly string[]
   readonly wait?: boolean
   /** In milliseconds. */
   readonly timeout: number
@@ -46,6 +47,7 @@ export function defineCommand(member: Command): void {
     .action(withAdminSession(list))
   changeCommand(member, 'add')
     .description('Reserve a place for a new node, and print its ticket')
+    .addOption(addressOption())
     .argument('[name]', 'name of the new node')
     .addOption(
       new Option('--role <role>', 'role of the new node')
@@ -67,6 +69,7 @@ export function defineCommand(member: Command): void {
     .action(withAdminSession(remove))
   changeCommand(member, 'replace')
     .description('Print a ticket for a new node that takes the place of a member')
+    .addOption(addressOption())
     .argument('<member>', 'name or ID')
     .argument('[name]', 'name of the new node')
     .action(
@@ -97,12 +100,14 @@ async function reserve(session: Session, flags: ChangeFlags, place: NewMember): 
   const change = await client.members.add(place)
   const { member } = change
   for (const warning of change.warnings) warn(warning)
-  const invite = await client.invites.create({ member: member.id }).catch((error: unknown) => {
-    warn(
-      `place ${member.id} is reserved, but has no ticket; run plasma invite --member ${member.id}`,
-    )
-    throw error
-  })
+  const invite = await client.invites
+    .create({ member: member.id, addresses: flags.address })
+    .catch((error: unknown) => {
+      warn(
+        `place ${member.id} is reserved, but has no ticket; run plasma invite --member ${member.id}`,
+      )
+      throw error
+    })
   printTicket(out, invite, {
     ...invite,
     ...change,

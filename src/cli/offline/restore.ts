@@ -4,9 +4,11 @@ import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { describeDefect } from '../../formats/backup/defects.ts'
 import { showDuration } from '../../formats/history.ts'
+import type { BackupAccess } from '../../node/backup/file.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
 import type { BackupPass, Restored } from '../../node/restore/restore.ts'
+import { readFlagFile } from '../auth/credentials.ts'
 import { defectObject } from '../backup/summary.ts'
 import { outputOf } from '../output.ts'
 import {
@@ -17,6 +19,7 @@ import {
 
 interface Flags extends NewClusterFlags {
   readonly config: string
+  readonly identity?: string
   readonly allowIncomplete?: boolean
   readonly pauseEffects?: boolean
 }
@@ -25,7 +28,11 @@ export function addRestoreCommand(program: Command): void {
   const command = program
     .command('restore')
     .description('Create a new cluster from a backup (see docs/guides/backup.md)')
-    .argument('<file>', 'from plasma backup or etcdctl snapshot save')
+    .argument(
+      '<file>',
+      'from plasma backup or etcdctl snapshot save, or the s3:// URL of a scheduled backup',
+    )
+    .option('--identity <file>', 'the private key of an encrypted backup')
     .requiredOption(
       '-c, --config <path>',
       "the new cluster's config directory, or the config file of its first node",
@@ -39,11 +46,17 @@ async function restore(file: string, flags: Flags): Promise<void> {
   const { loadNodeConfigs } = await import('../node-configs.ts')
   const { restoreBackup } = await import('../../node/restore/restore.ts')
   const configs = loadNodeConfigs(flags.config, flags.set ?? []).map(({ config }) => config)
-  const restored = await restoreBackup(configs as [NodeConfig, ...NodeConfig[]], passesOver(file), {
-    ...newClusterOptions(flags),
-    allowIncomplete: flags.allowIncomplete === true,
-    pauseEffects: flags.pauseEffects === true,
-  })
+  const [s3] = configs.flatMap(({ backup }) => backup.s3 ?? [])
+  const access = { s3, keyFile: readFlagFile('--identity', flags.identity) }
+  const restored = await restoreBackup(
+    configs as [NodeConfig, ...NodeConfig[]],
+    passesOver(file, access),
+    {
+      ...newClusterOptions(flags),
+      allowIncomplete: flags.allowIncomplete === true,
+      pauseEffects: flags.pauseEffects === true,
+    },
+  )
   const { clusterId, config, backup, work, pauses } = restored
   const out = outputOf(flags)
   const manifest = { ...backup.manifest, defects: backup.manifest.defects.map(defectObject) }
@@ -59,7 +72,7 @@ async function restore(file: string, flags: Flags): Promise<void> {
   out.result(result, messageOf(restored))
 }
 
-function passesOver(file: string): BackupPass {
+function passesOver(file: string, access: BackupAccess): BackupPass {
   const stats = existsSync(file) ? statSync(file) : undefined
   if (file === '-' || stats?.isFile() === false) {
     throw new NodeError(`${file} is not a regular file; a restore must read the backup twice`)
@@ -76,7 +89,7 @@ function passesOver(file: string): BackupPass {
     }
     progress.start()
     try {
-      return await readBackupFile(file, counted, (bytes) => progress.add(0, bytes))
+      return await readBackupFile(file, counted, (bytes) => progress.add(0, bytes), access)
     } finally {
       progress.stop()
     }

@@ -1,12 +1,12 @@
 /** Fetches a node's status over HTTP or HTTPS. */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { get as getPlain, type IncomingMessage } from 'node:http'
 import { get as getSecure, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describeTlsError, NEEDS_TLS } from '../../client/handshake.ts'
-import { localAddress, withoutZone } from '../../node/config/addresses.ts'
+import { advertisedAddress, localAddress, withoutZone } from '../../node/config/addresses.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import type { StatusReport } from '../../node/telemetry/status-report.ts'
 import { monitoringTokenFor } from '../../node/telemetry/status-report.ts'
@@ -62,6 +62,9 @@ export const targetOf = (
 /** The node's HTTP URL, from its config or, if the port is 0, from its `ready.json`. */
 export function httpUrl({ data, http, tls }: NodeConfig): string {
   const scheme = tls !== undefined && http.tls ? 'https' : 'http'
+  // Without the node's data directory, this is probably the operator's machine.
+  if (http.advertise !== undefined && http.port !== 0 && !existsSync(data))
+    return `${scheme}://${advertisedAddress(http, '')}`
   const written = http.port === 0 ? readReady(data)?.http : undefined
   return `${scheme}://${written ?? localAddress(http.host, http.port)}`
 }

@@ -29,7 +29,7 @@ const JITTER_MS = 100
 export class PeerDiscovery {
   readonly #random: Random
   readonly #deps: DiscoveryDeps
-  readonly #timers = new Map<string, NodeJS.Timeout>()
+  readonly #timers = new Set<NodeJS.Timeout>()
   /** The bootstrap entries, each with a failure of its last round. */
   readonly #entries = new Map<Endpoint, LinkFailure | undefined>()
   #closed = false
@@ -39,16 +39,19 @@ export class PeerDiscovery {
     this.#deps = deps
   }
 
-  /** Periodically probes each address that has no link. Resolves after the first round. */
+  /** Periodically probes each address that has no link, instead of those of an earlier call. Resolves after the first round. */
   async probeAll(addresses: readonly Endpoint[]): Promise<void> {
     const { self, resolve, isLinked, probe } = this.#deps
+    this.#entries.clear()
     const rounds = addresses.map((entry) => {
       this.#entries.set(entry, undefined)
-      return this.#repeat(formatEndpoint(entry), PROBE_INTERVALS_MS, async () => {
+      const isWanted = () => this.#entries.has(entry)
+      const probeEntry = async () => {
         const unlinked = resolve(entry).filter((to) => !sameEndpoint(to, self) && !isLinked(to))
         const failures = await Promise.all(unlinked.map(probe))
-        this.#entries.set(entry, failures.find(Boolean))
-      })
+        if (isWanted()) this.#entries.set(entry, failures.find(Boolean))
+      }
+      return this.#repeat(PROBE_INTERVALS_MS, probeEntry, isWanted)
     })
     await Promise.all(rounds)
   }
@@ -68,7 +71,7 @@ export class PeerDiscovery {
 
   /** Announces this node under the topic and periodically looks up other members. */
   announce(outside: OutsideDht, keyPair: KeyPair, topic: Buffer): void {
-    void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, () => {
+    void this.#repeat(LOOKUP_INTERVALS_MS, () => {
       void outside.announce(topic, keyPair)
       return outside.lookup(topic, (publicKey) =>
         this.#deps.onContact({ publicKey, addresses: [] }),
@@ -82,16 +85,20 @@ export class PeerDiscovery {
   }
 
   #repeat(
-    name: string,
     intervalsMs: readonly number[],
     probeAll: () => Promise<void>,
+    isWanted = () => true,
   ): Promise<void> {
     let round = 0
     const run = async (): Promise<void> => {
       await probeAll()
       if (this.#closed) return
       const intervalMs = intervalsMs[Math.min(round++, intervalsMs.length - 1)] as number
-      this.#timers.set(name, setTimeout(run, intervalMs + this.#random.below(JITTER_MS)))
+      const timer = setTimeout(() => {
+        this.#timers.delete(timer)
+        if (isWanted()) void run()
+      }, intervalMs + this.#random.below(JITTER_MS))
+      this.#timers.add(timer)
     }
     return run()
   }

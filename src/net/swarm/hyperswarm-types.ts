@@ -111,7 +111,7 @@ export interface Dht {
   fullyBootstrapped(): Promise<void>
   address(): Endpoint
   /** Rejects after four attempts. `to` is this node's address, as the other one saw it. */
-  ping(to: Endpoint): Promise<{ readonly to: Endpoint }>
+  ping(to: Endpoint, options?: { readonly size: number }): Promise<{ readonly to: Endpoint }>
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
   createServer(options?: ServerOptions, onConnection?: (stream: SecretStream) => void): DhtServer
   announce(topic: Buffer, keyPair: KeyPair): AsyncIterable<unknown>

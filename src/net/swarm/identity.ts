@@ -64,6 +64,17 @@ export function topicOf(secret: string, cluster: string): Buffer {
 export const outsideDialKeys = (secret: string): KeyPair =>
   DHT.keyPair(derive(secret, 'outside dial'))
 
+/** Returns the value that lets a ticket's holder reach the members through an outside DHT. It does not reveal the secret. */
+export const joinTokenOf = (secret: string): Buffer => derive(secret, 'outside join')
+
+/** The key pair under which a member redeems tickets in an outside DHT. The member still proves its own key there. */
+export const outsideJoinKeys = (joinToken: Bytes, memberKey: Bytes): KeyPair =>
+  DHT.keyPair(derive(joinToken, `member ${Buffer.from(memberKey).toString('hex')}`))
+
+/** The key pair with which a joiner dials through an outside DHT. Members punch no hole for someone who has never had a ticket. */
+export const joinerDialKeys = (joinToken: Bytes): KeyPair =>
+  DHT.keyPair(derive(joinToken, 'joiner'))
+
 /** The well-known key pair of the endpoint that answers `plasma doctor`. */
 export const probeKeys = (): KeyPair => DHT.keyPair(derive('', 'probe'))
 

@@ -4,11 +4,12 @@
  */
 
 import { must } from '../../base/assert.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { LinkLane } from '../link.ts'
 import { Dialer } from './endpoint.ts'
 import { GuardedDht, GuardedUdx } from './guarded-dht.ts'
 import type { Dht, DhtServer, KeyPair, SecretStream, ServerOptions } from './hyperswarm-types.ts'
-import { outsideDialKeys } from './identity.ts'
+import { joinerDialKeys, outsideDialKeys, outsideJoinKeys } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { createDhtClientFilter } from './port-filter.ts'
 
@@ -41,15 +42,39 @@ export class OutsideDht {
     keys: Readonly<Record<LinkLane, KeyPair>>,
     onStream: (stream: SecretStream, lane: LinkLane) => void,
   ): void {
+    for (const lane of ['raft', 'bulk'] as const)
+      this.#serve(keys[lane], this.#dialKeys, (stream) => onStream(stream, lane))
+  }
+
+  /** Accepts streams from nodes that have a ticket with this token. `ownKey` is this member's public key. */
+  listenForJoiners(
+    joinToken: Bytes,
+    ownKey: Bytes,
+    onStream: (stream: SecretStream) => void,
+  ): void {
+    this.#serve(outsideJoinKeys(joinToken, ownKey), [joinerDialKeys(joinToken)], onStream)
+  }
+
+  #serve(
+    keyPair: KeyPair,
+    dialers: readonly KeyPair[],
+    onStream: (stream: SecretStream) => void,
+  ): void {
     // hyperdht punches a hole towards any address that an accepted handshake names.
     const firewall: ServerOptions['firewall'] = (remoteKey, payload) =>
-      Boolean(payload.relayThrough) ||
-      !this.#dialKeys.some(({ publicKey }) => remoteKey.equals(publicKey))
-    for (const lane of ['raft', 'bulk'] as const) {
-      const server = this.#dht.createServer({ firewall }, (stream) => onStream(stream, lane))
-      this.#servers.push(server)
-      server.listen(keys[lane]).catch(() => {})
-    }
+      Boolean(payload.relayThrough) || !dialers.some(({ publicKey }) => remoteKey.equals(publicKey))
+    const server = this.#dht.createServer({ firewall }, onStream)
+    this.#servers.push(server)
+    server.listen(keyPair).catch(() => {})
+  }
+
+  /** Connects a joiner to the member with this public key. Resolves to undefined on failure; never rejects. */
+  dialAsJoiner(joinToken: Bytes, memberKey: Bytes): Promise<Lane | undefined> {
+    return this.#dialer.dial(
+      outsideJoinKeys(joinToken, memberKey).publicKey,
+      joinerDialKeys(joinToken),
+      [],
+    )
   }
 
   /** Resolves to undefined on failure; never rejects. */

@@ -46,7 +46,9 @@ export function classifyDatagram(datagram: Bytes): 'request' | 'reply' | 'drop' 
   }
   if (type !== REQUEST) return 'drop'
   const command = datagram[HEADER_BYTES]
-  if (flags === INTERNAL) return command === PING ? 'request' : 'drop'
+  // A ping may be padded, to test the MTU of its path. Its reply is not.
+  if (flags === INTERNAL || flags === (INTERNAL | WITH_VALUE))
+    return command === PING ? 'request' : 'drop'
   const isHandshake = flags === WITH_TARGET_AND_VALUE && command === PEER_HANDSHAKE
   return isHandshake && valueStartsWith(datagram, HEADER_BYTES + 1 + TARGET_BYTES, FROM_CLIENT)
     ? 'request'

@@ -38,6 +38,11 @@ export interface NodeReply {
     | undefined
 }
 
+/** UDX, the transport of links, sends IP packets of this many bytes on any path, and does not let them be fragmented. */
+export const MIN_MTU = 1200
+/** The headers of IP and UDP, and that of a padded ping. */
+const PING_HEADER_BYTES = 20 + 8 + 14
+
 const TCP_TIMEOUT_MS = 2_000
 /** A host sends about one ICMP error a second, and a running node's dials compete for it. */
 const RESEND_MS = 50
@@ -62,6 +67,13 @@ export class Prober {
     }
   }
 
+  /** Whether the address answers small pings, but none of `MIN_MTU` bytes. Plasma 0.4.0 ignores those on any path. Never rejects. */
+  async dropsLargePackets(target: Endpoint): Promise<boolean> {
+    const answers = async (size: number) => (await this.#ping(target, size)) !== undefined
+    // The last ping rules out that the node has stopped meanwhile.
+    return (await answers(0)) && !(await answers(MIN_MTU - PING_HEADER_BYTES)) && (await answers(0))
+  }
+
   /** Undefined if the address does not answer probes. Never rejects. */
   async probe(target: Endpoint, secrets: readonly string[]): Promise<NodeReply | undefined> {
     const stream = this.#dht.connect(probeKeys().publicKey, { relayAddresses: [target] })
@@ -78,10 +90,10 @@ export class Prober {
     return this.#dht.destroy({ force: true })
   }
 
-  async #ping(target: Endpoint): Promise<Pong | undefined> {
+  async #ping(target: Endpoint, size = 0): Promise<Pong | undefined> {
     const startMs = performance.now()
     try {
-      const { host, port } = (await this.#dht.ping(target)).to
+      const { host, port } = (await this.#dht.ping(target, { size })).to
       return {
         type: 'pong',
         rttMs: Math.round(performance.now() - startMs),

@@ -22,6 +22,8 @@ import { createDialingDht } from './guarded-dht.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 import { joinKeys } from './identity.ts'
 import { Lane } from './lane.ts'
+import { WILDCARD_HOST } from './link-port.ts'
+import { OutsideDht } from './outside-dht.ts'
 
 /** Connections that a member serves at a time. */
 export const MAX_JOINERS = 32
@@ -118,6 +120,7 @@ export type Contact =
 /** The joiner's side. It has a UDP socket of its own, and only dials, so it works behind NAT. */
 export class RedemptionClient {
   readonly #dht = createDialingDht()
+  #outside: OutsideDht | undefined
 
   /** Connects to `address`, and checks that the node there has one of `keys`. Never rejects. */
   async contact({ host, port }: Endpoint, keys: readonly Bytes[]): Promise<Contact> {
@@ -126,23 +129,42 @@ export class RedemptionClient {
     try {
       const relayAddresses = [{ host: resolved.address, port }]
       const lane = new Lane(this.#dht.connect(joinKeys().publicKey, { relayAddresses }), 'outbound')
-      const hello = memberHello.decode(await read(lane, STEP_TIMEOUT_MS))
-      const isMember = keys.some((key) =>
-        verifySignature(key, joinStatement('member', lane), hello.proof),
-      )
-      const isCompatible = versionMismatch('the cluster', hello.clusterVersion) === undefined
-      if (isMember && isCompatible)
-        return { type: 'member', lane, observedHost: hello.observedHost }
-      lane.close('unusable node')
-      return { type: isMember ? 'incompatible' : 'foreign' }
+      return await identify(lane, keys)
     } catch {
       return { type: 'silent' }
     }
   }
 
-  close(): Promise<void> {
-    return this.#dht.destroy({ force: true })
+  /** Like `contact`, for the member with this key in an outside DHT. An empty `bootstrap` stands for the public DHT. */
+  async contactInDht(bootstrap: readonly string[], joinToken: Bytes, key: Bytes): Promise<Contact> {
+    try {
+      this.#outside ??= new OutsideDht(
+        bootstrap.length > 0 ? bootstrap : 'public',
+        WILDCARD_HOST,
+        [],
+      )
+      const lane = await this.#outside.dialAsJoiner(joinToken, key)
+      return lane === undefined ? { type: 'silent' } : await identify(lane, [key])
+    } catch {
+      return { type: 'silent' }
+    }
   }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#dht.destroy({ force: true }), this.#outside?.close()])
+  }
+}
+
+/** Reads the first message on a lane, in which a member proves that it has one of `keys`. Rejects if none arrives. */
+async function identify(lane: Lane, keys: readonly Bytes[]): Promise<Contact> {
+  const hello = memberHello.decode(await read(lane, STEP_TIMEOUT_MS))
+  const isMember = keys.some((key) =>
+    verifySignature(key, joinStatement('member', lane), hello.proof),
+  )
+  const isCompatible = versionMismatch('the cluster', hello.clusterVersion) === undefined
+  if (isMember && isCompatible) return { type: 'member', lane, observedHost: hello.observedHost }
+  lane.close('unusable node')
+  return { type: isMember ? 'incompatible' : 'foreign' }
 }
 
 export interface JoinerKeys {

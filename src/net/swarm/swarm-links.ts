@@ -38,6 +38,7 @@ import {
   bulkKeys,
   createDialKeys,
   joinKeys,
+  joinTokenOf,
   probeKeys,
   proveKey,
   raftKeys,
@@ -63,6 +64,8 @@ export interface SwarmLinks extends Links {
   network(): NetworkReport
   /** Starts to accept the connections of nodes that redeem a ticket. They are not authenticated. */
   acceptJoiners(onLane: (lane: Lane) => void): void
+  /** Replaces the bootstrap addresses, which are given as `host:port`. Existing links stay. */
+  setBootstrap(entries: readonly string[]): void
   /** Dials these nodes too, and forgets all others that have no link. */
   setMembers(members: readonly Contact[]): void
 }
@@ -116,7 +119,7 @@ class HyperswarmLinks implements SwarmLinks {
   readonly address: Endpoint
   readonly faults: Faults
   readonly #options: SwarmOptions
-  readonly #addresses: BootstrapAddresses
+  #addresses: BootstrapAddresses
   readonly #port: LinkPort
   readonly #dialer: Dialer
   readonly #servers: Servers
@@ -172,7 +175,7 @@ class HyperswarmLinks implements SwarmLinks {
     })
     this.#discovery = new PeerDiscovery(options.random, {
       self: address,
-      resolve: (entry) => addresses.addressesOf(entry),
+      resolve: (entry) => this.#addresses.addressesOf(entry),
       probe: (target) => this.#probe(target),
       isLinked: (target) => this.#isLinked(target),
       onContact: (contact) => this.#contacts.add(contact),
@@ -246,6 +249,19 @@ class HyperswarmLinks implements SwarmLinks {
 
   acceptJoiners(onLane: (lane: Lane) => void): void {
     this.#servers.serve(joinKeys(), (stream) => onLane(new Lane(stream, 'inbound')))
+    for (const token of this.#options.secrets.map(joinTokenOf)) {
+      this.#outside?.listenForJoiners(token, this.#raftKeys.publicKey, (stream) =>
+        onLane(new Lane(stream, 'inbound', { type: 'dht' })),
+      )
+    }
+  }
+
+  setBootstrap(entries: readonly string[]): void {
+    const bootstrap = entries.map(parseEndpoint)
+    this.#addresses.close()
+    this.#addresses = new BootstrapAddresses(bootstrap, this.#options.log, this.#options.lookup)
+    void this.#addresses.start()
+    void this.#discovery.probeAll(bootstrap)
   }
 
   peers(): readonly LinkPeer[] {

@@ -18,12 +18,12 @@ export interface News {
   readonly status: CodeStatus
   readonly verdicts: Verdicts
   readonly pauses: readonly PauseTarget[]
+  readonly logLevel: NodeSpec['logLevel']
 }
 
 export interface UserThreadConfig {
   readonly tree: Omit<NodeActorOptions, 'audit'>
   readonly compressLinks: boolean
-  readonly logLevel: NodeSpec['logLevel']
   readonly code: Code
   readonly codeAgeMs: number
   readonly news: News

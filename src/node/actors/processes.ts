@@ -13,7 +13,7 @@ import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import type { UserShardDeps } from '../../runtime/threads/user-shard.ts'
 import { packageFile } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
-import { actorMemoryOf, type NodeConfig } from '../config/schema.ts'
+import { actorMemoryOf, type NodeConfig, secretsOf } from '../config/schema.ts'
 import { SIZING } from '../config/sizing.ts'
 import type { DeployedCode } from '../deploy/bundles.ts'
 import type { CheckTask } from '../deploy/check.ts'
@@ -162,7 +162,7 @@ export class ActorProcesses implements UserShardDeps {
     await this.#informing
   }
 
-  /** Call it when the roster has changed. */
+  /** Call it when the roster or the log level has changed. */
   inform(): void {
     if (this.#node === undefined) return
     const { spec, shards } = this.#node
@@ -176,7 +176,7 @@ export class ActorProcesses implements UserShardDeps {
 
   createProcess(): ActorProcess {
     const { config, log, variablesIn } = this.#deps
-    const secrets = [config.cluster.secret].flat()
+    const secrets = secretsOf(config)
     return new ActorProcess({
       main: packageFile('src/runtime/threads/process-main.ts'),
       module: { filename: packageFile('src/node/actors/thread.ts'), name: 'runThread' },
@@ -192,12 +192,11 @@ export class ActorProcesses implements UserShardDeps {
     const { spec } = must(this.#node, 'user shards start after the node')
     // The audit log's options have the node's key.
     const { audit: _, ...tree } = spec.tree
-    const { compressLinks, logLevel } = spec
+    const { compressLinks } = spec
     const codeAgeMs = Math.floor(performance.now() - this.#switchedMs)
     return {
       tree,
       compressLinks,
-      logLevel,
       code: this.#code(this.#deployed),
       codeAgeMs,
       news: this.#news(spec),
@@ -214,8 +213,8 @@ export class ActorProcesses implements UserShardDeps {
     return { files: config.actors, location: locate(['actors']), deployed }
   }
 
-  #news({ roster, deployed }: NodeSpec): News {
+  #news({ roster, deployed, logLevel }: NodeSpec): News {
     const pauses = this.#pauses?.all ?? UNKNOWN_PAUSES
-    return { roster, status: deployed.status, verdicts: this.#incidents.verdicts, pauses }
+    return { roster, status: deployed.status, verdicts: this.#incidents.verdicts, pauses, logLevel }
   }
 }

@@ -58,7 +58,7 @@ async function createDeps(
   file: ActivityFile,
 ): Promise<Omit<ShardDeps, 'openStore'>> {
   const tracer = await openTracer(config.tree.node, log)
-  const userLog = new NodeUserLog(log, config.logLevel)
+  const userLog = new NodeUserLog(log, config.news.logLevel)
   const { configured, deployed } = await loadCode(config.code)
   // After the imports, which may install polyfills.
   freezeSharedObjects()
@@ -106,6 +106,7 @@ async function createDeps(
     controlHandlers: {
       [NEWS](data) {
         news = data as News
+        userLog.level = news.logLevel
         if (host !== undefined) external?.send(host, { kind: 'pauses-changed' })
       },
     },

@@ -11,7 +11,7 @@ const WINDOW_LENGTH = 128 * 1024
 const LINE_LENGTH = 256
 
 export class NodeUserLog implements UserLog {
-  readonly level: LogLevel
+  level: LogLevel
   readonly #log: Log
   readonly #limit = new LogLimit(WINDOW_MS, WINDOW_LENGTH)
   #dropped = 0

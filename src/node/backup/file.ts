@@ -7,6 +7,8 @@ import { dirname } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 import { type BackupSummary, InvalidBackup, readBackup } from '../../formats/backup/reader.ts'
 import { NodeError } from '../error.ts'
+import type { S3Access } from './bucket.ts'
+import { decrypted, encrypting } from './encryption.ts'
 
 export type { BackupSummary }
 
@@ -22,18 +24,33 @@ const READ_BYTES = 1024 * 1024
 /** One large sync at the end would delay the syncs of a node on the same disk. */
 const SYNC_BYTES = 32 * 1024 * 1024
 
-/** Like `readBackup`, for a file, or for the standard input if `path` is `-`. Throws `NodeError`. */
+export const isObjectUrl = (path: string): boolean => path.startsWith('s3://')
+
+/** What is needed to read a backup that is in S3-compatible storage, or encrypted. */
+export interface BackupAccess {
+  readonly s3?: S3Access | undefined
+  /** The text of a file with private keys. */
+  readonly keyFile?: string | undefined
+}
+
+async function openSource(path: string, s3: S3Access | undefined): Promise<AsyncIterable<Bytes>> {
+  if (path === '-') return process.stdin
+  if (!isObjectUrl(path)) return createReadStream(path, { highWaterMark: READ_BYTES })
+  const { ObjectStore } = await import('./bucket.ts')
+  return new ObjectStore(s3).read(path)
+}
+
+/** Like `readBackup`, for a file, an `s3://` URL, or the standard input if `path` is `-`. Throws `NodeError`. */
 export async function readBackupFile(
   path: string,
   onRecord?: Parameters<typeof readBackup>[1],
   onRead?: (bytes: number) => void,
+  { s3, keyFile }: BackupAccess = {},
 ): Promise<BackupSummary> {
   const name = path === '-' ? 'the standard input' : path
   async function* chunks(): AsyncGenerator<Bytes> {
     try {
-      const stream =
-        path === '-' ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES })
-      for await (const chunk of stream) {
+      for await (const chunk of await openSource(path, s3)) {
         onRead?.(chunk.length)
         yield chunk
       }
@@ -42,7 +59,7 @@ export async function readBackupFile(
     }
   }
   try {
-    return await readBackup(chunks(), onRecord)
+    return await readBackup(decrypted(name, chunks(), keyFile), onRecord)
   } catch (error) {
     throw error instanceof InvalidBackup ? new NodeError(`${name} ${error.message}`) : error
   }
@@ -81,11 +98,16 @@ export async function saveBackupFile(
   {
     overwrite,
     incompletePath = path,
-  }: { readonly overwrite: boolean; readonly incompletePath?: string },
+    recipients = [],
+  }: {
+    readonly overwrite: boolean
+    readonly incompletePath?: string
+    readonly recipients?: readonly string[]
+  },
 ): Promise<BackupSummary> {
   let summary!: BackupSummary
   await saveFile(path, overwrite, async (write) => {
-    summary = await copyBackup(source, write)
+    summary = await encrypting(recipients, write, (writePlain) => copyBackup(source, writePlain))
     return isIncomplete(summary) ? incompletePath : path
   })
   return summary

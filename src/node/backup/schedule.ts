@@ -1,31 +1,20 @@
 /**
- * Scheduled backups into a directory of this node. Nodes do not coordinate: each one that has a
- * directory takes its own. The file names are the only state, so the schedule survives restarts.
+ * Scheduled backups into a directory or a bucket. Nodes do not coordinate: each one that has a
+ * destination takes its own. The file names are the only state, so the schedule survives restarts.
  */
 
-import { readdir, rm, stat, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import { describeDefects } from '../../formats/backup/defects.ts'
 import { NodeError } from '../error.ts'
-import { makeDirectoryAsync } from '../os/directories.ts'
-import {
-  fileError,
-  INCOMPLETE_SUFFIX,
-  isIncomplete,
-  PARTIAL_SUFFIX,
-  saveBackupFile,
-} from './file.ts'
+import type { BackupDestination } from './destination.ts'
+import { fileError, INCOMPLETE_SUFFIX, isIncomplete } from './file.ts'
 
 export interface ScheduleOptions {
-  readonly directory: string
+  readonly destination: BackupDestination
   readonly intervalMs: number
   /** The number of files to keep, at least 1. */
   readonly keep: number
-  /** If `directory` is on the disk of `data`, a backup leaves `reservedBytes` free. */
-  readonly data: string
-  readonly reservedBytes: number
   /** Starts the names of this node's files. Undefined until the node knows its cluster. */
   prefix(): string | undefined
   take(): AsyncIterable<{ readonly bytes: Bytes }>
@@ -66,7 +55,7 @@ const timeOfIncomplete = (prefix: string, name: string): number =>
 
 export class BackupSchedule {
   readonly #options: ScheduleOptions
-  /** When the last good backup started. Undefined until the directory has been read. */
+  /** When the last good backup started. Undefined until the destination has been read. */
   #lastMs: number | undefined
   #waitingSinceMs: number
   #delayMs = DELAY_MS
@@ -95,11 +84,14 @@ export class BackupSchedule {
   /** Abandons a running backup. */
   stop(): void {
     this.#isStopped = true
+    // If a reload has ended the backups, an age that stays fresh would keep the alert from firing.
+    this.#options.meter.gauge(AGE, Number.POSITIVE_INFINITY)
   }
 
   #reportAge(): void {
     const { meter, nowMs } = this.#options
-    if (this.#lastMs !== undefined) meter.gauge(AGE, Math.max(0, nowMs() - this.#lastMs) / 1000)
+    if (this.#lastMs !== undefined && !this.#isStopped)
+      meter.gauge(AGE, Math.max(0, nowMs() - this.#lastMs) / 1000)
   }
 
   /** A time in the future counts as past, so that a clock that was set back delays nothing. */
@@ -113,28 +105,29 @@ export class BackupSchedule {
     )
   }
 
-  /** Minus infinity if there is none. The first backup reports a directory that cannot be read. */
+  /** Minus infinity if there is none. The first backup reports a destination that cannot be read. */
   async #findLast(prefix: string): Promise<number> {
-    const names = await readdir(this.#options.directory).catch(() => [])
+    const names = await this.#options.destination.list().catch(() => [])
     const nowMs = this.#options.nowMs()
     const times = names.map((name) => timeOf(prefix, name)).filter((ms) => ms <= nowMs)
     return times.reduce((a, b) => Math.max(a, b), Number.NEGATIVE_INFINITY)
   }
 
   async #run(prefix: string): Promise<void> {
-    const { directory, log, nowMs } = this.#options
+    const { destination, log, meter, nowMs } = this.#options
     const startMs = nowMs()
     const name = fileName(prefix, startMs)
-    const file = join(directory, name)
+    const file = destination.locate(name)
     try {
-      await makeDirectoryAsync(directory, 0o700)
-      await this.#removePartialFiles(prefix)
-      const incompletePath = file + INCOMPLETE_SUFFIX
-      const saved = await saveBackupFile(file, this.#pieces(), { overwrite: false, incompletePath })
+      if (await destination.cleanUp((each) => !Number.isNaN(timeOf(prefix, each)))) {
+        meter.count(FAILURES)
+        log.error({}, 'the upload of an earlier backup was interrupted')
+      }
+      const saved = await destination.save(name, () => this.#pieces())
       if (isIncomplete(saved)) {
         this.#onFailure(INCOMPLETE_DELAY_MS)
         const defects = describeDefects(saved.manifest.defects)
-        log.error({ file: incompletePath, defects }, 'scheduled backup is incomplete')
+        log.error({ file: file + INCOMPLETE_SUFFIX, defects }, 'scheduled backup is incomplete')
         await this.#removeIncompleteFiles(prefix, name)
         return
       }
@@ -144,7 +137,7 @@ export class BackupSchedule {
     } catch (error) {
       if (this.#isStopped) return
       this.#onFailure(DELAY_MS)
-      const { message } = fileError(`cannot use ${directory}`, error) as Error
+      const { message } = fileError(`cannot use ${destination.locate('')}`, error) as Error
       log.error({ file, error: message }, 'scheduled backup failed')
     }
   }
@@ -156,40 +149,22 @@ export class BackupSchedule {
   }
 
   async *#pieces(): AsyncGenerator<Bytes> {
-    const { directory, data, reservedBytes, take } = this.#options
-    const sharesDisk = (await stat(directory)).dev === (await stat(data)).dev
-    for await (const { bytes } of take()) {
+    for await (const { bytes } of this.#options.take()) {
       if (this.#isStopped) throw new NodeError('the node is stopping')
-      const disk = sharesDisk ? await statfs(directory) : undefined
-      if (disk !== undefined && disk.bavail * disk.bsize < reservedBytes + bytes.length) {
-        throw new NodeError(
-          `${directory} is on the node's disk, where a backup must leave ${reservedBytes} bytes free; free some space, or use another disk`,
-        )
-      }
       yield bytes
-    }
-  }
-
-  /** A crash leaves them behind. */
-  async #removePartialFiles(prefix: string): Promise<void> {
-    const { directory } = this.#options
-    const ending = new RegExp(`\\.[0-9a-f]+\\${PARTIAL_SUFFIX}$`)
-    for (const name of await readdir(directory)) {
-      const isOwn = ending.test(name) && !Number.isNaN(timeOf(prefix, name.replace(ending, '')))
-      if (isOwn) await rm(join(directory, name), { force: true })
     }
   }
 
   /** `newest` is kept even if a wrong clock has given other files later names. */
   async #removeOldFiles(prefix: string, newest: string): Promise<void> {
-    const { directory, keep } = this.#options
-    const others = (await readdir(directory)).filter(
+    const { destination, keep } = this.#options
+    const others = (await destination.list()).filter(
       (name) => name !== newest && !Number.isNaN(timeOf(prefix, name)),
     )
     const old = others.sort().slice(0, Math.max(0, others.length - (keep - 1)))
     const oldestKept = others[old.length] ?? newest
     const outdated = (await this.#incompleteFiles(prefix)).filter((name) => name < oldestKept)
-    for (const name of [...old, ...outdated]) await rm(join(directory, name), { force: true })
+    for (const name of [...old, ...outdated]) await destination.remove(name)
   }
 
   /** Keeps the newest, and the first since the last good backup, when more nodes may have been up. */
@@ -197,13 +172,12 @@ export class BackupSchedule {
     const others = (await this.#incompleteFiles(prefix)).filter((name) => !name.startsWith(newest))
     const lastMs = this.#lastMs ?? Number.NEGATIVE_INFINITY
     const first = others.find((name) => timeOfIncomplete(prefix, name) > lastMs)
-    for (const name of others)
-      if (name !== first) await rm(join(this.#options.directory, name), { force: true })
+    for (const name of others) if (name !== first) await this.#options.destination.remove(name)
   }
 
   /** Oldest first. */
   async #incompleteFiles(prefix: string): Promise<string[]> {
-    const names = await readdir(this.#options.directory)
+    const names = await this.#options.destination.list()
     return names.filter((name) => !Number.isNaN(timeOfIncomplete(prefix, name))).sort()
   }
 }

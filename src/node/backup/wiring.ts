@@ -9,6 +9,8 @@ import type { RosterAccess } from '../cluster/roster-channel.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { flareRouter, routerTimeoutMs } from '../routers.ts'
 import type { NodeSpec } from '../spec.ts'
+import type { BackupDestination } from './destination.ts'
+import { directoryDestination } from './directory-destination.ts'
 import { BackupSchedule, filePrefix } from './schedule.ts'
 
 export interface BackupThread extends Pick<RosterAccess, 'roster' | 'versions'> {
@@ -52,32 +54,73 @@ export const countingBatches = (store: Store, activity: NodeActivity): Store => 
   stats: () => store.stats(),
 })
 
-/** Starts the schedule, if the config has one. Returns a function that stops it. */
-export function scheduleBackups(
-  { backup, data, limits }: NodeConfig,
-  deps: BackupDeps,
-  { log, meter }: { readonly log: Log; readonly meter: Meter },
-): () => void {
-  if (backup.directory === undefined) return () => {}
-  const schedule = new BackupSchedule({
-    directory: backup.directory,
-    intervalMs: backup.intervalSeconds * 1000,
-    keep: backup.keep,
-    data,
-    // Writes are rejected at `minFreeBytes`, and need room to continue.
-    reservedBytes: 2 * limits.minFreeBytes,
-    prefix() {
-      const clusterId = deps.roster()?.clusterId
-      return clusterId && filePrefix(deps.clusterName, clusterId, deps.node)
-    },
-    take: () => takeBackup(deps),
-    nowMs: Date.now,
-    log,
-    meter,
-  })
-  const timer = setInterval(() => void schedule.tick(), TICK_MS).unref()
-  return () => {
-    clearInterval(timer)
-    schedule.stop()
+async function destinationOf({
+  backup,
+  data,
+  limits,
+}: NodeConfig): Promise<BackupDestination | undefined> {
+  const { directory, s3, recipients } = backup
+  if (s3 !== undefined) {
+    const { BucketDestination } = await import('./bucket-destination.ts')
+    return new BucketDestination(s3, recipients, data)
+  }
+  // Writes are rejected at `minFreeBytes`, and need room to continue.
+  const reservedBytes = () => 2 * limits.minFreeBytes
+  return directory === undefined
+    ? undefined
+    : directoryDestination({ directory, recipients, data, reservedBytes })
+}
+
+type Telemetry = { readonly log: Log; readonly meter: Meter }
+
+/** Runs the schedule of backups, if the config has one. */
+export class NodeBackups {
+  readonly #config: NodeConfig
+  readonly #deps: BackupDeps
+  readonly #telemetry: Telemetry
+  #stopper: Promise<() => void>
+
+  constructor(config: NodeConfig, deps: BackupDeps, telemetry: Telemetry) {
+    this.#config = config
+    this.#deps = deps
+    this.#telemetry = telemetry
+    this.#stopper = this.#start()
+  }
+
+  /** Call it when the config's section `backup` has changed. It abandons a running backup. */
+  restart(): void {
+    this.stop()
+    this.#stopper = this.#start()
+  }
+
+  stop(): void {
+    void this.#stopper.then((stop) => stop())
+  }
+
+  /** Resolves to the function that stops the schedule. */
+  async #start(): Promise<() => void> {
+    const deps = this.#deps
+    const { log, meter } = this.#telemetry
+    const { intervalSeconds, keep } = this.#config.backup
+    const destination = await destinationOf(this.#config)
+    if (destination === undefined) return () => {}
+    const schedule = new BackupSchedule({
+      destination,
+      intervalMs: intervalSeconds * 1000,
+      keep,
+      prefix() {
+        const clusterId = deps.roster()?.clusterId
+        return clusterId && filePrefix(deps.clusterName, clusterId, deps.node)
+      },
+      take: () => takeBackup(deps),
+      nowMs: Date.now,
+      log,
+      meter,
+    })
+    const timer = setInterval(() => void schedule.tick(), TICK_MS).unref()
+    return () => {
+      clearInterval(timer)
+      schedule.stop()
+    }
   }
 }

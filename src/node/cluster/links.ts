@@ -50,7 +50,6 @@ export class NodeLinks {
     const { membership, clientUrl, log } = this.#options
     const { config, directory, admission } = membership
     const { cluster, node, links } = config
-    const tuning = tuningSettings(config)
     const isMember = (name: NodeName) =>
       (membership.roster ? nodesOf(membership.roster) : cluster.nodes).includes(name)
     try {
@@ -85,7 +84,10 @@ export class NodeLinks {
           delayed: (peer) => this.#events?.delayed?.(peer),
         },
         greeting: () =>
-          encodeGreeting({ profile: admission.profile(SYSTEM_CLOCK.monotonicMs()), tuning }),
+          encodeGreeting({
+            profile: admission.profile(SYSTEM_CLOCK.monotonicMs()),
+            tuning: tuningSettings(config),
+          }),
         admit: (peer) => this.#admit(peer),
         onRejected: (rejection) => this.#onRejected(rejection),
         peerCache: openPeerCache(join(directory.path, 'peers.json'), isMember, log),

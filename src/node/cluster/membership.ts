@@ -131,7 +131,7 @@ export class NodeMembership {
     if (stored === undefined && !configuredMembers.includes(node)) {
       throw new NodeError(
         `${data} belongs to no cluster, and ${node} is not in cluster.nodes; to add this node to a cluster, run ` +
-          'plasma invite on a member (or plasma member replace, if it has lost its data), and plasma join here',
+          'plasma invite on a member (or plasma member replace, if it has lost its data), and plasma join here, or give this config the ticket as join.ticketFile',
       )
     }
     const members = stored?.members ?? configuredMembers

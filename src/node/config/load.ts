@@ -18,20 +18,27 @@ export interface LoadOptions {
   readonly file: string
   readonly environment: Environment
   readonly sets: readonly string[]
+  readonly skipsTlsFiles?: boolean
 }
 
 /** Also validates the TLS files. Paths in the result are absolute. */
 export const loadConfig = (options: LoadOptions): NodeConfig => loadParsedConfig(options).config
 
 /** Like `loadConfig`, but also tells where each value came from. */
-export function loadParsedConfig({ file, environment, sets }: LoadOptions): ParsedConfig {
+export function loadParsedConfig({
+  file,
+  environment,
+  sets,
+  skipsTlsFiles,
+}: LoadOptions): ParsedConfig {
   const { config, merged } = parseConfig({
     file,
     text: readTextFile(file, 'create one with `plasma init`'),
     environment,
     sets,
   })
-  if (config.tls !== undefined) throwIfInvalid(readTlsFiles(config.tls).problems, merged)
+  if (config.tls !== undefined && !skipsTlsFiles)
+    throwIfInvalid(readTlsFiles(config.tls).problems, merged)
   return { config, merged }
 }
 
@@ -67,7 +74,9 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const actors = config.actors.map((file) => appActorsFile(file) ?? resolve(directory, file))
   const backups = config.backup.directory
   const backup = { ...config.backup, ...(backups && { directory: resolve(directory, backups) }) }
-  if (config.tls === undefined) return { ...config, data, actors, backup }
+  const { ticketFile } = config.join
+  const join = { ...config.join, ...(ticketFile && { ticketFile: resolve(directory, ticketFile) }) }
+  if (config.tls === undefined) return { ...config, data, actors, backup, join }
   const { cert, key, ca, clientAuth, issuerCert, issuerKey } = config.tls
   const tls = {
     cert: resolve(directory, cert),
@@ -77,7 +86,7 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
     ...(issuerCert !== undefined && { issuerCert: resolve(directory, issuerCert) }),
     ...(issuerKey !== undefined && { issuerKey: resolve(directory, issuerKey) }),
   }
-  return { ...config, data, actors, backup, tls }
+  return { ...config, data, actors, backup, join, tls }
 }
 
 /** YAML for `values` after the `key=value` overrides in `sets`. Throws `ConfigError` for an unknown key. */

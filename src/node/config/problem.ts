@@ -25,7 +25,7 @@ export class ConfigError extends Error {
   }
 }
 
-function formatProblem({ location, path, message, fix }: ConfigProblem): string {
+export function formatProblem({ location, path, message, fix }: ConfigProblem): string {
   const subject = path === '' ? message : `${path}: ${message}`
   return `${location}: ${subject}${fix === undefined ? '' : `; ${fix}`}`
 }

@@ -20,7 +20,7 @@ const RULES: readonly Rule[] = [
   ({ cluster, node }) => {
     if (cluster.nodes.includes(node) || cluster.nodes.length === 0) return undefined
     const message = `${node} is not in cluster.nodes`
-    const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join`
+    const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join; to join with this config, remove cluster.nodes and set join.ticketFile`
     return { path: ['node'], message, fix }
   },
   ({ client, http, links }) => {
@@ -78,6 +78,19 @@ const RULES: readonly Rule[] = [
       path: ['users', 'port'],
       message,
       fix: 'use different ports for client, http and users',
+    }
+  },
+  ({ backup }) => {
+    if (backup.directory === undefined || backup.s3 === undefined) return undefined
+    const fix = 'remove one of them; another node can back up to the other place'
+    return { path: ['backup', 's3'], message: 'cannot be used together with backup.directory', fix }
+  },
+  ({ backup: { s3 } }) => {
+    if ((s3?.accessKeyId === undefined) === (s3?.secretAccessKey === undefined)) return undefined
+    return {
+      path: ['backup', 's3'],
+      message: 'has only one of accessKeyId and secretAccessKey',
+      fix: 'set both, or neither',
     }
   },
   ({ cluster, flare }) => {

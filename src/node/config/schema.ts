@@ -371,6 +371,51 @@ const audit = z
   })
   .describe('Audit log settings, used when access is iam')
 
+const join = z
+  .strictObject({
+    ticket: z
+      .string()
+      .optional()
+      .describe('A ticket from plasma invite. Usually given as the variable PLASMA_JOIN_TICKET'),
+    ticketFile: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('A file that holds such a ticket, relative to this file'),
+  })
+  .describe('Makes a node without data join an existing cluster. A member ignores this section')
+
+const s3 = z
+  .strictObject({
+    url: z
+      .string()
+      .regex(/^s3:\/\/[\w.-]+(\/.*)?$/, {
+        error: 'must name a bucket and a folder, like s3://backups/plasma',
+      })
+      .describe('The bucket and the folder, such as s3://backups/plasma'),
+    endpoint: z
+      .url({ protocol: /^https?$/, error: 'must be a URL, like https://s3.example:9000' })
+      .optional()
+      .describe('URL of the server. Default: Amazon S3'),
+    region: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('Region of the bucket. Default: AWS_REGION, or else us-east-1'),
+    accessKeyId: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("Default: the AWS SDK's usual sources, such as the machine's role"),
+    secretAccessKey: secret.optional().describe('The secret of that access key'),
+    partBytes: integer(5 * MIB, 1024 * MIB)
+      .default(16 * MIB)
+      .describe(
+        'Size of the parts of an upload, of which one is kept in memory. A backup can have 10,000 parts',
+      ),
+  })
+  .describe('S3-compatible storage in which this node saves backups of the cluster')
+
 const backup = z
   .strictObject({
     directory: z
@@ -378,6 +423,22 @@ const backup = z
       .min(1)
       .optional()
       .describe('Directory in which this node saves backups of the cluster, relative to this file'),
+    s3: s3.optional(),
+    recipients: z
+      .array(
+        z
+          .string()
+          .regex(/^age1[a-z0-9]{58,}$/, {
+            error: 'must be a public key that begins with age1, from plasma backup keygen',
+          }),
+        {
+          error: 'must be a list of public keys, like [age1...]',
+        },
+      )
+      .default([])
+      .describe(
+        'Public keys for which backups are encrypted. Any one of their private keys can read a backup',
+      ),
     intervalSeconds: integer(1, 31_536_000)
       .default(3600)
       .describe('Seconds from the start of one backup to the start of the next'),
@@ -385,7 +446,7 @@ const backup = z
       .default(24)
       .describe('Number of backups to keep. Older ones are deleted after a good backup'),
   })
-  .describe('Scheduled backups, which are off unless directory is set')
+  .describe('Scheduled backups, which are off unless directory or s3 is set')
 
 const shards = z
   .union([z.literal('auto'), integer(0, 64)], {
@@ -438,6 +499,7 @@ export const configSchema = z.strictObject({
   users: users.optional(),
   audit: audit.prefault({}),
   links,
+  join: join.prefault({}),
   actors: z
     .array(z.string().min(1), { error: 'must be a list of files, like [./bank.ts]' })
     .default([])
@@ -466,6 +528,16 @@ export const configSchema = z.strictObject({
 export type ConfigInput = z.input<typeof configSchema>
 export type NodeConfig = z.output<typeof configSchema>
 export type TlsConfig = z.output<typeof tls>
+
+export type S3Config = z.output<typeof s3>
+
+/** Returns the values that users' code must not find in its environment. */
+export const secretsOf = ({ cluster, join, backup }: NodeConfig): string[] =>
+  [cluster.secret, join.ticket || [], backup.s3?.secretAccessKey ?? []].flat()
+
+/** Returns the value of a key such as `client.port`. */
+export const valueAt = (tree: unknown, key: string): unknown =>
+  key.split('.').reduce((inner, step) => (inner as Record<string, unknown>)?.[step], tree)
 
 /** The node's `ShardLayout`. */
 export const layoutOf = (config: NodeConfig) => ({

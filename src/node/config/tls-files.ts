@@ -44,7 +44,7 @@ export function readTlsFiles(tls: TlsConfig): ReadTls {
 
 /** Reads the CA that issues certificates to joining nodes. Returns the reason if there is none to use. */
 export function readIssuer(
-  tls: TlsConfig,
+  tls: Pick<TlsConfig, 'issuerCert' | 'issuerKey'>,
 ): { readonly cert: string; readonly key: string } | string {
   const { issuerCert, issuerKey } = tls
   if (issuerCert === undefined || issuerKey === undefined) {

@@ -92,6 +92,12 @@ export function inspectDataDirectory(options: DirectoryOptions): DataDirectory |
   })
 }
 
+/** Whether the directory has neither a cluster nor a restored backup. A start that the cluster has refused leaves only an identity. */
+export function isUnusedDirectory(options: DirectoryOptions): boolean {
+  const identity = inspectDataDirectory(options)?.identity
+  return identity?.cluster === undefined && identity?.restore === undefined
+}
+
 /**
  * Locks the directory and generates the identity that `--rejoin` gives it. Nothing is changed until
  * `replaceDataDirectory`. Throws `NodeError`.

@@ -3,7 +3,7 @@
 import { formatVersions } from '../../base/versions.ts'
 import { configDifference, type NodeProfile } from '../../core/membership/identity.ts'
 import { isMember, mayRejoin, needsTicket, removalOf } from '../../core/membership/standing.ts'
-import type { NoReply } from '../../net/swarm/prober.ts'
+import { MIN_MTU, type NoReply } from '../../net/swarm/prober.ts'
 import {
   type AddressFacts,
   error,
@@ -20,6 +20,12 @@ export function obstacleAt(target: AddressFacts, facts: Facts): Verdict | undefi
   if (result.type === 'unresolved') return unresolved(target, result.error)
   if (result.type === 'no-reply') return noReply(address, result, facts)
   if (origin === 'links.dht') return undefined
+  if (result.dropsLargePackets)
+    return error(
+      'mtu',
+      `${address} answers small packets, but none of ${MIN_MTU} bytes, so the MTU of the path is too small for a link`,
+      `raise the MTU of the tunnel or interface on the way to at least ${MIN_MTU}; tracepath shows where it drops`,
+    )
   if (result.node !== undefined) return mismatch(address, result.node, facts)
   return error(
     'not-plasma',

@@ -7,16 +7,18 @@ import { lookup } from 'node:dns/promises'
 import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { overlaps, VERSIONS } from '../../base/versions.ts'
+import { overlaps, VERSION_0_5, VERSIONS } from '../../base/versions.ts'
 import { sortedMembers } from '../../core/membership/identity.ts'
 import { decodeGreeting } from '../../net/node-profile.ts'
 import { checkEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
 import type { Endpoint } from '../../net/swarm/hyperswarm-types.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { type NodeReply, Prober } from '../../net/swarm/prober.ts'
-import { clusterSettings } from '../cluster/membership.ts'
+import { clusterSettings, tuningSettings } from '../cluster/membership.ts'
 import { isLoopback, isWildcard, machineAddresses } from '../config/addresses.ts'
+import { advertisedHosts, certificateProblems } from '../config/certificate-problems.ts'
 import type { NodeConfig } from '../config/schema.ts'
+import { readTlsFiles } from '../config/tls-files.ts'
 import { type Identity, inspectDataDirectory, lockHolder } from '../disk/data-directory.ts'
 import { NodeError } from '../error.ts'
 import type { StatusReport } from '../telemetry/status-report.ts'
@@ -78,6 +80,10 @@ function nodeFacts(config: NodeConfig): NodeFacts {
     cluster: cluster.name,
     versions: VERSIONS,
     config: { members, settings: clusterSettings(config) },
+    tuning: tuningSettings(config),
+    certificateProblems: config.tls
+      ? certificateProblems(readTlsFiles(config.tls).files, advertisedHosts(config), Date.now())
+      : [],
     linksHost: links.host,
     key: identity?.publicKey ?? '',
     roster: identity?.cluster?.roster,
@@ -156,9 +162,11 @@ async function examine(
   // A firewall that drops UDP often lets clients through, and most nodes use the same client port.
   const ping = await prober.ping(endpoint, [endpoint.port, client.port || endpoint.port])
   if (ping.type === 'no-reply') return ping
-  const reply =
-    origin === 'links.dht' ? undefined : await prober.probe(endpoint, [cluster.secret].flat())
-  return { ...ping, node: reply && decodeReply(reply) }
+  if (origin === 'links.dht') return { ...ping, node: undefined }
+  const reply = await prober.probe(endpoint, [cluster.secret].flat())
+  const isOld = reply !== undefined && reply.versions.max < VERSION_0_5
+  const dropsLargePackets = !isOld && (await prober.dropsLargePackets(endpoint))
+  return { ...ping, node: reply && decodeReply(reply), dropsLargePackets }
 }
 
 function decodeReply({ versions, details }: NodeReply): RemoteNode {
@@ -166,8 +174,8 @@ function decodeReply({ versions, details }: NodeReply): RemoteNode {
   const { greeting, ...rest } = details
   const isCompatible = overlaps(versions, VERSIONS)
   try {
-    const profile = isCompatible ? decodeGreeting(greeting).profile : undefined
-    return { versions, details: { ...rest, profile } }
+    const decoded = isCompatible ? decodeGreeting(greeting) : { profile: undefined }
+    return { versions, details: { ...rest, ...decoded } }
   } catch {
     return { versions, details: { ...rest, profile: undefined } }
   }

@@ -1,6 +1,6 @@
 /** Turns the facts about a node into findings: about itself, each peer, and each other address. */
 
-import type { NodeProfile } from '../../core/membership/identity.ts'
+import { differingSettings, type NodeProfile } from '../../core/membership/identity.ts'
 import { nodesOf } from '../../core/membership/roster.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
@@ -88,6 +88,9 @@ function ownVerdicts(facts: Facts): Verdict[] {
         `links.host is ${node.linksHost}, from which other machines cannot be reached`,
         'set it to 0.0.0.0, or to an address of this machine',
       ),
+    ...(node.certificateProblems ?? []).map(({ message, detail, fix }) =>
+      warning('certificate', `the ${message}: ${detail}`, fix),
+    ),
     NAT_VERDICTS[natOf(facts)],
   ].filter((verdict) => typeof verdict === 'object')
 }
@@ -140,14 +143,16 @@ function peerVerdicts(name: string, facts: Facts): Verdict[] {
     process.type === 'running' ? process.links.find((each) => each.name === name) : undefined
   const targets = facts.addresses.filter((target) => ownerOf(target, facts) === name)
   const answered = targets.find((target) => profileAt(target, facts) !== undefined)
-  const clock = answered ? clockVerdicts(answered) : []
+  const differences = answered
+    ? [...clockVerdicts(answered), ...tuningVerdicts(answered, facts)]
+    : []
   if (link?.connected) {
     // A peer behind NAT does not answer, but a node that disagrees would matter after a restart.
     const obstacles = targets.filter(isPong).flatMap((target) => obstacleAt(target, facts) ?? [])
-    return [linkedVerdict(link), ...obstacles.map(asWarning), ...clock]
+    return [linkedVerdict(link), ...obstacles.map(asWarning), ...differences]
   }
   if (answered)
-    return [obstacleAt(answered, facts) ?? reachableVerdict(answered, link, facts), ...clock]
+    return [obstacleAt(answered, facts) ?? reachableVerdict(answered, link, facts), ...differences]
   return unreachableVerdicts(name, link, targets, facts)
 }
 
@@ -213,6 +218,17 @@ function unreachableVerdicts(
     : 'it answers at no known address'
   const fix = `start ${name}, and list the address of a directly reachable member in links.bootstrap on both nodes`
   return [error(usurper ? 'other-node' : 'no-address', text + note, fix)]
+}
+
+function tuningVerdicts(target: AddressFacts, { node }: Facts): Verdict[] {
+  return differingSettings(node.tuning ?? [], detailsAt(target)?.tuning ?? []).map(
+    ({ key, ours, theirs }) =>
+      warning(
+        'setting',
+        `${key} is ${theirs} there, but ${ours} in this node's config, so the cluster's behavior depends on which node leads`,
+        'give all nodes the same value, and reload or restart them',
+      ),
+  )
 }
 
 function clockVerdicts(target: AddressFacts): Verdict[] {

@@ -1,10 +1,11 @@
 /** What `plasma doctor` finds out about a node and its peers, and what it concludes. Plain data. */
 
 import type { VersionRange } from '../../base/versions.ts'
-import type { ClusterConfig, NodeProfile } from '../../core/membership/identity.ts'
+import type { ClusterConfig, NodeProfile, Setting } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
 import type { NoReply, Pong } from '../../net/swarm/prober.ts'
+import type { CertificateProblem } from '../config/certificate-problems.ts'
 
 export interface Facts {
   readonly node: NodeFacts
@@ -20,6 +21,9 @@ export interface NodeFacts {
   readonly cluster: string
   readonly versions: VersionRange
   readonly config: ClusterConfig
+  /** The settings that should be the same on all nodes, although a difference prevents no link. */
+  readonly tuning?: readonly Setting[]
+  readonly certificateProblems?: readonly CertificateProblem[]
   readonly linksHost: string
   /** Empty if the node has no data directory yet. */
   readonly key: string
@@ -45,7 +49,10 @@ export interface AddressFacts {
   readonly peer: string | undefined
   /** `ip:port`, or the entry if it did not resolve. */
   readonly address: string
-  readonly result: Unresolved | NoReply | (Pong & { readonly node: RemoteNode | undefined })
+  readonly result:
+    | Unresolved
+    | NoReply
+    | (Pong & { readonly node: RemoteNode | undefined; readonly dropsLargePackets?: boolean })
 }
 
 interface Unresolved {
@@ -66,6 +73,8 @@ export interface RemoteDetails {
   readonly clockOffsetMs: number
   /** Undefined if this version cannot decode it. */
   readonly profile: NodeProfile | undefined
+  /** As in `NodeFacts`. */
+  readonly tuning?: readonly Setting[]
 }
 
 /** Stable names for scripts. docs/guides/troubleshooting.md#causes lists them. */
@@ -98,6 +107,8 @@ export type Cause =
   | 'unknown-key'
   | 'duplicate'
   | 'clock'
+  | 'certificate'
+  | 'mtu'
 
 export interface Verdict {
   readonly severity: 'ok' | 'warning' | 'error'

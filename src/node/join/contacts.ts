@@ -5,18 +5,26 @@ import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import type { TicketContacts } from '../../api/membership/deps.ts'
 import { MAX_TICKET_ADDRESSES } from '../../api/membership/ticket.ts'
+import { VERSION_0_5 } from '../../base/versions.ts'
 import { MAX_TICKET_KEYS } from '../../core/membership/invites.ts'
 import type { Roster } from '../../core/membership/roster.ts'
+import { joinTokenOf } from '../../net/swarm/identity.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { isLoopback, isWildcard, machineAddresses, parseAdvertised } from '../config/addresses.ts'
-import type { TlsConfig } from '../config/schema.ts'
+import type { NodeConfig, TlsConfig } from '../config/schema.ts'
 import { readIssuer } from '../config/tls-files.ts'
 
 export interface InvitingNode {
   readonly name: string
   readonly data: string
   /** As configured. */
-  readonly links: { readonly host: string; readonly port: number }
+  readonly links: {
+    readonly host: string
+    readonly port: number
+    readonly dht?: NodeConfig['links']['dht']
+  }
+  /** The current cluster secret. */
+  readonly secret: string
   readonly tls: TlsConfig | undefined
 }
 
@@ -58,10 +66,18 @@ export function ticketContacts(
       Buffer.from(key, 'hex'),
     ),
     addresses: [...new Set(addresses)].slice(0, MAX_TICKET_ADDRESSES),
+    dht: dhtOf(node, roster),
     warnings: [loopbackWarning(node, remote.length > 0), tlsWarning(node)].flatMap(
       (each) => each ?? [],
     ),
   }
+}
+
+/** Plasma 0.4.0 can neither read such a ticket nor redeem it. */
+function dhtOf({ links: { dht }, secret }: InvitingNode, roster: Roster): TicketContacts['dht'] {
+  if (!dht || roster.clusterVersion < VERSION_0_5) return undefined
+  const bootstrap = dht === 'public' ? [] : dht.slice(0, MAX_TICKET_ADDRESSES)
+  return { bootstrap, joinToken: joinTokenOf(secret) }
 }
 
 function ownHosts(host: string): readonly string[] {

@@ -42,8 +42,8 @@ export interface RedeemOptions {
 
 export interface Redeemed {
   readonly welcome: Welcome
-  /** The address of the member that answered. */
-  readonly address: string
+  /** The address of the member that answered. Undefined if it was reached through the DHT. */
+  readonly address: string | undefined
   /** This machine's IP address as that member sees it. */
   readonly observedHost: string
 }
@@ -68,23 +68,44 @@ export async function redeemTicket(options: RedeemOptions): Promise<Redeemed> {
   }
 }
 
-/** Contacts all addresses at once, and asks the members as they answer. Returns the reason to retry. */
+/** Stands for the address of a member that is contacted through the ticket's DHT. */
+const THE_DHT = 'the DHT'
+
+interface Answer {
+  readonly address: string
+  readonly contact: Contact
+}
+
+function contactAll(client: RedemptionClient, { addresses, keys, dht }: Ticket): Promise<Answer>[] {
+  const direct = addresses.map(async (address) => ({
+    address,
+    contact: await client.contact(parseEndpoint(address), keys),
+  }))
+  if (dht === undefined) return direct
+  const indirect = keys.map(async (key) => ({
+    address: THE_DHT,
+    contact: await client.contactInDht(dht.bootstrap, dht.joinToken, key),
+  }))
+  return [...direct, ...indirect]
+}
+
+/** Contacts all members at once, and asks the members as they answer. Returns the reason to retry. */
 async function tryMembers(
   client: RedemptionClient,
   options: RedeemOptions,
 ): Promise<Redeemed | string> {
   const { ticket } = options
   const pending = new Map(
-    ticket.addresses.map((address) => [
-      address,
-      client.contact(parseEndpoint(address), ticket.keys).then((contact) => ({ address, contact })),
+    contactAll(client, ticket).map((answer, index) => [
+      index,
+      answer.then((each) => ({ ...each, index })),
     ]),
   )
   const failures = new Map<string, Contact['type']>()
   let unavailable: string | undefined
   while (pending.size > 0) {
-    const { address, contact } = await Promise.race(pending.values())
-    pending.delete(address)
+    const { address, contact, index } = await Promise.race(pending.values())
+    pending.delete(index)
     if (contact.type !== 'member') {
       failures.set(address, contact.type)
       continue
@@ -115,7 +136,12 @@ async function askMember(
   const node = createSigner(Buffer.from(identity.seed, 'hex'))
   const reply = await apply(lane, application, { ticket: ticketSigner(ticket.secret), node })
   if (reply === undefined) return `the member at ${address} did not reply; check that it is running`
-  if (reply.type === 'welcome') return { welcome: reply.welcome, address, observedHost }
+  if (reply.type === 'welcome')
+    return {
+      welcome: reply.welcome,
+      address: address === THE_DHT ? undefined : address,
+      observedHost,
+    }
   if (reply.code === 'unavailable') return reply.message
   // The cluster forgets old invites.
   const isForgotten = reply.code === 'unknown' && Date.now() >= ticket.expiresMs
@@ -126,7 +152,7 @@ async function askMember(
 /** Throws `NodeError` if another attempt cannot help. */
 function explainFailures(failures: ReadonlyMap<string, Contact['type']>, ticket: Ticket): string {
   const at = (type: Contact['type']): string =>
-    ticket.addresses.filter((address) => failures.get(address) === type).join(', ')
+    [...ticket.addresses, THE_DHT].filter((address) => failures.get(address) === type).join(', ')
   if (at('incompatible') !== '') {
     throw new NodeError(
       `the member at ${at('incompatible')} runs an incompatible version of Plasma; install the same version here`,

@@ -2,7 +2,7 @@
 
 import type { Setting } from '../../core/membership/identity.ts'
 import { appsAmong } from '../config/apps.ts'
-import { configSchema, leafPaths, type NodeConfig } from '../config/schema.ts'
+import { configSchema, leafPaths, type NodeConfig, valueAt } from '../config/schema.ts'
 
 const SHARED =
   /^(cluster\.(name|secret|leaderZone)|access|actors|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht)|(deploy|iam|audit|raft|limits|flare|unsafe)\..*)$/
@@ -37,6 +37,3 @@ export const PLACEHOLDER = {
   http: { port: 0 },
   links: { host: '0.0.0.0', port: 0 },
 }
-
-const valueAt = (tree: unknown, key: string): unknown =>
-  key.split('.').reduce((inner, step) => (inner as Record<string, unknown>)?.[step], tree)

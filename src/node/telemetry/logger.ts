@@ -31,6 +31,13 @@ const CHANNEL = 'plasma log'
 const IN_TRANSIT = 0
 const OVERFLOWED = 1
 
+let threadLogger: { level: string } | undefined
+
+/** Changes the level of this thread's logger. */
+export function setLogLevel(level: LogLevel): void {
+  if (threadLogger !== undefined) threadLogger.level = level
+}
+
 /** Call once per thread, on the main thread before any worker starts. Logging never blocks and never throws. */
 export function openLogger({ level, node, shard, meter }: LoggerOptions): Log {
   const base = shard === undefined ? { node } : { node, shard }
@@ -43,6 +50,7 @@ export function openLogger({ level, node, shard, meter }: LoggerOptions): Log {
     },
     isMainThread ? mainDestination(node, meter) : workerDestination(),
   )
+  threadLogger = log
   // Node's own listener prints to standard error, which blocks on a stopped terminal or a stalled volume.
   process.removeAllListeners('warning')
   process.on('warning', ({ name, message }) => log.warn({ name, message }, 'Node.js warning'))

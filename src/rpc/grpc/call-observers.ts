@@ -13,19 +13,20 @@ const MAX_LINES_PER_SECOND = 10
  */
 export class SlowLog {
   readonly #log: Log
-  readonly #thresholdMs: number
+  readonly #limits: { readonly slowMs: number }
   readonly #limit = new LogLimit(1000, MAX_LINES_PER_SECOND)
   #suppressed = 0
 
   /** A threshold of 0 disables the log. */
-  constructor(log: Log, thresholdMs: number) {
+  constructor(log: Log, limits: { readonly slowMs: number }) {
     this.#log = log
-    this.#thresholdMs = thresholdMs === 0 ? Number.POSITIVE_INFINITY : thresholdMs
+    this.#limits = limits
   }
 
   /** `nowMs` is monotonic. */
   record({ method, code, durationMs, trace }: CompletedCall, nowMs: number): void {
-    if (durationMs < this.#thresholdMs) return
+    const { slowMs } = this.#limits
+    if (slowMs === 0 || durationMs < slowMs) return
     if (!this.#limit.take(nowMs)) {
       this.#suppressed += 1
       return

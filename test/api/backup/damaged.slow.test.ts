@@ -241,7 +241,7 @@ test('without a quorum, IAM decides on a backup by the latest policy that the no
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   const admit = (user: string) =>
     cluster.resolve(

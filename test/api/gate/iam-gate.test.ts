@@ -45,7 +45,7 @@ it('the rate limit applies per principal, and 0 disables it; a stream waits inst
       audit: { recordAllowed: () => true, recordDenied() {} },
       meter: NOOP_METER,
       kinds: new Map(),
-      callsPerSecond,
+      callsPerSecond: () => callsPerSecond,
     })
   const limited = gateWith(1)
   assert.equal(limited.admit(callAs('ada'), RANGE), undefined)
@@ -68,7 +68,7 @@ it('the key of one zero byte is a key like any other, unless a range starts ther
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   const single = { ...RANGE, key: ALL_KEYS.key }
   assert.equal(gate.admit(callAs('ada'), single), undefined)
@@ -90,7 +90,7 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
     audit: { recordAllowed: () => true, recordDenied: (record) => void denials.push(record) },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   assert.equal(await gate.admit(callAs('ada'), RANGE), undefined)
   assert.match(JSON.stringify(await gate.admit(callAs('eve'), RANGE)), /permission denied/)
@@ -105,7 +105,7 @@ it('requests that wait for authentication are limited, and leave room for truste
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   const admit = (isTrusted: boolean, more = {}) => {
     const peer = { address: '', account: { isTrusted } } as Peer
@@ -137,7 +137,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
     },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   const stream = {
     ...callAs('ada'),
@@ -181,7 +181,7 @@ it('of very many streams, only those with an expired credential are checked ever
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
     kinds: new Map(),
-    callsPerSecond: 0,
+    callsPerSecond: () => 0,
   })
   for (let i = 0; i < 3000; i++) {
     const stream = { isClosed: false, retained: new Set(), abort() {} }

@@ -19,6 +19,7 @@ import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { defectOf } from '../../../src/formats/backup/defects.ts'
 import type { BackupRecord } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
+import { directoryDestination } from '../../../src/node/backup/directory-destination.ts'
 import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
 
@@ -80,16 +81,22 @@ test('a file is replaced only on request and by a good backup', async (t) => {
   await assert.rejects(toLink, /not a regular file/)
 })
 
-function scheduleIn(directory: string, overrides: Partial<ScheduleOptions> = {}) {
+function scheduleIn(
+  directory: string,
+  { reservedBytes = 0, ...overrides }: Partial<ScheduleOptions> & { reservedBytes?: number } = {},
+) {
   const state = { nowMs: Date.UTC(2030, 0, 1), source: backup }
   const meter = new MetricsRegistry()
   const create = () =>
     new BackupSchedule({
-      directory,
+      destination: directoryDestination({
+        directory,
+        recipients: [],
+        data: tmpdir(),
+        reservedBytes: () => reservedBytes,
+      }),
       intervalMs: HOUR_MS,
       keep: 2,
-      data: tmpdir(),
-      reservedBytes: 0,
       prefix: () => 'demo_c1_n1_',
       async *take() {
         for await (const bytes of state.source()) yield { bytes }

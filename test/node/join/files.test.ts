@@ -132,7 +132,7 @@ it('the node CA cannot name a principal', async () => {
 
 it('a ticket says what keeps other machines from joining', () => {
   const contacts = (overrides: object, ...given: string[]) =>
-    ticketContacts({ ...first, name: 'a', tls: first.tls, ...overrides }, roster, given)
+    ticketContacts({ secret: '', ...first, name: 'a', tls: first.tls, ...overrides }, roster, given)
   const describe = (overrides: object, ...given: string[]) =>
     JSON.stringify(contacts(overrides, ...given))
   assert.equal(first.links.host, '0.0.0.0')

@@ -1,4 +1,6 @@
 {{- $name := .Release.Name }}
+{{- /* Fewer than three nodes can never do without one. */}}
+{{- $wait := ge (int .Values.replicas) 3 | ternary (int .Values.okToStopSeconds) 0 }}
 {{- $scheme := dig "http" "tls" true .Values.config | ternary "HTTPS" "HTTP" }}
 {{- if and (eq $scheme "HTTPS") (eq (dig "tls" "clientAuth" "required" .Values.config) "required") }}
 {{- fail "probes have no client certificate; set config.http.tls to false, or config.tls.clientAuth to optional" }}
@@ -22,15 +24,15 @@ spec:
     metadata:
       labels: {{- include "plasma.labels" . | nindent 8 }}
       annotations:
-        # A node reads its config only at start.
+        # Some settings need a restart.
         checksum/config: {{ include "plasma.config" . | sha256sum }}
     spec:
       {{- toYaml .Values.pod | nindent 6 }}
       automountServiceAccountToken: false
       # A Service named plasma-client would set PLASMA_CLIENT_PORT.
       enableServiceLinks: false
-      # After its effects, a node hands over its leaderships and closes its store.
-      terminationGracePeriodSeconds: {{ add 15 (div (add 999 (int .Values.config.limits.stopEffectsMs)) 1000) }}
+      # A pod first waits until it may stop. After its effects, its node hands over its leaderships and closes its store.
+      terminationGracePeriodSeconds: {{ add 15 $wait (div (add 999 (int .Values.config.limits.stopEffectsMs)) 1000) }}
       {{- if not .Values.pod.topologySpreadConstraints }}
       topologySpreadConstraints:
         {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
@@ -53,6 +55,13 @@ spec:
                 configMapKeyRef: { name: {{ $name }}-rejoin, key: node, optional: true }
           # Kubernetes leaves $(REJOIN) as it is while the variable is not set, and that names no node.
           args: [node, --config, node.yaml, --rejoin-if-empty, $(REJOIN)]
+          {{- if $wait }}
+          # Keeps the node running while another one is down, or its regions are still catching up.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, -c, 'plasma ok-to-stop "$POD_NAME" --at node.yaml --wait --timeout {{ $wait }}']
+          {{- end }}
           ports:
             - { name: client, containerPort: 2379 }
             - { name: http, containerPort: 8081 }

@@ -154,6 +154,7 @@ class Group implements Actor<GroupProtocol> {
       'incarnation-rejected': ignore,
       'hash-report': ignore,
       'close-backup': ignore,
+      'limits-changed': ignore,
       liveness: ignore,
       // The member subscribes and sends its state when it starts.
       resubscribe: ignore,

@@ -188,12 +188,23 @@ export class Retention {
   readonly #timer: Timer
   /** The revisions of the last period, oldest first. Followers keep them too, as they may lead next. */
   readonly #samples: number[] = []
+  /** The value of `keepMs` for which the samples were taken. */
+  #periodMs = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
     this.#limits = replica.group === SYSTEM ? SYSTEM_RETENTION : replica.options.limits
     this.#timer = replica.context.createTimer(() => this.#enforceAge())
-    if (this.#limits.keepMs > 0) this.#timer.start(0)
+    this.followLimits()
+  }
+
+  /** Starts over if `keepMs` has changed. The samples of a shorter period would compact history that must now be kept. */
+  followLimits(): void {
+    if (this.#periodMs === this.#limits.keepMs) return
+    this.#periodMs = this.#limits.keepMs
+    this.#samples.length = 0
+    if (this.#periodMs > 0) this.#timer.start(0)
+    else this.#timer.cancel()
   }
 
   /** Compacts half of the history once it is twice the limit. */
@@ -204,7 +215,7 @@ export class Retention {
   }
 
   #enforceAge(): void {
-    this.#timer.start(this.#limits.keepMs / SAMPLES_PER_PERIOD)
+    this.#timer.start(this.#periodMs / SAMPLES_PER_PERIOD)
     this.#samples.push(this.#replica.kv.revision)
     if (this.#samples.length > SAMPLES_PER_PERIOD) this.#compact(this.#samples.shift() as number)
   }

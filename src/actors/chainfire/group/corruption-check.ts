@@ -27,6 +27,8 @@ export class CorruptionCheck {
   /** The latest report of each member. */
   readonly #reports = new Map<PeerId, Report>()
   #scan: HashScan | undefined
+  /** The value of `corruptCheckMs` with which the timer was started. */
+  #intervalMs = 0
 
   constructor(replica: Replica, hasher: Hasher) {
     this.#replica = replica
@@ -57,10 +59,16 @@ export class CorruptionCheck {
     })
   }
 
+  /** Call it when the config has been reloaded. */
+  followLimits(): void {
+    if (this.#intervalMs !== this.#replica.options.limits.corruptCheckMs) this.#restartTimer()
+  }
+
   #restartTimer(): void {
     const { group, options } = this.#replica
-    const { corruptCheckMs } = options.limits
-    if (group !== SYSTEM && corruptCheckMs > 0) this.#timer.start(corruptCheckMs)
+    this.#intervalMs = options.limits.corruptCheckMs
+    if (group !== SYSTEM && this.#intervalMs > 0) this.#timer.start(this.#intervalMs)
+    else this.#timer.cancel()
   }
 
   #onDue(): void {

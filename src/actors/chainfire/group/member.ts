@@ -114,6 +114,10 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#hasher.handlers,
       ...corruptionCheck.handlers,
       ...this.#notifier.handlers,
+      'limits-changed': () => {
+        this.#retention.followLimits()
+        corruptionCheck.followLimits()
+      },
       status: (_, caller) => caller.replyNow(this.#status()),
       liveness: (message, from) => {
         replica.raftPeer.handlers.liveness(message, from)

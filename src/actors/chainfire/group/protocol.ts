@@ -330,6 +330,8 @@ export const groupProtocol = {
   'incarnation-rejected': message({ peer, incarnation }),
   /** To the leader: the hash of a member's data as of the `hash-check` entry at `index`. */
   'hash-report': message({ peer, index: count, hash: count }),
+  /** From this node: its config has been reloaded. */
+  'limits-changed': message({}, notification),
   'close-backup': message({ cursor }),
   /** Sends `leadership` to an actor of this shard, now and on every change. */
   'subscribe-leadership': message({ subscriber: actorRef<LeadershipProtocol>() }, notification),

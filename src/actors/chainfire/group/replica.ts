@@ -48,7 +48,13 @@ export interface ReplicaOptions {
 
 export const raftLimits = (group: GroupId, limits: GroupLimits): RaftLimits => ({
   ...limits,
-  reservedBytes: group === SYSTEM ? MIN_RESERVED_BYTES : limits.minFreeBytes / 4,
+  // These are getters because a reload of the config changes `limits`.
+  get minFreeBytes() {
+    return limits.minFreeBytes
+  },
+  get reservedBytes() {
+    return group === SYSTEM ? MIN_RESERVED_BYTES : limits.minFreeBytes / 4
+  },
   // A longer log is costly, because the store rewrites it with each of its flushes.
   compactBytes: 8 * 1024 * 1024,
   tailBytes: RAFT_DEFAULTS.tailBytes,

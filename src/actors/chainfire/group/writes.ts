@@ -324,15 +324,18 @@ function isControlWrite(group: GroupId, command: Bytes): boolean {
  * compaction is late must not stop the cluster.
  */
 export class Quota {
-  /** 0 if there is none. */
-  readonly bytes: number
   readonly #replica: Replica
   /** The position of the last alarm that this member proposed. */
   #proposed = { term: 0, index: 0 }
 
   constructor(replica: Replica) {
     this.#replica = replica
-    this.bytes = replica.group === SYSTEM ? 0 : replica.options.limits.quotaBytes
+  }
+
+  /** The quota, or 0 if there is none. */
+  get bytes(): number {
+    const { group, options } = this.#replica
+    return group === SYSTEM ? 0 : options.limits.quotaBytes
   }
 
   /** Call it on the leader, just before it proposes an entry with this data. */

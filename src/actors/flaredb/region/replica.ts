@@ -125,6 +125,10 @@ export class Replica implements Peers<RegionDescriptor> {
       appliedIndex: state.appliedIndex,
       limits: {
         ...limits,
+        // This is a getter because a reload of the config changes `limits`.
+        get minFreeBytes() {
+          return limits.minFreeBytes
+        },
         // Commits, rollbacks and GC must continue on a full disk, or its space is never freed.
         reservedBytes: MIN_RESERVED_BYTES,
         quiesceTicks: Math.min(limits.quiesceTicks, region.quiesceTicks),

@@ -1,0 +1,92 @@
+/** `plasma config check` and `plasma config schema`. Neither starts a node, opens a port or touches a data directory. */
+
+import type { Command } from 'commander'
+import colors from 'picocolors'
+import { type CheckedConfig, checkTogether } from '../node/cluster/config-check.ts'
+import { advertisedHosts, certificateProblems } from '../node/config/certificate-problems.ts'
+import { loadParsedConfig } from '../node/config/load.ts'
+import { ConfigError, type ConfigProblem, formatProblem } from '../node/config/problem.ts'
+import { configJsonSchema } from '../node/config/schema.ts'
+import { readTlsFiles } from '../node/config/tls-files.ts'
+import { collect } from './flags.ts'
+import { nodeConfigFiles } from './node-configs.ts'
+
+interface CheckFlags {
+  readonly set?: readonly string[]
+  readonly certificates: boolean
+  readonly strict?: boolean
+  readonly json?: boolean
+}
+
+export function defineCommand(config: Command): void {
+  config
+    .command('check')
+    .description('Validate a config file, or the configs of a cluster against each other')
+    .argument('[target]', 'config directory or config file', '.')
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
+    .option('--no-certificates', 'do not read the TLS files, for a machine that lacks them')
+    .option('--strict', 'fail on warnings too')
+    .option('--json', 'print JSON, which is the default for a pipe')
+    .action(check)
+  config
+    .command('schema')
+    .description('Print the JSON Schema of the config file')
+    .action(() => console.log(JSON.stringify(configJsonSchema(), null, 2)))
+}
+
+function check(target: string, flags: CheckFlags): void {
+  const files = nodeConfigFiles(target)
+  const { nodes, invalid } = loadAll(files, flags)
+  // A file that cannot be read would only cause misleading findings about the others.
+  const together = checkTogether(invalid.length > 0 ? [] : nodes)
+  const errors = [...invalid, ...together.errors]
+  const warnings = [
+    ...together.warnings,
+    ...(flags.certificates ? nodes.flatMap(certificateWarnings) : []),
+  ]
+  const { tolerance } = together
+  const ok = errors.length === 0 && !(flags.strict && warnings.length > 0)
+  process.exitCode = ok ? 0 : 1
+  if (flags.json || !process.stdout.isTTY) {
+    console.log(JSON.stringify({ ok, files, errors, warnings, tolerance }, null, 2))
+    return
+  }
+  for (const each of errors) console.log(`${colors.red('error:')} ${formatProblem(each)}`)
+  for (const each of warnings) console.log(`${colors.yellow('warning:')} ${formatProblem(each)}`)
+  if (tolerance !== undefined) console.log(tolerance.text)
+  console.log(`files: ${files.length}, errors: ${errors.length}, warnings: ${warnings.length}`)
+}
+
+function loadAll(files: readonly string[], { set: sets = [], certificates }: CheckFlags) {
+  const nodes: CheckedConfig[] = []
+  const invalid: ConfigProblem[] = []
+  for (const file of files) {
+    try {
+      const { config, merged } = loadParsedConfig({
+        file,
+        environment: process.env,
+        sets,
+        skipsTlsFiles: !certificates,
+      })
+      nodes.push({ config, locate: (key) => merged.locate(key.split('.')) })
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error
+      invalid.push(...error.problems)
+    }
+  }
+  return { nodes, invalid }
+}
+
+function certificateWarnings({ config, locate }: CheckedConfig): ConfigProblem[] {
+  if (config.tls === undefined) return []
+  // The addresses of this machine say nothing about those of the node's.
+  const hosts = advertisedHosts(config, () => [])
+  return certificateProblems(readTlsFiles(config.tls).files, hosts, Date.now()).map(
+    ({ message, detail, fix }) => ({
+      location: locate('tls.cert'),
+      path: 'tls.cert',
+      message: `the ${message}: ${detail}`,
+      fix,
+    }),
+  )
+}

@@ -1,0 +1,89 @@
+/**
+ * Keeps scheduled backups in S3-compatible storage. A backup streams into a multipart upload, without a copy on the node's
+ * disk. The upload is completed only once the backup has been verified, so an interrupted one never shows as an object.
+ */
+
+import { readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Bytes } from '../../base/bytes.ts'
+import type { S3Config } from '../config/schema.ts'
+import { ObjectStore, PartWriter, type Upload } from './bucket.ts'
+import type { BackupDestination } from './destination.ts'
+import { encrypting } from './encryption.ts'
+import { type BackupSummary, copyBackup, INCOMPLETE_SUFFIX, isIncomplete } from './file.ts'
+
+export class BucketDestination implements BackupDestination {
+  readonly #config: S3Config
+  readonly #recipients: readonly string[]
+  readonly #store: ObjectStore
+  /** This file names the upload in progress. The storage keeps, and charges for, the parts of an upload until it is aborted. */
+  readonly #uploadFile: string
+
+  /** `data` is the node's data directory. */
+  constructor(config: S3Config, recipients: readonly string[], data: string) {
+    this.#config = config
+    this.#recipients = recipients
+    this.#store = new ObjectStore(config)
+    this.#uploadFile = join(data, 'backup-upload.json')
+  }
+
+  locate(name: string): string {
+    return `${this.#config.url.replace(/\/+$/, '')}/${name}`
+  }
+
+  async list(): Promise<string[]> {
+    return (await this.#store.list(this.locate(''))).map(({ name }) => name)
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#store.remove(this.locate(name))
+  }
+
+  async cleanUp(): Promise<boolean> {
+    const upload = await readFile(this.#uploadFile, 'utf8')
+      .then(JSON.parse)
+      .catch(() => undefined)
+    if (upload) await this.#abort(upload)
+    return Boolean(upload)
+  }
+
+  async save(name: string, take: () => AsyncIterable<Bytes>): Promise<BackupSummary> {
+    const summary = await this.#upload(name, take(), (each) => !isIncomplete(each))
+    // Defects show only at the end of a backup, and an object cannot be renamed, so such a backup is taken again.
+    if (isIncomplete(summary)) await this.#upload(name + INCOMPLETE_SUFFIX, take(), () => true)
+    return summary
+  }
+
+  async #upload(
+    name: string,
+    source: AsyncIterable<Bytes>,
+    isWanted: (summary: BackupSummary) => boolean,
+  ): Promise<BackupSummary> {
+    const upload = await this.#store.beginUpload(this.locate(name))
+    // A full disk must not prevent the backup.
+    await writeFile(this.#uploadFile, JSON.stringify(upload)).catch(() => {})
+    const parts = new PartWriter(this.#store, upload, this.#config.partBytes)
+    let isComplete = false
+    try {
+      const summary = await encrypting(
+        this.#recipients,
+        (bytes) => parts.write(bytes),
+        (write) => copyBackup(source, write),
+      )
+      if (!isWanted(summary)) return summary
+      await parts.complete()
+      isComplete = true
+      return summary
+    } finally {
+      await (isComplete ? rm(this.#uploadFile, { force: true }) : this.#abort(upload))
+    }
+  }
+
+  /** If the storage cannot be reached, the file stays, so that the next attempt tries again. */
+  #abort(upload: Upload): Promise<void> {
+    return this.#store.abortUpload(upload).then(
+      () => rm(this.#uploadFile, { force: true }),
+      () => {},
+    )
+  }
+}
