@@ -11,6 +11,7 @@ import { LIFETIME } from './lifetime.ts'
 import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
+import { PLACEMENT } from './placement.ts'
 import { REALTIME } from './realtime.ts'
 import { WORKERS } from './workers.ts'
 import { WORKFLOWS } from './workflows.ts'
@@ -27,6 +28,7 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('chainfire', [...CHAINFIRE, ...MEMBERSHIP]),
   ...inSuite('maintenance', MAINTENANCE),
   ...inSuite('flare', FLARE),
+  ...inSuite('placement', PLACEMENT),
   ...inSuite('merge', MERGE),
   ...inSuite('feed', FEED),
   ...inSuite('eventual', EVENTUAL),

@@ -9,7 +9,16 @@ import { runSchedule, SUITES, scheduleForSeed } from '../../sim/suites.ts'
 
 const OPERATIONS = 200
 /** These have several seeds in the slow tests with their names, or in `durable.slow.test.ts`. */
-const ELSEWHERE = ['actors', 'calls', 'expiry', 'lifetime', 'realtime', 'workers', 'workflows']
+const ELSEWHERE = [
+  'actors',
+  'calls',
+  'expiry',
+  'lifetime',
+  'placement',
+  'realtime',
+  'workers',
+  'workflows',
+]
 
 for (const suite of SUITES.filter((each) => !ELSEWHERE.includes(each))) {
   it(`a short run of the ${suite} suite passes`, async () => {

@@ -49,8 +49,12 @@ export class ObjectStore {
     const { Bucket, Key: Prefix } = locate(folder)
     return explained(`cannot list ${folder}`, async () => {
       const objects = []
-      for await (const { Contents = [] } of paginateListObjectsV2({ client: this.#client }, { Bucket, Prefix, Delimiter: '/' }))
-        for (const { Key = '', Size = 0 } of Contents) objects.push({ name: Key.slice(Prefix.length), bytes: Size })
+      for await (const { Contents = [] } of paginateListObjectsV2(
+        { client: this.#client },
+        { Bucket, Prefix, Delimiter: '/' },
+      ))
+        for (const { Key = '', Size = 0 } of Contents)
+          objects.push({ name: Key.slice(Prefix.length), bytes: Size })
       return objects
     })
   }

@@ -426,11 +426,9 @@ const backup = z
     s3: s3.optional(),
     recipients: z
       .array(
-        z
-          .string()
-          .regex(/^age1[a-z0-9]{58,}$/, {
-            error: 'must be a public key that begins with age1, from plasma backup keygen',
-          }),
+        z.string().regex(/^age1[a-z0-9]{58,}$/, {
+          error: 'must be a public key that begins with age1, from plasma backup keygen',
+        }),
         {
           error: 'must be a list of public keys, like [age1...]',
         },

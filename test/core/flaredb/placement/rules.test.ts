@@ -6,6 +6,7 @@ import fc from 'fast-check'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { voterStores } from '../../../../src/core/flaredb/placement/cluster-view.ts'
 import { storeOf } from '../../../../src/core/flaredb/placement/heartbeats.ts'
+import { regionHealth } from '../../../../src/core/flaredb/placement/region-health.ts'
 import { explain } from '../../../../src/core/flaredb/placement/rules.ts'
 import { LIMITS, ModelCluster, type ModelRegion, type ModelStore } from './model-cluster.ts'
 
@@ -290,4 +291,25 @@ test('a draining store loses its leaders even if its replicas cannot be moved', 
   const explanations = explain(cluster.info(id), cluster.view)
   const drain = explanations.find(({ rule }) => rule === 'drain')
   assert.match(drain?.reason ?? '', /no other store can accept a replica/)
+})
+
+test('a region with too many replicas loses those that are down, and the gauges count it meanwhile', () => {
+  const cluster = new ModelCluster()
+  const names = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => cluster.store(name))
+  const region = cluster.region(1, names)
+  const silence = (...down: string[]) => {
+    for (const store of cluster.stores.values()) store.alive = !down.includes(store.name)
+    cluster.nowMs += 20_000
+    cluster.sendHeartbeats()
+    return Object.values(regionHealth(cluster.view))
+  }
+  assert.deepEqual(silence(), [0, 0])
+  assert.deepEqual(silence('n3', 'n4', 'n5'), [1, 1])
+  silence('n4', 'n5')
+  for (let i = 0; i < 20; i++) cluster.round()
+  assert.deepEqual(
+    cluster.info(region).descriptor.peers.map(({ store }) => store),
+    ['n1', 'n2', 'n3'],
+  )
+  assert.deepEqual(silence('n3'), [0, 1])
 })

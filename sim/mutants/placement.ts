@@ -1,0 +1,63 @@
+/** Mutants of the rules of placement, and of what a cluster says that it can survive. */
+
+import { edit, type Mutant, mutant } from './mutant.ts'
+
+export const PLACEMENT: readonly Mutant[] = [
+  mutant(
+    'placement-keeps-three',
+    'five voters give each region five replicas',
+    edit('core/membership/replication.ts', 'voters >= 5 ? 5 : 3', '3'),
+  ),
+  mutant(
+    'placement-on-learners',
+    'no region votes on a learner',
+    edit(
+      'core/membership/replication.ts',
+      'new Set(learners.map(({ name }) => name))',
+      'new Set<NodeName>()',
+    ),
+  ),
+  mutant(
+    'placement-flat-labels',
+    'racks of different zones have nothing in common',
+    edit('core/membership/failure-domains.ts', '!== value) break', '!== value) continue'),
+  ),
+  mutant(
+    'placement-chainfire-leader-stays',
+    "Chainfire's leader moves to the preferred zone",
+    edit(
+      'actors/flaredb/placement-driver/group-leaders.ts',
+      'for (const group of GROUPS)',
+      'for (const group of [SYSTEM])',
+    ),
+  ),
+  mutant(
+    'placement-region-leader-strays',
+    'the leader of a region stays in the preferred zone',
+    edit('core/flaredb/placement/rules.ts', 'preferred.length > 0 ? preferred : able', 'able'),
+  ),
+  mutant(
+    'tolerance-counts-stopped',
+    'a node that has just stopped does not count as healthy',
+    edit(
+      'api/membership/survey.ts',
+      'if (result.ok) this.#running.add(node)',
+      'this.#running.add(node)',
+    ),
+    edit(
+      'api/membership/survey.ts',
+      "role === 'voter' && replication === 'current'",
+      "role === 'voter'",
+    ),
+  ),
+  mutant(
+    'tolerance-ignores-regions',
+    'the statement of what can fail covers the regions',
+    edit('api/membership/survey.ts', 'return [...distinct.values()]', 'return []'),
+  ),
+  mutant(
+    'tolerance-half-suffices',
+    'half of the voters are no majority',
+    edit('core/membership/tolerance.ts', 'Math.floor(voters / 2) + 1', 'Math.ceil(voters / 2)'),
+  ),
+]
