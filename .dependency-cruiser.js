@@ -242,6 +242,7 @@ const PACKAGES = {
   'openid-client': ['src/cli'],
   picocolors: ['src/cli'],
   pkijs: ['src/cli'],
+  '@scure/base': ['src/node/config'],
   '@aws-sdk/client-s3': ['src/node/backup'],
   'age-encryption': ['src/node/backup'],
 }

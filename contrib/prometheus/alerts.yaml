@@ -246,6 +246,14 @@ groups:
           summary: "The TLS certificate of {{ $labels.instance }} expires within two weeks"
           description: Renew it with plasma cert renew. The node needs no restart.
 
+      - alert: PlasmaSettingsDiffer
+        expr: max by (job) (plasma_shared_settings_checksum) != min by (job) (plasma_shared_settings_checksum)
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Some nodes run with other settings than the rest
+          description: plasma doctor names the keys. Give all nodes the same values, and reload or restart them.
+
       - alert: PlasmaClockOffset
         expr: abs(plasma_clock_offset_seconds) > 5
         for: 5m

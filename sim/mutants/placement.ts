@@ -41,7 +41,7 @@ export const PLACEMENT: readonly Mutant[] = [
     'a node that has just stopped does not count as healthy',
     edit(
       'api/membership/survey.ts',
-      'if (result.ok) this.#running.add(node)',
+      'if (result.ok && result.value !== undefined) this.#running.add(node)',
       'this.#running.add(node)',
     ),
     edit(

@@ -66,6 +66,8 @@ export interface NodeActorDeps {
    * replica has committed. `roster` may return it only later.
    */
   saveRoster(roster: Roster, from?: NodeName): void
+  /** Whether the node has been told to stop, and is only finishing its work. Default: no. */
+  isStopping?(): boolean
   versions(): NodeVersions
   /** `versions` shows it once it is durable. A failure is only logged. */
   raiseDiskVersion(version: number): void

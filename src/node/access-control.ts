@@ -180,6 +180,17 @@ async function writeBootstrapCredential(
 }
 
 const RETRY_MS = 1_000
+const HEAD_START_MS = 5_000
+
+/** Lets the first member of a new cluster create the bootstrap credential, so that the operator knows on which machine it is. */
+async function giveHeadStart(
+  { config, roster }: NodeMembership,
+  policy: AccessControl['policy'],
+): Promise<void> {
+  if (config.node === config.cluster.nodes[0] || (roster?.version ?? 0) > 0) return
+  while (!(await policy.newest()).ok) await pause(RETRY_MS, undefined, { ref: false })
+  await pause(HEAD_START_MS, undefined, { ref: false })
+}
 
 /**
  * Creates the credentials that a cluster generates for itself, and replaces them after a removal. Also checks
@@ -194,7 +205,9 @@ export function maintainCredentials(
   if (gate === undefined) return
   const write = () => writeBootstrapCredential({ bootstrap, policy }, spec, log)
   // The signing keys are created ahead of the first login, which etcdctl allows only two seconds.
-  let writing: Promise<unknown> = write().then(() => keyring.signingError(Date.now()))
+  let writing: Promise<unknown> = giveHeadStart(membership, policy)
+    .then(write)
+    .then(() => keyring.signingError(Date.now()))
   let lastRemoved: string | undefined
   let isRunning = false
   const check = async (): Promise<void> => {

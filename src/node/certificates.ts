@@ -89,13 +89,13 @@ export class CertificateWatcher {
   #warnAboutValidity(): void {
     const { tls, current, hosts = [], log, meter } = this.#options
     this.#checkedMs = Date.now()
-    const expiryMs = firstToExpire(current.identity).validToDate.getTime()
-    meter?.gauge('plasma_certificate_expiry_timestamp_seconds', expiryMs / 1000)
+    const expiry = firstToExpire(current.identity).validToDate
+    meter?.gauge('plasma_certificate_expiry_timestamp_seconds', expiry.getTime() / 1000)
     for (const { message, ...fields } of certificateProblems(
       current.identity,
       hosts,
       this.#checkedMs,
     ))
-      log.warn({ file: tls.cert, ...fields }, message)
+      log.warn({ file: tls.cert, until: expiry.toISOString(), ...fields }, message)
   }
 }

@@ -3,12 +3,14 @@
  * their settings from that copy. So the main thread derives the new settings, and every thread writes them into its copy.
  */
 
+import { crc32 } from 'node:zlib'
 import { groupActor } from '../actors/chainfire/group/protocol.ts'
-import type { Log } from '../base/ports.ts'
+import type { Log, Meter } from '../base/ports.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { ActorProcesses } from './actors/processes.ts'
 import { type CertificateWatcher, readTlsIdentity } from './certificates.ts'
+import { tuningSettings } from './cluster/membership.ts'
 import { adoptChanges } from './config/reload.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { liveSettingsOf, type NodeSpec } from './spec.ts'
@@ -24,8 +26,13 @@ export interface ReloadDeps {
   readonly processes: ActorProcesses
   readonly certificates: CertificateWatcher | undefined
   readonly log: Log
+  readonly meter: Meter
   restartBackups(): void
 }
+
+/** Nodes compare their settings only when they link. With this gauge, an alert also notices a reload that has missed some nodes. */
+export const reportSettings = (config: NodeConfig, meter: Meter): void =>
+  meter.gauge('plasma_shared_settings_checksum', crc32(tuningSettings(config).join()))
 
 /** Logs the outcome. If `load` throws, nothing changes. */
 export async function reloadConfig(deps: ReloadDeps, load: () => NodeConfig): Promise<void> {
@@ -41,6 +48,7 @@ export async function reloadConfig(deps: ReloadDeps, load: () => NodeConfig): Pr
   if (applied.some((key) => key.startsWith('backup.'))) deps.restartBackups()
   await shards.requestServers(SETTINGS, liveSettingsOf(config))
   processes.inform()
+  reportSettings(config, deps.meter)
   for (const group of spec.tree.groups)
     shards.external.send(groupActor.ref(spec.tree.node, group), { kind: 'limits-changed' })
 

@@ -63,6 +63,8 @@ export interface NodeSpec {
     confirmed: Roster | undefined
     diskVersion: number
   }
+  /** One element, shared by all threads: 1 once the node has been told to stop. */
+  readonly stopping: Int32Array
   readonly version: string
   /** The settings that must be equal on all nodes. */
   readonly settings: readonly Setting[]
@@ -141,6 +143,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
   return {
     cluster: config.cluster.name,
     clusterId: input.clusterId,
+    stopping: new Int32Array(new SharedArrayBuffer(4)),
     roster: { current: identity.cluster?.roster, confirmed, diskVersion: identity.diskVersion },
     version,
     settings: clusterSettings(config),

@@ -49,7 +49,7 @@ import { joinFromConfig } from './join/from-config.ts'
 import { serveJoiners } from './join/welcome.ts'
 import { connectionLimits, openFileLimit } from './os/file-limit.ts'
 import { claimPort, resolveListenHost } from './os/ports.ts'
-import { reloadConfig } from './reload.ts'
+import { reloadConfig, reportSettings } from './reload.ts'
 import { buildNodeSpec, type ClaimedPort, type NodeSpec } from './spec.ts'
 import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
@@ -182,12 +182,13 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   })
   const certificates = watchCertificates({ config, spec, shards, http, ...telemetry })
   const backups = new NodeBackups(config, backupDeps(spec, shards.external, thread), thread)
+  reportSettings(config, thread.meter)
   announce(config, spec, links, thread.log)
   const restartBackups = () => backups.restart()
   return {
     reload: (load) =>
       reloadConfig(
-        { config, spec, shards, links, processes, certificates, log, restartBackups },
+        { config, spec, shards, links, processes, certificates, ...telemetry, restartBackups },
         load,
       ),
     stop() {
@@ -328,6 +329,7 @@ interface NodeComponents {
 
 async function stopNode(running: NodeComponents): Promise<void> {
   const { config, spec, shards, links, http, access, certificates, log } = running
+  Atomics.store(spec.stopping, 0, 1)
   certificates?.close()
   const { node, groups, flare } = spec.tree
   const effects = finishEffects(running)

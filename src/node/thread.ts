@@ -75,6 +75,7 @@ export function setUpThread(
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
     ...deployer,
+    isStopping: () => Atomics.load(spec.stopping, 0) === 1,
     codeStatus: () => spec.deployed.status,
   })
   return {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { startLabDht } from '../net/lab-nodes.ts'
 import { NEEDS_LAB } from '../support/lab.ts'
-import { NEEDS_MINIO, S3_KEY, startMinio } from '../support/minio.ts'
+import { accessKeyIn, NEEDS_MINIO, startMinio } from '../support/minio.ts'
 import { Site } from '../support/site.ts'
 
 const FIVE = [1, 2, 3, 4, 5]
@@ -61,7 +61,11 @@ async function joinFromConfig(site: Site, ticket: string): Promise<void> {
 }
 
 async function renewCertificates(site: Site): Promise<void> {
-  await site.sh('plasma cert renew machine*/certs/n?.crt prod/certs/client.crt')
+  await site.sh('umask 077; plasma cert renew machine*/certs/n?.crt prod/certs/client.crt')
+  assert.equal(
+    await site.sh('stat -c %a certs/n1.crt', 1),
+    await site.sh('stat -c %a certs/ca.crt', 1),
+  )
   for (const i of FIVE) await site.node(i).waitForLine(/certificates reloaded/, 60_000)
 }
 
@@ -91,7 +95,11 @@ async function restartUnderLoad(
 async function restoreFromBucket(site: Site): Promise<void> {
   const address = `${site.host(0).address}:9000`
   await startMinio(join(site.directory, 'minio'), address, site.host(0))
-  const s3 = { url: 's3://backups/prod', endpoint: `http://${address}`, ...S3_KEY }
+  const s3 = {
+    url: 's3://backups/prod',
+    endpoint: `http://${address}`,
+    ...accessKeyIn(site.directory),
+  }
   const backup = {
     s3,
     recipients: [await site.sh('plasma backup keygen backup.key')],

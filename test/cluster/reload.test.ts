@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { parse, stringify } from 'yaml'
+import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect } from '../../src/client/index.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { NEEDS_LAB } from '../support/lab.ts'
@@ -16,6 +17,8 @@ it('a reload applies what it can on every thread, names the rest, and ignores an
   t.after(() => cluster.stop())
   const client = connect({ endpoints: [cluster.ready(0).client] })
   t.after(() => client.close())
+  const flare = connectFlare({ endpoints: [cluster.ready(0).client] })
+  t.after(() => flare.close())
   const { file } = cluster.node(0)
   const original = parse(readFileSync(file, 'utf8'))
   const reload = (sections: object) => {
@@ -26,7 +29,7 @@ it('a reload applies what it can on every thread, names the rest, and ignores an
     )
   }
   const put = () => client.kv.put('key', 'value')
-  const putRow = () => client.flare.namespace('default').put('key', 'value')
+  const putRow = () => flare.namespace('default').put('key', 'value')
   const metric = (pattern: RegExp) =>
     until(
       30_000,

@@ -20,7 +20,7 @@ import { BucketDestination } from '../../src/node/backup/bucket-destination.ts'
 import { generateKeyPair } from '../../src/node/backup/encryption.ts'
 import { readBackupFile } from '../../src/node/backup/file.ts'
 import { BackupSchedule } from '../../src/node/backup/schedule.ts'
-import { NEEDS_MINIO, S3_KEY, startMinio } from '../support/minio.ts'
+import { accessKeyIn, NEEDS_MINIO, startMinio } from '../support/minio.ts'
 
 const MIB = 1024 * 1024
 const HOUR_MS = 3_600_000
@@ -74,7 +74,7 @@ async function setUp(t: TestContext, recipients: readonly string[]) {
     url: 's3://backups/prod',
     endpoint: `http://${address}`,
     partBytes: 5 * MIB,
-    ...S3_KEY,
+    ...accessKeyIn(directory),
   }
   const destination = new BucketDestination(s3, recipients, directory)
   let nowMs = Date.UTC(2030, 0, 1)

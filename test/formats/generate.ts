@@ -33,6 +33,8 @@ const EXEMPT = [
   'putVarint64(target, offset + 1,',
   // A page's content security policy.
   "hash('sha256', importMap",
+  // S3's checksum of a part.
+  "createHash('md5')",
   // gRPC's framing.
   'frame.writeUInt8(0)',
   'frame.writeUInt32BE(message.length, 1)',

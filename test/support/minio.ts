@@ -1,7 +1,7 @@
 /** Runs MinIO, a real S3-compatible server, with one bucket named `backups`. */
 
 import { spawnSync } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Child } from './child.ts'
 import type { LabHost } from './lab.ts'
@@ -14,7 +14,14 @@ export const NEEDS_MINIO = {
     "needs minio, from conda-forge's minio-server",
 }
 
-export const S3_KEY = { accessKeyId: 'plasma', secretAccessKey: 'secret-of-the-bucket' }
+const [ACCESS_KEY, SECRET] = ['plasma', 'secret-of-the-bucket']
+
+/** Writes the server's secret into a directory, and returns the keys of `backup.s3` that use it. */
+export function accessKeyIn(directory: string) {
+  const secretAccessKeyFile = join(directory, 's3-secret')
+  writeFileSync(secretAccessKeyFile, `${SECRET}\n`)
+  return { accessKeyId: ACCESS_KEY, secretAccessKeyFile }
+}
 
 export async function startMinio(
   directory: string,
@@ -24,8 +31,8 @@ export async function startMinio(
   mkdirSync(join(directory, 'backups'), { recursive: true })
   const args = ['server', directory, '--address', address, '--certs-dir', `${directory}-certs`]
   const env = {
-    MINIO_ROOT_USER: S3_KEY.accessKeyId,
-    MINIO_ROOT_PASSWORD: S3_KEY.secretAccessKey,
+    MINIO_ROOT_USER: ACCESS_KEY,
+    MINIO_ROOT_PASSWORD: SECRET,
     MINIO_BROWSER: 'off',
     MINIO_UPDATE: 'off',
   }

@@ -58,7 +58,10 @@ class Membership implements Actor<MembershipProtocol> {
       this.#leaderNode = leader
       this.#setTerm(isReadyLeader ? term : undefined)
     },
-    'get-version': (_, caller) => caller.reply(this.#nodeDeps.confirmedRoster()?.version),
+    'get-version': (_, caller) =>
+      caller.reply(
+        this.#nodeDeps.isStopping?.() ? undefined : this.#nodeDeps.confirmedRoster()?.version,
+      ),
     'save-roster': ({ roster }, caller) => {
       this.#distributor.receive(roster, caller.address.node)
       caller.reply(undefined)

@@ -61,7 +61,7 @@ export type MembershipRequests = typeof membershipRequests
 export const membershipProtocol = {
   ...leadershipProtocol,
   ...membershipRequests,
-  /** The version of the receiver's confirmed roster. It also shows that the node is up. */
+  /** The version of the receiver's confirmed roster. It also shows that the node can be counted on, so one that is stopping gives no version. */
   'get-version': request({}, { reply: optional(count), lane: 'system' }),
   /** The sender's confirmed roster, for the receiver's node to cache. */
   'save-roster': request({ roster }, { reply: nothing }),

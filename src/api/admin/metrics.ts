@@ -355,6 +355,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_flare_namespace_max_keys: 'The version quota of a namespace; 0 if unlimited.',
   plasma_certificate_expiry_timestamp_seconds:
     "When the node's TLS certificate, or one of its issuers, expires, in Unix time.",
+  plasma_shared_settings_checksum:
+    'A checksum of the settings that should be the same on all nodes.',
   plasma_placement_stores: 'Registered stores. Reported by the placement driver leader.',
   plasma_placement_regions: 'Known regions. Reported by the placement driver leader.',
   plasma_placement_unavailable_regions:

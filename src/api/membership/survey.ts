@@ -26,7 +26,7 @@ import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 
 /** The report at `/tolerance`. */
 export interface ToleranceReport extends Tolerance {
-  /** The names of all members. */
+  /** The names of all members. It is empty until the node has a cluster. */
   readonly nodes: readonly string[]
   /** The Raft groups. Of regions that are in the same situation, only the first is listed. */
   readonly quorums: readonly Quorum[]
@@ -51,7 +51,7 @@ export async function surveyCluster(deps: SurveyDeps): Promise<ToleranceReport> 
   const roster = deps.roster()
   if (roster !== undefined) return await new Survey(deps, roster).run()
   const quorums = [leaderless('Chainfire')]
-  return { ...toleranceOf(quorums, new Map()), nodes: [deps.node], quorums }
+  return { ...toleranceOf(quorums, new Map()), nodes: [], quorums }
 }
 
 class Survey {
@@ -85,7 +85,7 @@ class Survey {
   async #ping(node: NodeName): Promise<void> {
     const actor = membershipActor.ref(node, SYSTEM)
     const result = await askAsync(this.#deps.external, actor, { kind: 'get-version' }, TIMEOUT_MS)
-    if (result.ok) this.#running.add(node)
+    if (result.ok && result.value !== undefined) this.#running.add(node)
   }
 
   /** Any member passes the request on to the leader, unless it is still catching up itself. */

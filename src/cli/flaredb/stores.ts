@@ -64,11 +64,17 @@ async function drain(session: Session, name: string) {
 
   async function obstacleOf(left: readonly Region[]): Promise<string | undefined> {
     const { stores } = await db.admin.stores()
-    const targets = stores.filter(({ state, contact }) => state === 'up' && contact === 'live')
-    if (targets.some((store) => store.name === name)) return `store ${name} was set up again`
-    const canMove = ({ peers, doing }: Region): boolean =>
-      doing !== '' || targets.some((target) => peers.every(({ store }) => store !== target.name))
-    if (left.some(canMove)) return undefined
+    if (stores.some((store) => store.name === name && store.state === 'up'))
+      return `store ${name} was set up again`
+    // Only the placement driver knows which stores are learners, or too full.
+    for (const { id, doing } of left) {
+      if (doing !== '') return undefined
+      const { verdicts } = await db.admin.explain(id)
+      if (
+        !verdicts.some(({ rule, reason }) => rule === 'drain' && reason.includes('no other store'))
+      )
+        return undefined
+    }
     return `store ${name} is draining, but no other store can take its replicas; start or add one`
   }
 }

@@ -4,14 +4,13 @@
  */
 
 import type { X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { NAME_PATTERN } from '../../base/ids.ts'
 import { parseSubject } from '../../core/iam/token/claims.ts'
 import { canonicalHost, isWildcard, withoutZone } from '../../node/config/addresses.ts'
 import { certificatesIn, readIssuer } from '../../node/config/tls-files.ts'
-import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
 import { NodeError } from '../../node/error.ts'
 import { collect, parseCount } from '../flags.ts'
 import {
@@ -24,7 +23,7 @@ import {
   NODE_AUTHORITY,
   pairFiles,
 } from './certificates.ts'
-import { writeNewFiles } from './write-files.ts'
+import { replaceFile, writeNewFiles } from './write-files.ts'
 
 interface Flags {
   readonly dir?: string
@@ -122,7 +121,7 @@ async function renew(files: readonly string[], flags: Flags): Promise<void> {
     files.map(async (file) => ({ file, text: await renewedText(file, flags) })),
   )
   for (const { file, text } of renewed) {
-    withDirectoryErrors(dirname(file), () => writeAtomically(realpathSync(file), text, 0o644))
+    replaceFile(file, text)
     console.log(`renewed ${file} until ${certificatesIn(text)[0]?.validToDate.toISOString()}`)
   }
 }

@@ -83,8 +83,7 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
     links: {
       host: linksHostOf(host) ?? (isLoopback(observedHost) ? observedHost : ANY_HOST),
       port: ports.links,
-      // If only the DHT has led to a member, the ticket's addresses are probably those of private networks.
-      bootstrap: address === undefined ? [] : [...new Set([address, ...addresses])],
+      bootstrap: [...new Set([address ?? [], addresses].flat())],
     },
     ...(tls && { tls: tls.section }),
   }

@@ -19,7 +19,9 @@ export async function runStatus(location: string, options: StatusOptions): Promi
       return { name: target.name ?? result.report?.node ?? location, ...result }
     }),
   )
-  const { report: tolerance } = await fetchTolerance(targets.filter((_, i) => statuses[i]?.report))
+  const { report: tolerance, failure } = await fetchTolerance(
+    targets.filter((_, i) => statuses[i]?.report),
+  )
   if (options.json)
     console.log(
       JSON.stringify(
@@ -31,6 +33,8 @@ export async function runStatus(location: string, options: StatusOptions): Promi
   else {
     console.log(TABLES.flatMap((table) => table(statuses) || []).join('\n\n'))
     if (tolerance !== undefined) console.log(`\n ${tolerance.text.replaceAll('. ', '.\n ')}`)
+    else if (failure !== undefined)
+      console.log(`\n What the cluster can survive is unknown: ${failure}`)
   }
   return statuses.every(({ report }) => report !== undefined) ? 0 : 1
 }

@@ -66,7 +66,7 @@ async function judge(targets: readonly StatusTarget[], nodes: readonly string[])
     return { exitCode: EXIT.unavailable, reason: `no node has answered; ${failure}` }
   // A misspelled name would always be safe to stop.
   const unknown = nodes.find((node) => !report.nodes.includes(node))
-  if (unknown !== undefined)
+  if (unknown !== undefined && report.nodes.length > 0)
     return {
       exitCode: EXIT.notFound,
       reason: `${unknown} is not a member; the members are ${report.nodes.join(', ')}`,

@@ -30,15 +30,19 @@ export function targetsAt(location: string, flags: TargetFlags): NamedTarget[] {
   return [{ url: `${scheme}://${hostAndPort}`, credentials: () => given, token }]
 }
 
-/** Asks one node after another what the cluster can survive, until one answers. */
+/** Asks one node after another what the cluster can survive, until one answers. A node that is cut off sees no leader at all, so the next is asked too. */
 export async function fetchTolerance(
   targets: readonly StatusTarget[],
 ): Promise<StatusResult<ToleranceReport>> {
-  let failure: string | undefined
+  let best: StatusResult<ToleranceReport> = { report: undefined }
   for (const target of targets) {
-    const result = await fetchStatus<ToleranceReport>(target, '/tolerance', SURVEY_TIMEOUT_MS)
-    if (result.report !== undefined) return result
-    failure ??= result.failure
+    const { report, failure } = await fetchStatus<ToleranceReport>(
+      target,
+      '/tolerance',
+      SURVEY_TIMEOUT_MS,
+    )
+    if (report?.quorums.some(({ healthy }) => healthy.length > 0)) return { report }
+    best = { report: best.report ?? report, failure: best.failure ?? failure }
   }
-  return { report: undefined, failure }
+  return best
 }

@@ -19,7 +19,7 @@ export interface Quorum {
 export interface Tolerance {
   /** How many more nodes can fail, whichever they are. It is -1 if some group is unavailable already. */
   readonly spareNodes: number
-  /** The zones whose loss would stop some group. Undefined if the nodes have no zones. */
+  /** The zones whose loss would stop some group. Undefined if some healthy voter has no zone. */
   readonly criticalZones: readonly string[] | undefined
   /** Says the same for an operator, and names a group that sets each limit. */
   readonly text: string
@@ -55,13 +55,17 @@ export function toleranceOf(
   const weakest = quorums.reduce((a, b) => (spareVoters(b) < spareVoters(a) ? b : a))
   const spareNodes = spareVoters(weakest)
   const losses = zoneLosses(quorums, zones)
-  const criticalZones = zones.size > 0 ? losses.map(({ zone }) => zone) : undefined
+  const unlabelled = quorums.flatMap(({ healthy }) => healthy).find((node) => !zones.has(node))
+  const criticalZones =
+    zones.size > 0 && unlabelled === undefined ? losses.map(({ zone }) => zone) : undefined
   if (spareNodes < 0) {
     const text = `Part of the cluster is unavailable, because ${describeQuorum(weakest)}.`
     return { spareNodes, criticalZones, text }
   }
   const nodes = ['no more nodes', 'any 1 node'][spareNodes] ?? `any ${spareNodes} nodes`
   const sentences = [`The cluster can lose ${nodes}, because ${describeQuorum(weakest)}.`]
+  if (zones.size > 0 && unlabelled !== undefined)
+    sentences.push(`The zone of ${unlabelled} is unknown, because it has no flare.labels.`)
   if (criticalZones?.length === 0) sentences.push('It can lose any one zone.')
   for (const { zone, stopped } of losses)
     sentences.push(`The loss of zone ${zone} would stop ${stopped.name}.`)

@@ -94,7 +94,7 @@ export class RedemptionServer {
   }
 
   async #readApplication(lane: Lane): Promise<ProvedApplication | undefined> {
-    const source = lane.remoteAddress?.host ?? ''
+    const source = lane.remoteHost ?? ''
     const proof = this.#signer.sign(joinStatement('member', lane))
     const clusterVersion = this.#clusterVersion()
     lane.writeHandshake(pack(memberHello.encode({ clusterVersion, proof, observedHost: source })))

@@ -43,8 +43,9 @@ export class BucketDestination implements BackupDestination {
     const upload = await readFile(this.#uploadFile, 'utf8')
       .then(JSON.parse)
       .catch(() => undefined)
-    if (upload) await this.#abort(upload)
-    return Boolean(upload)
+    if (!upload) return false
+    await this.#abort(upload)
+    return !upload.isReported
   }
 
   async save(name: string, take: () => AsyncIterable<Bytes>): Promise<BackupSummary> {
@@ -79,11 +80,12 @@ export class BucketDestination implements BackupDestination {
     }
   }
 
-  /** If the storage cannot be reached, the file stays, so that the next attempt tries again. */
-  #abort(upload: Upload): Promise<void> {
-    return this.#store.abortUpload(upload).then(
-      () => rm(this.#uploadFile, { force: true }),
-      () => {},
-    )
+  /** If the storage cannot be reached, the file stays, so that the abort is tried again until another upload has begun. */
+  async #abort(upload: Upload): Promise<void> {
+    if (await this.#store.abortUpload(upload)) await rm(this.#uploadFile, { force: true })
+    else
+      await writeFile(this.#uploadFile, JSON.stringify({ ...upload, isReported: true })).catch(
+        () => {},
+      )
   }
 }

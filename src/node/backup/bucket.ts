@@ -1,6 +1,7 @@
 /** The operations on S3-compatible storage that backups need. Import this file on demand, because the AWS SDK is large. */
 
 import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { paginateListObjectsV2, S3 } from '@aws-sdk/client-s3'
 import type { Bytes } from '../../base/bytes.ts'
@@ -25,17 +26,24 @@ function locate(url: string): { readonly Bucket: string; readonly Key: string } 
   return { Bucket: bucket, Key: path.join('/') }
 }
 
+/** The key counts as expired, so that the SDK asks again for each request, and a corrected file needs no reload. */
+async function readKey(accessKeyId: string, secretFile: string) {
+  const secretAccessKey = (await readFile(secretFile, 'utf8')).trim()
+  return { accessKeyId, secretAccessKey, expiration: new Date() }
+}
+
 /** Objects are named by URLs such as `s3://bucket/folder/name`. All methods throw `NodeError`. */
 export class ObjectStore {
   readonly #client: S3
 
-  constructor({ endpoint, region, accessKeyId, secretAccessKey }: S3Access = {}) {
+  constructor({ endpoint, region, accessKeyId, secretAccessKeyFile }: S3Access = {}) {
     const { AWS_REGION, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = process.env
     this.#client = new S3({
       region: region ?? (AWS_REGION || 'us-east-1'),
       followRegionRedirects: true,
       ...(endpoint && { endpoint }),
-      ...(accessKeyId && secretAccessKey && { credentials: { accessKeyId, secretAccessKey } }),
+      ...(accessKeyId &&
+        secretAccessKeyFile && { credentials: () => readKey(accessKeyId, secretAccessKeyFile) }),
       // Most servers other than Amazon's have no host name for each bucket, and many lack its newer checksums.
       forcePathStyle: Boolean(endpoint || AWS_ENDPOINT_URL || AWS_ENDPOINT_URL_S3),
       requestChecksumCalculation: 'WHEN_REQUIRED',
@@ -110,10 +118,11 @@ export class ObjectStore {
     )
   }
 
-  /** Deletes the parts of an upload. */
-  async abortUpload({ url, id }: Upload): Promise<void> {
-    await explained(`cannot abort the upload of ${url}`, () =>
-      this.#client.abortMultipartUpload({ ...locate(url), UploadId: id }),
+  /** Deletes the parts of an upload. Returns false if they may still be there. Never rejects. */
+  abortUpload({ url, id }: Upload): Promise<boolean> {
+    return this.#client.abortMultipartUpload({ ...locate(url), UploadId: id }).then(
+      () => true,
+      (error: Error) => error.name === 'NoSuchUpload',
     )
   }
 }
@@ -170,7 +179,7 @@ const FIXES: Readonly<Record<string, string>> = {
   NoSuchKey: 'plasma backup list shows the backups in a folder',
   AccessDenied: 'check the permissions of the access key',
   CredentialsProviderError:
-    'set backup.s3.accessKeyId and secretAccessKey in the config, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    'set backup.s3.accessKeyId and secretAccessKeyFile in the config, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
 }
 
 function storageError(what: string, error: unknown): NodeError {

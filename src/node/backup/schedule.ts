@@ -81,6 +81,11 @@ export class BackupSchedule {
     this.#reportAge()
   }
 
+  /** Whether a backup is being taken, or is still being abandoned. */
+  get isRunning(): boolean {
+    return this.#isRunning
+  }
+
   /** Abandons a running backup. */
   stop(): void {
     this.#isStopped = true
@@ -164,7 +169,11 @@ export class BackupSchedule {
     const old = others.sort().slice(0, Math.max(0, others.length - (keep - 1)))
     const oldestKept = others[old.length] ?? newest
     const outdated = (await this.#incompleteFiles(prefix)).filter((name) => name < oldestKept)
-    for (const name of [...old, ...outdated]) await destination.remove(name)
+    for (const name of [...old, ...outdated]) {
+      // A reload may just have raised `keep`.
+      if (this.#isStopped) return
+      await destination.remove(name)
+    }
   }
 
   /** Keeps the newest, and the first since the last good backup, when more nodes may have been up. */

@@ -1,5 +1,6 @@
 /** Connects backups to a thread of a node. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeActivity } from '../../api/backup/activity.ts'
 import { type BackupDeps, takeBackup } from '../../api/backup/source.ts'
 import type { Log, Meter } from '../../base/ports.ts'
@@ -78,33 +79,42 @@ export class NodeBackups {
   readonly #config: NodeConfig
   readonly #deps: BackupDeps
   readonly #telemetry: Telemetry
-  #stopper: Promise<() => void>
+  readonly #timer = setInterval(() => void this.#tick(), TICK_MS).unref()
+  #schedule: Promise<BackupSchedule | undefined>
 
   constructor(config: NodeConfig, deps: BackupDeps, telemetry: Telemetry) {
     this.#config = config
     this.#deps = deps
     this.#telemetry = telemetry
-    this.#stopper = this.#start()
+    this.#schedule = this.#createSchedule()
   }
 
   /** Call it when the config's section `backup` has changed. It abandons a running backup. */
   restart(): void {
-    this.stop()
-    this.#stopper = this.#start()
+    this.#schedule = this.#schedule.then(async (old) => {
+      old?.stop()
+      // The new schedule would take the old one's upload for the remains of a crash.
+      while (old?.isRunning) await sleep(TICK_MS, undefined, { ref: false })
+      return this.#createSchedule()
+    })
   }
 
   stop(): void {
-    void this.#stopper.then((stop) => stop())
+    clearInterval(this.#timer)
+    void this.#schedule.then((schedule) => schedule?.stop())
   }
 
-  /** Resolves to the function that stops the schedule. */
-  async #start(): Promise<() => void> {
+  async #tick(): Promise<void> {
+    await (await this.#schedule)?.tick()
+  }
+
+  async #createSchedule(): Promise<BackupSchedule | undefined> {
     const deps = this.#deps
     const { log, meter } = this.#telemetry
     const { intervalSeconds, keep } = this.#config.backup
     const destination = await destinationOf(this.#config)
-    if (destination === undefined) return () => {}
-    const schedule = new BackupSchedule({
+    if (destination === undefined) return undefined
+    return new BackupSchedule({
       destination,
       intervalMs: intervalSeconds * 1000,
       keep,
@@ -117,10 +127,5 @@ export class NodeBackups {
       log,
       meter,
     })
-    const timer = setInterval(() => void schedule.tick(), TICK_MS).unref()
-    return () => {
-      clearInterval(timer)
-      schedule.stop()
-    }
   }
 }

@@ -74,6 +74,11 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const actors = config.actors.map((file) => appActorsFile(file) ?? resolve(directory, file))
   const backups = config.backup.directory
   const backup = { ...config.backup, ...(backups && { directory: resolve(directory, backups) }) }
+  if (backup.s3?.secretAccessKeyFile !== undefined)
+    backup.s3 = {
+      ...backup.s3,
+      secretAccessKeyFile: resolve(directory, backup.s3.secretAccessKeyFile),
+    }
   const { ticketFile } = config.join
   const join = { ...config.join, ...(ticketFile && { ticketFile: resolve(directory, ticketFile) }) }
   if (config.tls === undefined) return { ...config, data, actors, backup, join }

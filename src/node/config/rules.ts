@@ -86,10 +86,11 @@ const RULES: readonly Rule[] = [
     return { path: ['backup', 's3'], message: 'cannot be used together with backup.directory', fix }
   },
   ({ backup: { s3 } }) => {
-    if ((s3?.accessKeyId === undefined) === (s3?.secretAccessKey === undefined)) return undefined
+    if ((s3?.accessKeyId === undefined) === (s3?.secretAccessKeyFile === undefined))
+      return undefined
     return {
       path: ['backup', 's3'],
-      message: 'has only one of accessKeyId and secretAccessKey',
+      message: 'has only one of accessKeyId and secretAccessKeyFile',
       fix: 'set both, or neither',
     }
   },

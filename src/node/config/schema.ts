@@ -4,6 +4,7 @@
  * defined beside the code that uses it.
  */
 
+import { bech32 } from '@scure/base'
 import { z } from 'zod'
 import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, GROUP_LIMITS } from '../../actors/options.ts'
@@ -407,7 +408,11 @@ const s3 = z
       .min(1)
       .optional()
       .describe("Default: the AWS SDK's usual sources, such as the machine's role"),
-    secretAccessKey: secret.optional().describe('The secret of that access key'),
+    secretAccessKeyFile: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('A file with the secret of that access key, relative to this file'),
     partBytes: integer(5 * MIB, 1024 * MIB)
       .default(16 * MIB)
       .describe(
@@ -426,7 +431,7 @@ const backup = z
     s3: s3.optional(),
     recipients: z
       .array(
-        z.string().regex(/^age1[a-z0-9]{58,}$/, {
+        z.string().refine((text) => text.startsWith('age1') && bech32.decodeUnsafe(text, false), {
           error: 'must be a public key that begins with age1, from plasma backup keygen',
         }),
         {
@@ -530,8 +535,8 @@ export type TlsConfig = z.output<typeof tls>
 export type S3Config = z.output<typeof s3>
 
 /** Returns the values that users' code must not find in its environment. */
-export const secretsOf = ({ cluster, join, backup }: NodeConfig): string[] =>
-  [cluster.secret, join.ticket || [], backup.s3?.secretAccessKey ?? []].flat()
+export const secretsOf = ({ cluster, join }: NodeConfig): string[] =>
+  [cluster.secret, join.ticket || []].flat()
 
 /** Returns the value of a key such as `client.port`. */
 export const valueAt = (tree: unknown, key: string): unknown =>

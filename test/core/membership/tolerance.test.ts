@@ -39,3 +39,8 @@ test('a group that is changing its voters can do without none of them', () => {
   const changing = [{ name: 'group', voters: 3, healthy: ['a1', 'b1', 'c1'], isChanging: true }]
   assert.deepEqual([stoppedBy(changing, ['a1']), stoppedBy(changing, ['d1'])], [changing, []])
 })
+
+test('nothing is promised about zones while a voter has none', () => {
+  const { text } = toleranceOf([{ name: 'group', voters: 3, healthy: ['a1', 'b1', 'new'] }], ZONES)
+  assert.match(text, /\)\. The zone of new is unknown, because it has no flare.labels\.$/)
+})

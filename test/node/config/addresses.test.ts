@@ -66,8 +66,10 @@ it('advertises a valid address for every kind of host', () => {
 it('commands dial a listener at an address that this machine reaches', () => {
   const dialed = { '0.0.0.0': '127.0.0.1', '::': '127.0.0.1', '::1': '[::1]' }
   for (const [host, expected] of Object.entries(dialed)) {
-    const config = configWith(`http.host=${host} http.advertise=lb.example`)
-    assert.equal(httpUrl(config), `http://${expected}:8081`)
+    const config = configWith(`http.host=${host} http.advertise=n1.example`)
+    assert.equal(httpUrl({ ...config, data: import.meta.dirname }), `http://${expected}:8081`)
+    // The node's data is not here, so it runs on another machine.
+    assert.equal(httpUrl(config), 'http://n1.example:8081')
   }
 })
 

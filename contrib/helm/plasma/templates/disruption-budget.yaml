@@ -4,7 +4,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "plasma.labels" . | nindent 4 }}
 spec:
-  # A region has three replicas, however many members there are.
+  # Three members can do without only one, and larger clusters keep a margin for a failure.
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "plasma.labels" . | nindent 6 }}

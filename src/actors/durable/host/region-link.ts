@@ -74,7 +74,8 @@ export const durableCoprocessor = (
 ): Coprocessor => ({
   protocol: linkProtocol,
   keyGroups: { splitKeyOf, checkSplitKey, describesRegion },
-  hasFailed: () => deps.codeStatus?.().hasFailed ?? false,
+  // A node that is stopping begins no effects, so it must not get its regions back either.
+  hasFailed: () => Boolean(deps.codeStatus?.().hasFailed || deps.isStopping?.()),
   attach: (region) => new RegionLink(region, options, deps),
 })
 

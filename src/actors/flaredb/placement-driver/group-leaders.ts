@@ -3,7 +3,7 @@
  * this because it knows the nodes' labels. The rule `leader-zone` does the same for regions.
  */
 
-import { type GroupId, groupId, type PeerId } from '../../../base/ids.ts'
+import { type GroupId, groupId, type NodeName, type PeerId } from '../../../base/ids.ts'
 import type { ClusterView } from '../../../core/flaredb/placement/cluster-view.ts'
 import type { GroupView } from '../../../core/membership/group-plan.ts'
 import { votersOf } from '../../../core/membership/roster.ts'
@@ -29,8 +29,17 @@ export class GroupLeaders {
     if (view.limits.leaderZone === undefined || nowMs < this.#nextCheckMs) return
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS
     for (const group of GROUPS) {
-      this.#state.ask(groupActor.ref(self.node, group), { kind: 'get-view' }, (result) => {
-        if (result.ok) this.#check(group, result.value, view)
+      const member = groupActor.ref(self.node, group)
+      this.#state.ask(member, { kind: 'status' }, (status) => {
+        if (!status.ok) return
+        // A member whose data is corrupt would hand the leadership on at once.
+        const corrupt = status.value.alarms.flatMap(
+          ({ type, node }) => (type === 'CORRUPT' && node) || [],
+        )
+        const isPreferred = (node: NodeName) => view.isInLeaderZone(node) && !corrupt.includes(node)
+        this.#state.ask(member, { kind: 'get-view' }, (result) => {
+          if (result.ok) this.#check(group, result.value, isPreferred)
+        })
       })
     }
   }
@@ -38,14 +47,14 @@ export class GroupLeaders {
   #check(
     group: GroupId,
     { leader, peers, configurationIndex }: GroupView,
-    view: ClusterView,
+    isPreferred: (node: NodeName) => boolean,
   ): void {
     const previous = this.#chosen.get(group)
     this.#chosen.delete(group)
     const leaderNode = peers.find(({ peer }) => peer === leader)?.node
     const roster = this.#state.deps.confirmedRoster()
-    if (roster === undefined || leaderNode === undefined || view.isInLeaderZone(leaderNode)) return
-    const preferred = votersOf(roster).filter((node) => view.isInLeaderZone(node))
+    if (roster === undefined || leaderNode === undefined || isPreferred(leaderNode)) return
+    const preferred = votersOf(roster).filter(isPreferred)
     const successor = peers.find(
       ({ node, role, replication }) =>
         role === 'voter' && replication === 'current' && preferred.includes(node),

@@ -1,7 +1,7 @@
 /** Replica moves: their records, the steps that execute them, and when they are cancelled. */
 
 import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
-import type { OperatorStep, RegionDescriptor } from '../region/types.ts'
+import type { OperatorStep, RegionDescriptor, RegionPeer } from '../region/types.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { IdAllocator } from './id-allocator.ts'
 import type { MoveRecord, StoreRecord } from './records.ts'
@@ -39,13 +39,16 @@ export function beginMove(
  * always completed. The `stray-learners` rule removes the learner of a cancelled move.
  */
 export function reasonToCancel(
-  { add, sinceMs }: MoveRecord,
+  { add, remove, sinceMs }: MoveRecord,
   region: RegionInfo | undefined,
   view: ClusterView,
   wallMs: number,
 ): string | undefined {
   if (region === undefined) return 'the region no longer exists'
-  if (add === undefined) return undefined
+  if (add === undefined) {
+    const isNeeded = isNeededForMajority(region.descriptor, remove, (peer) => view.isLive(peer))
+    return isNeeded ? 'the region needs this replica for its majority' : undefined
+  }
   const added = region.descriptor.peers.find(({ peer }) => peer === add.peer)
   if (added?.role === 'voter') return undefined
   const existing = region.descriptor.peers.find(
@@ -59,6 +62,17 @@ export function reasonToCancel(
   if (wallMs - sinceMs > view.limits.moveTimeoutMs)
     return `the learner on ${add.store} did not catch up`
   return undefined
+}
+
+/** Whether a peer is a healthy voter without which the healthy ones would be no majority of the remaining voters. */
+function isNeededForMajority(
+  { peers }: RegionDescriptor,
+  id: PeerId | undefined,
+  isHealthy: (peer: RegionPeer) => boolean,
+): boolean {
+  const voters = peers.filter(({ role }) => role === 'voter')
+  const healthy = voters.filter(isHealthy)
+  return healthy.some(({ peer }) => peer === id) && 2 * (healthy.length - 1) <= voters.length - 1
 }
 
 /** A region's status, as its leader reports it. */
@@ -96,6 +110,11 @@ export function nextMoveStep(move: MoveRecord, status: MoveStatus): MoveStep {
   if (promote.some((peer) => !status.caughtUp.includes(peer))) {
     return { step: 'wait', reason: `the learner on ${added?.store} is catching up` }
   }
+  // The rule has judged by heartbeats, which take seconds to show that other replicas are down.
+  const isCurrent = ({ peer, store }: RegionPeer) =>
+    store === status.leader || status.caughtUp.includes(peer)
+  if (move.add === undefined && isNeededForMajority(descriptor, move.remove, isCurrent))
+    return { step: 'wait', reason: 'the other voters would have no majority' }
   if (demote.length > 0 && leaving?.store === status.leader) {
     return transferLeadership(status, promote, leaving.peer)
   }

@@ -6,7 +6,7 @@ import type { ClusterView } from './cluster-view.ts'
 export interface RegionHealth {
   /** The regions of which no majority of the voters is live. */
   readonly unavailable: number
-  /** The regions with fewer live voters than the cluster could give them. */
+  /** The regions with a voter that is not live, or with fewer voters than the cluster could give them. */
   readonly underReplicated: number
 }
 
@@ -19,7 +19,7 @@ export function regionHealth(view: ClusterView): RegionHealth {
     const voters = descriptor.peers.filter(({ role }) => role === 'voter')
     const healthy = voters.filter((peer) => view.isLive(peer)).map(({ store }) => store)
     if (spareVoters({ name: '', voters: voters.length, healthy }) < 0) health.unavailable++
-    if (healthy.length < wanted) health.underReplicated++
+    if (healthy.length < Math.max(wanted, voters.length)) health.underReplicated++
   }
   return health
 }

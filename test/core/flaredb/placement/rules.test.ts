@@ -6,6 +6,7 @@ import fc from 'fast-check'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { voterStores } from '../../../../src/core/flaredb/placement/cluster-view.ts'
 import { storeOf } from '../../../../src/core/flaredb/placement/heartbeats.ts'
+import { nextMoveStep, reasonToCancel } from '../../../../src/core/flaredb/placement/move.ts'
 import { regionHealth } from '../../../../src/core/flaredb/placement/region-health.ts'
 import { explain } from '../../../../src/core/flaredb/placement/rules.ts'
 import { LIMITS, ModelCluster, type ModelRegion, type ModelStore } from './model-cluster.ts'
@@ -312,4 +313,25 @@ test('a region with too many replicas loses those that are down, and the gauges 
     ['n1', 'n2', 'n3'],
   )
   assert.deepEqual(silence('n3'), [0, 1])
+})
+
+test('a removal that was planned before two replicas failed does not cost the majority', () => {
+  const cluster = new ModelCluster()
+  const names = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => cluster.store(name))
+  const region = cluster.region(1, names)
+  cluster.sendHeartbeats()
+  const { descriptor } = cluster.info(region)
+  const caughtUp = descriptor.peers.slice(1, 3).map(({ peer }) => peer)
+  const move = { region, rule: '', reason: '', add: undefined, remove: caughtUp[0], sinceMs: 0 }
+  assert.equal(
+    nextMoveStep(move, { descriptor, leader: names[0] as NodeName, joint: false, caughtUp }).step,
+    'wait',
+  )
+  for (const store of cluster.stores.values()) store.alive = store.name < 'n4'
+  cluster.nowMs += 20_000
+  cluster.sendHeartbeats()
+  assert.match(
+    `${reasonToCancel(move, cluster.info(region), cluster.view, 0)}`,
+    /needs this replica/,
+  )
 })
