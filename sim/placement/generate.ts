@@ -25,7 +25,7 @@ export function generatePlacementSchedule(seed: number, operations = 300): Sched
       { length: shape.nodes + joiningNodes },
       () => `${random.pick(zones)}/${random.between(1, 2)}`,
     ),
-    leaderZone: random.pick([undefined, 'a']),
+    ...random.pick([{}, { leaderZone: 'a' }]),
   }
   const cluster = { ...shape, joiningNodes, flare }
   // The checkers of regions do not model a disk that is wiped.

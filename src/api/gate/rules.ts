@@ -22,6 +22,7 @@ const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
   [`${HTTP_SERVICE}/metrics`, readServer],
   [`${HTTP_SERVICE}/status`, readServer],
   [`${HTTP_SERVICE}/cluster`, readServer],
+  [`${HTTP_SERVICE}/tolerance`, readServer],
   [`${HTTP_SERVICE}/deployments`, onSystem('cluster:code:list')],
 ]
 

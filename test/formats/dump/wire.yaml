@@ -2265,6 +2265,7 @@
               import-invalid: 12
               no-space: 13
               too-many-alarms: 14
+  (message limits-changed): {}
   (message liveness):
     node: text 64
     state: { (one of): { silent: 0, resumed: 1, restarted: 2, delayed: 3 } }
@@ -6661,4 +6662,5 @@ ticket:
       expiresMs: count
       keys: { (list 5): bytes 32 }
       addresses: { (list 12): text 256 }
+      dht: { (added): { bootstrap: { (list 12): text 256 }, joinToken: bytes 32 } }
 token of etcd's user: { (sample): YWRh.1000.eRKw2sGDLgPPIGs3b_brCaJohbp-Jov7UJLpmUC7VjQ }
