@@ -100,19 +100,19 @@ test('the whole log is kept, revisions and leases do not go back, and the recove
   assert.match(record.rows[0]?.summary ?? '', /forced from cluster 1234567890abcdef/)
 })
 
-test('a learner recovers FlareDB, and the cluster grows again under the old names', async () => {
+test('a voter with only some regions recovers FlareDB, and the cluster grows again under the old names', async () => {
   const world = new FlareWorld()
   const { cluster } = world
-  const learner = nodeName('n4')
+  const survivor = nodeName('n4')
   await cluster.leader()
-  await cluster.join(learner, 'learner')
+  await cluster.join(survivor, 'voter')
   await world.put('a', 'v')
   await world.split('m')
   await world.put('z', 'v')
   const holds = async () => {
     const { regions } = await world.value(world.flare().regions(undefined, regionId(0), 10))
     return regions.filter(({ descriptor }) =>
-      descriptor.peers.some(({ store }) => store === learner),
+      descriptor.peers.some(({ store }) => store === survivor),
     )
   }
   while ((await holds()).length === 0) await cluster.world.advance(1000)
@@ -121,24 +121,24 @@ test('a learner recovers FlareDB, and the cluster grows again under the old name
   assert.equal(held.length, 1)
   const [kept, lost] =
     text(held[0]?.descriptor.from ?? new Uint8Array()) === 'm' ? ['z', 'a'] : ['a', 'z']
-  // The old cluster goes on without the learner.
-  cluster.crash(learner)
+  // The old cluster goes on without the survivor.
+  cluster.crash(survivor)
   await cluster.world.advance(5000)
   const latest = await world.timestamp()
 
-  const { namespaces } = await force(cluster, learner, physicalMs(latest))
+  const { namespaces } = await force(cluster, survivor, physicalMs(latest))
   assert.partialDeepStrictEqual(namespaces, [{ name: 'default', regions: 1, lost: [{}] }])
   // Its clock is now behind.
-  cluster.skews.set(learner, -5000)
-  restart(cluster, learner)
-  const flare = world.flare(learner)
+  cluster.skews.set(survivor, -5000)
+  restart(cluster, survivor)
+  const flare = world.flare(survivor)
   assert.ok((await world.value(flare.getTimestamps(1))).first > latest)
-  assert.deepEqual(await world.read([kept], undefined, learner), ['v'])
+  assert.deepEqual(await world.read([kept], undefined, survivor), ['v'])
   await cluster.world.advance(3000)
   const plan = await world.value(flare.recover([], 'recreate'))
   assert.partialDeepStrictEqual(plan, { forcedCount: 0, lostCount: 1 })
-  await world.put(lost, 'new', learner)
-  // The old cluster may also have had a namespace that the learner has not heard of.
+  await world.put(lost, 'new', survivor)
+  // The old cluster may also have had a namespace that the survivor has not heard of.
   await world.value(flare.createNamespace('later', 'strong'))
   const { regions } = await world.value(flare.regions(undefined, regionId(0), 10))
   assert.deepEqual(
@@ -147,10 +147,10 @@ test('a learner recovers FlareDB, and the cluster grows again under the old name
   )
 
   await cluster.join(N1, 'voter')
-  await cluster.until(() => votersOf(cluster.roster(learner)).length === 2, 'n1 is a voter')
+  await cluster.until(() => votersOf(cluster.roster(survivor)).length === 2, 'n1 is a voter')
   const { id } = held[0]?.descriptor ?? assert.fail()
   await cluster.until(() => cluster.peer(N1, id)?.status.role === 'follower', 'n1 has a replica')
-  assert.deepEqual((await cluster.status(N1, SYSTEM)).voters, [learner, N1])
+  assert.deepEqual((await cluster.status(N1, SYSTEM)).voters, [survivor, N1])
 })
 
 test('an interrupted snapshot installation is completed', async () => {

@@ -159,7 +159,7 @@ test('a message that is not taken holds cursors back, and is named after a day',
 })
 
 test('a forced recovery that brings back an outbox applies nothing twice, and loses no later message', async () => {
-  const placement = { ...FLARE_OPTIONS.placement, silentMs: 3000, warmUpMs: 3_600_000 }
+  const placement = { ...FLARE_OPTIONS.placement, replicas: 3, silentMs: 3000, warmUpMs: 3_600_000 }
   const { world, rows, advance } = setUp({ nodes: 5, flare: { ...FLARE_OPTIONS, placement } })
   const { cluster } = world
   await advance(3000)

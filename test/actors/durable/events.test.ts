@@ -161,7 +161,7 @@ test('no number is used again after a record was collected, and nobody gets an e
 })
 
 test('no number is used again after a forced recovery', async () => {
-  const placement = { ...FLARE_OPTIONS.placement, silentMs: 3000, warmUpMs: 3_600_000 }
+  const placement = { ...FLARE_OPTIONS.placement, replicas: 3, silentMs: 3000, warmUpMs: 3_600_000 }
   const { world, routerOf, subscribe, advance } = setUp({
     nodes: 5,
     flare: { ...FLARE_OPTIONS, placement },

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { takeBackup } from '../../../src/api/backup/source.ts'
 import { createAsyncFlareRouter } from '../../../src/api/flaredb/router/async-router.ts'
 import { iamBackupGate } from '../../../src/api/gate/backup-gate.ts'
@@ -114,7 +115,10 @@ test('a backup continues if the quorum is lost while it runs', async () => {
 })
 
 test('a node that is behind reads from the most advanced replicas', async () => {
-  const world = new FlareWorld({ nodes: 5 })
+  const world = new FlareWorld({
+    nodes: 5,
+    flare: { ...FLARE_OPTIONS, placement: { ...FLARE_OPTIONS.placement, replicas: 3 } },
+  })
   const { cluster } = world
   await world.put('a', 'v')
   await cluster.world.advance(3000)

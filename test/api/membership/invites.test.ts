@@ -248,6 +248,7 @@ it('every truncation of a ticket is detected, and line breaks are not', () => {
     expiresMs: 1e12,
     keys: [bytes(32)],
     addresses: ['a:1'],
+    dht: { bootstrap: ['b:2'], joinToken: bytes(32) },
   }
   const text = formatTicket(ticket)
   assert.deepEqual(parseTicket(text.replace(/.{20}/g, '$&\n')), ticket)

@@ -68,7 +68,7 @@ const TABLE: readonly [keyof typeof moves, MoveStatus, object][] = [
   [
     'shrink',
     statusOf('1v 2v', { ...ledByN1, caughtUp: [] }),
-    { step: 'wait', reason: 'no other voter has caught up' },
+    { step: 'wait', reason: 'the other voters would have no majority' },
   ],
   ['shrink', statusOf('1l 2v'), order({ type: 'remove', peer: 1 })],
   ['shrink', statusOf('2v'), { step: 'done' }],
