@@ -80,6 +80,7 @@ const LAYERS = {
     'src/core/durable/bulk.ts',
     'src/core/durable/reserved-names.ts',
     'src/core/iam',
+    'src/core/membership/tolerance.ts',
     'src/formats/actors.ts',
     'src/formats/backup',
     'src/formats/history.ts',

@@ -26,7 +26,7 @@ export const PUBLIC_PAGES: Readonly<Record<string, string>> = {
 }
 
 /** Pages that need `chainfire:server:read` or a monitoring token. */
-export const MONITORING_PAGES = ['/metrics', '/status', '/cluster']
+export const MONITORING_PAGES = ['/metrics', '/status', '/tolerance', '/cluster']
 
 /** The REST routes, with placeholder IDs and empty records. */
 export const PROTECTED_ROUTES = ROUTES.map(({ verb, path, rpc, responseType }) => ({

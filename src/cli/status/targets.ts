@@ -1,6 +1,6 @@
 /** Finds the nodes that a command asks, from a config directory, a config file or an HTTP address. */
 
-import type { ToleranceReport } from '../../api/membership/survey.ts'
+import type { ToleranceReport } from '../../node/telemetry/status-report.ts'
 import { type CredentialFlags, credentialsOf } from '../auth/credentials.ts'
 import { loadNodeConfigs } from '../node-configs.ts'
 import { fetchStatus, type StatusResult, type StatusTarget, targetOf } from './client.ts'

@@ -7,7 +7,7 @@ import { leafPaths, type NodeConfig, valueAt } from './schema.ts'
  * The keys that can change while a node runs. The code that uses one must read it each time, and not keep a copy. The other
  * keys identify the node, size its threads and buffers, or set the timeouts on which leases rely.
  */
-export const RELOADABLE: readonly string[] = [
+const RELOADABLE: readonly string[] = [
   'audit.allows',
   'audit.whenFull',
   'backup.directory',

@@ -9,6 +9,7 @@ import type { LinkPeer, NetworkReport } from '../../net/link.ts'
 import type { NodeConfig } from '../config/schema.ts'
 
 export type { ClusterReport } from '../../api/membership/cluster-report.ts'
+export type { ToleranceReport } from '../../api/membership/survey.ts'
 
 export interface ShardReport {
   /** 0 is the main thread. */
