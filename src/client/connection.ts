@@ -17,7 +17,7 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js'
-import { CallFailed } from './failure.ts'
+import { CallFailed, NOT_SENT_FIELD } from './failure.ts'
 import { type ClientTls, contextOptionsOf, findProblem, hostOf } from './handshake.ts'
 
 export const CHANNEL_OPTIONS = {
@@ -41,6 +41,11 @@ const TEST_INTERVAL_MS = 1_000
 const TEST_TIMEOUT_MS = 2_000
 /** No server has this method, so each one rejects it at once, and without credentials. */
 const TEST_PATH = '/plasma.v1.Connection/Test'
+/**
+ * grpc-js ends a call with this text if it has no connection to send it on. That includes a call which has crossed the GOAWAY
+ * of a node that is stopping, because such a call was refused unprocessed (RFC 9113, 8.7).
+ */
+const NO_CONNECTION = 'No connection established'
 
 interface OpenCall {
   /** Whether it has no deadline, and so may never end. */
@@ -128,6 +133,8 @@ export class Connection {
         const isSilent = result.code === status.DEADLINE_EXCEEDED && channel.received === received
         if (isSilent && isReady(channel)) this.#replace(channel)
         this.#closeIfUnused(channel)
+        if (result.code === status.UNAVAILABLE && result.details.startsWith(NO_CONNECTION))
+          result.metadata.set(NOT_SENT_FIELD, 'true')
         const isDown = stateOf(channel) === connectivityState.TRANSIENT_FAILURE
         if (result.code !== status.UNAVAILABLE || !isDown) deliver(result)
         else void this.#diagnose().then(() => deliver({ ...result, details: this.#failure() }))

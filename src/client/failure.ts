@@ -51,13 +51,23 @@ const AMBIGUOUS_CODES = new Set<number>([
 /** etcd errors which guarantee that nothing was proposed. */
 const NOT_APPLIED_MESSAGES = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
 
+/** The client adds this field to the status of a call that no server has accepted. @internal */
+export const NOT_SENT_FIELD = 'plasma-not-sent'
+
 /** @internal */
 export function failureOf(
   endpoint: string,
-  error: Pick<ServiceError, 'code' | 'details' | 'message'>,
+  error: Pick<ServiceError, 'code' | 'details' | 'message'> &
+    Partial<Pick<ServiceError, 'metadata'>>,
 ): CallFailed {
   const text = error.details || error.message
-  return new CallFailed(endpoint, error.code, text, outcomeOf(error.code, text))
+  const isUnsent = Boolean(error.metadata?.get(NOT_SENT_FIELD).length)
+  return new CallFailed(
+    endpoint,
+    error.code,
+    text,
+    isUnsent ? 'not-done' : outcomeOf(error.code, text),
+  )
 }
 
 /** All services but etcd's prefix their status messages with a reason. */

@@ -49,6 +49,18 @@ describe('the client', { timeout: 30_000 }, () => {
     assert.equal((await client.kv.delete('fruit/', { prefix: true })).deleted, 2)
   })
 
+  it('applies each write once, and fails none, while its endpoint shuts down', async () => {
+    const stopping = await openServerOn(server.chainfire)
+    const moving = connect({ endpoints: [`127.0.0.1:${stopping.port}`, server.endpoint] })
+    try {
+      await moving.kv.put('crossing', '')
+      await Promise.all([moving.kv.put('crossing', ''), stopping.close()])
+      assert.equal((await client.kv.get('crossing')).kvs[0]?.version, 2)
+    } finally {
+      moving.close()
+    }
+  })
+
   it('runs transactions', async () => {
     const create = () =>
       client.kv.txn({
