@@ -113,7 +113,9 @@ const flare = mapping<FlareSpec>({
   subscribers: optional('subscribers', integer(0, 16), 'Change feed subscribers', 0),
   replicas: optional(
     'replicas',
-    z.union([z.literal('auto'), integer(1, 9)]),
+    z.union([z.literal('auto'), integer(1, 9)], {
+      error: 'must be auto, or an integer from 1 to 9',
+    }),
     'Replicas per region, or auto; by default 3',
   ),
   locations: optional(
