@@ -141,7 +141,8 @@ async function* withProgress(chunks: AsyncIterable<BackupChunk>): AsyncGenerator
     if (!(error instanceof CallFailed)) throw error
     const { endpoint, code, message, outcome } = error
     const position = received > 0 ? ` after ${formatSize(received)}` : ''
-    const fix = outcome === 'unknown' ? '; check that the node is running, or use another' : ''
+    const isUnreachable = outcome === 'unknown' || message.startsWith('no connection')
+    const fix = isUnreachable ? '; check that the node is running, or use another' : ''
     const text = `the backup from ${endpoint} failed${position}: ${message.trim()}${fix}`
     const Failure = received > 0 && outcome !== 'refused' ? Interrupted : CallFailed
     throw new Failure(endpoint, code, text, outcome)
