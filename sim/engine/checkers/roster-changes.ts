@@ -2,7 +2,6 @@
 
 import type { Change } from '../../../src/core/membership/changes.ts'
 import type { Member, Roster } from '../../../src/core/membership/roster.ts'
-import { RELEASES } from '../world/identity-files.ts'
 
 const NAME = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/
 
@@ -104,7 +103,8 @@ export function replicaWarningProblem(
   if (roster.version !== before.version + 1) return undefined
   // With five voters, no removal leaves fewer nodes than auto asks for.
   const replicas = setting === 'auto' ? 3 : setting
-  const usesLearners = roster.clusterVersion === RELEASES.old.max
+  // Up to cluster version 23, which is that of Plasma 0.4.0, learners hold replicas too.
+  const usesLearners = roster.clusterVersion <= 23
   const nodes = stayingIn(roster).filter(({ role }) => usesLearners || role !== 'learner').length
   const state = before.members.find(({ id }) => id === member.id)?.state
   const leaves = change.type === 'remove' && (state === 'joining' || state === 'active')
