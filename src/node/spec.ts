@@ -63,7 +63,7 @@ export interface NodeSpec {
     confirmed: Roster | undefined
     diskVersion: number
   }
-  /** One element, shared by all threads: 1 once the node has been told to stop. */
+  /** All threads share this array. Its one element is 1 once the node has been told to stop. */
   readonly stopping: Int32Array
   readonly version: string
   /** The settings that must be equal on all nodes. */

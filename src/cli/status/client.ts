@@ -62,7 +62,7 @@ export const targetOf = (
 /** The node's HTTP URL, from its config or, if the port is 0, from its `ready.json`. */
 export function httpUrl({ data, http, tls }: NodeConfig): string {
   const scheme = tls !== undefined && http.tls ? 'https' : 'http'
-  // Without the node's data directory, this is probably the operator's machine.
+  // If the node's data directory is not here, the command probably runs on another machine than the node.
   if (http.advertise !== undefined && http.port !== 0 && !existsSync(data))
     return `${scheme}://${advertisedAddress(http, '')}`
   const written = http.port === 0 ? readReady(data)?.http : undefined
