@@ -21,7 +21,12 @@ export async function useLocalNode(command: Command): Promise<void> {
   if (command.getOptionValueSource('endpoints') !== 'default') return
   // Loaded on demand, because the config's schema takes long to load.
   const { findNodeConfigs } = await import('./node-configs.ts')
-  const nodes = findNodeConfigs('.').filter(({ config }) => config.client.port !== 0)
+  // Without the notice, the command would silently talk to whatever listens on the default port.
+  const warn = ({ message }: Error) =>
+    printNotice(
+      `plasma: ignoring a config in this directory; correct it, or pass --endpoints\n${message}`,
+    )
+  const nodes = findNodeConfigs('.', warn).filter(({ config }) => config.client.port !== 0)
   if (nodes[0] === undefined) return
   const { tls, access } = nodes[0].config
   const flags = { ...command.opts<ConnectionFlags>() }

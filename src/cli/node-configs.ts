@@ -56,8 +56,14 @@ export function loadNodeConfigs(
   return nodes
 }
 
-/** The valid node configs in a directory, which may hold other YAML files, be unreadable or not exist. */
-export function findNodeConfigs(directory: string): ConfiguredNode[] {
+/**
+ * Returns the valid node configs in a directory, which may hold other YAML files, be unreadable or not exist. `onInvalid`
+ * gets the error of each file that looks like a node's config but cannot be loaded.
+ */
+export function findNodeConfigs(
+  directory: string,
+  onInvalid = (_error: ConfigError): void => {},
+): ConfiguredNode[] {
   let files: string[]
   try {
     files = yamlFilesIn(directory)
@@ -68,8 +74,9 @@ export function findNodeConfigs(directory: string): ConfiguredNode[] {
     try {
       return [{ file, config: loadConfig({ file, environment: process.env, sets: [] }) }]
     } catch (error) {
-      if (error instanceof ConfigError) return []
-      throw error
+      if (!(error instanceof ConfigError)) throw error
+      if (describesNode(file)) onInvalid(error)
+      return []
     }
   })
 }
