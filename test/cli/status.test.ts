@@ -3,9 +3,12 @@
 // @covers src/cli/status src/node/telemetry/*report.ts
 
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { it } from 'node:test'
+import { connect } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
-import { TestCluster } from '../support/cluster.ts'
+import { TestCluster, until } from '../support/cluster.ts'
+import { order } from '../support/inspected-actors.ts'
 import { PLASMA } from '../support/program.ts'
 
 it('shows nodes and groups as tables and JSON, and reports a node that is down', async (t) => {
@@ -30,4 +33,25 @@ it('shows nodes and groups as tables and JSON, and reports a node that is down',
   const degraded = await status()
   assert.equal(degraded.code, 1)
   assert.match(degraded.stdout, /n1 .*down/)
+})
+
+it('counts a node as stopped while it only finishes its effects', async (t) => {
+  const actors = JSON.stringify([join(import.meta.dirname, '../support/inspected-actors.ts')])
+  const sets = [`actors=${actors}`, 'limits.stopEffectsMs=60000']
+  const cluster = await TestCluster.start({ nodes: 1, sets })
+  t.after(() => cluster.stop())
+  const client = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+  t.after(() => client.close())
+  const expectSpareNodes = (count: number) =>
+    until(
+      15_000,
+      () => `spareNodes is not ${count}`,
+      async () =>
+        JSON.parse((await cluster.monitoringPage(0, '/tolerance')).body).spareNodes === count,
+    )
+  await client.workflow(order, 'slow').start({ failures: 0, delayMs: 60_000 })
+  await expectSpareNodes(0)
+  cluster.child(0).kill('SIGTERM')
+  await expectSpareNodes(-1)
+  await cluster.kill(0)
 })

@@ -155,6 +155,15 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     }
   })
 
+  it('says how many nodes the cluster can still lose', async (t) => {
+    const cluster = await TestCluster.start({ sets: ['shards=0'] })
+    t.after(() => cluster.stop())
+    const page = await visit(`${cluster.node(0).http}/console`)
+    await shows(page, '#health', 'can lose any 1 node')
+    await cluster.kill(2)
+    await shows(page, '#health', '2 of 3 voters healthy (n1, n2)')
+  })
+
   it("with IAM, it has only the viewer's permissions", async (t) => {
     const iam = await startIamCluster({ nodes: 1, sets: ['shards=1', SHORT_TICKS, ACTORS] })
     t.after(() => iam.cluster.stop())

@@ -191,6 +191,23 @@ describe('the Helm chart', { skip }, () => {
     await expectToServe('first')
   })
 
+  test("a pod's preStop hook waits until another pod is back", async () => {
+    const preStop = (i: number) =>
+      at(containers, i).exec(at(pods, i).spec.containers[0].lifecycle.preStop.exec.command)
+    const first = await preStop(0)
+    assert.equal(first.code, 0, first.stderr)
+    await at(containers, 0).stop()
+
+    const second = preStop(1)
+    const refused = at(containers, 1).exec(
+      'plasma ok-to-stop plasma-1 --at node.yaml --wait --timeout 5'.split(' '),
+    )
+    assert.equal(await Promise.race([second, refused]), await refused, 'the hook has not waited')
+    assert.match((await refused).stdout, /2 of 3 voters healthy/)
+    await start(0)
+    assert.equal((await second).code, 0, logs())
+  })
+
   test('members that restart with swapped addresses find each other', async () => {
     assert.deepEqual(await Promise.all(containers.map((each) => each.stop())), [0, 0, 0])
     await assign('10.244.1.5', '10.244.2.5', '10.244.0.5')

@@ -99,7 +99,17 @@ it(
     assert.doesNotMatch(fixed, /"cause": "(mtu|certificate)"/)
     assert.match(fixed, /limits.keepRevisions is 5000 there, but 0/)
 
-    await site.sh('plasma iam bootstrap ada', 1)
+    const key = (await site.sh('plasma iam bootstrap ada', 1)).trim()
+    await site.until(
+      `curl -s --noproxy '*' --cacert certs/ca.crt --cert certs/n1.crt --key certs/n1.key -H 'authorization: Bearer ${key}' https://11.0.1.2:8081/metrics`,
+      /^plasma_certificate_expiry_timestamp_seconds \d{10}/m,
+      1,
+    )
+    const ignored = await site.attempt(
+      "mkdir typo; cd typo; sed 's/^access:/acess:/' ../n1.yaml >n1.yaml; plasma member list",
+      1,
+    )
+    assert.match(ignored.stderr, /ignoring a config in this directory.*n1\.yaml.*acess/s)
     await site.sh(
       'plasma cert client user/ada --dir prod/certs --out ada; plasma cert renew ada/ada.crt --dir prod/certs',
     )

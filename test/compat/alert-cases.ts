@@ -10,6 +10,8 @@ const slow = (name: string, seconds = 1) => ({
 export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   PlasmaNodeDown: { 'plasma_node_info{role="voter"}': '1 stale', 'up{}': '1 0x70' },
   PlasmaNoLeader: { 'etcd_server_has_leader{}': '0x70' },
+  PlasmaRegionsUnavailable: { 'plasma_placement_unavailable_regions{}': '1x70' },
+  PlasmaRegionsUnderReplicated: { 'plasma_placement_underreplicated_regions{}': '1x70' },
   PlasmaFrequentElections: { 'plasma_leader_changes_total{group="system"}': '0+1x70' },
   PlasmaLinkDown: { 'etcd_network_active_peers{Remote="n2"}': '0x70' },
   PlasmaActorFailed: { 'plasma_shard_failed_actors{}': '1x70' },
@@ -47,5 +49,13 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
   PlasmaSlowEffects: slow('plasma_actor_effect_seconds', 30),
   PlasmaTimersLate: slow('plasma_actor_timer_lag_seconds', 30),
   PlasmaThreadBlocked: slow('plasma_event_loop_lag_seconds'),
+  // The time of promtool's tests begins at 0, so this certificate has less than 13 days left.
+  PlasmaCertificateExpiring: {
+    'plasma_certificate_expiry_timestamp_seconds{}': `${13 * 86_400}x70`,
+  },
+  PlasmaSettingsDiffer: {
+    'plasma_shared_settings_checksum{node="n1"}': '1x70',
+    'plasma_shared_settings_checksum{node="n2"}': '2x70',
+  },
   PlasmaClockOffset: { 'plasma_clock_offset_seconds{}': '-6x70' },
 }

@@ -43,8 +43,15 @@ const panelQueries: readonly string[] = JSON.parse(read('contrib/grafana/plasma.
 /** These depend on the speed and the free space of the machine. */
 const HOST_ALERTS =
   /SlowDisk|SlowHandlers|TimersLate|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing|BackupFailed/
-/** They appear only once the audit log is damaged, and with a workflow, which `test/cluster/lifetime.test.ts` has. */
-const ABSENT_METRICS = ['plasma_audit_changes_damaged_total', 'plasma_workflow_parked_runs']
+/** The cluster of this test has no reason to export these metrics. */
+const ABSENT_METRICS = [
+  // This one needs a damaged audit log.
+  'plasma_audit_changes_damaged_total',
+  // This one needs a workflow, which `test/cluster/lifetime.test.ts` has.
+  'plasma_workflow_parked_runs',
+  // This one needs TLS, which `test/cluster/reload.test.ts` has.
+  'plasma_certificate_expiry_timestamp_seconds',
+]
 
 describe('the alert rules', { skip: unlessInstalled(PROMTOOL) }, () => {
   it('each fire in their case, and no other does', async (t) => {
@@ -154,8 +161,10 @@ describe('Prometheus scraping a cluster', { skip: unlessInstalled(PROMETHEUS) },
 
   it('has no alert for a healthy cluster', () => expectAlerts())
 
-  it('has alerts for a lost majority', async () => {
-    await Promise.all([cluster.kill(1), cluster.kill(2)])
+  it('has alerts for a lost node, and then for a lost majority', async () => {
+    await cluster.kill(1)
+    await expectAlerts('PlasmaNodeDown', 'PlasmaRegionsUnderReplicated', 'PlasmaLinkDown')
+    await cluster.kill(2)
     await expectAlerts('PlasmaNodeDown', 'PlasmaNoLeader', 'PlasmaLinkDown')
   })
 })

@@ -46,6 +46,7 @@ export interface Pod {
         readonly env: readonly Variable[]
         readonly ports: readonly { readonly name: string; readonly containerPort: number }[]
         readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[]
+        readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: string[] } } }
         readonly livenessProbe: Probe
         readonly readinessProbe: Probe
       },
