@@ -49,7 +49,14 @@ it('counts a node as stopped while it only finishes its effects', async (t) => {
       async () =>
         JSON.parse((await cluster.monitoringPage(0, '/tolerance')).body).spareNodes === count,
     )
-  await client.workflow(order, 'slow').start({ failures: 0, delayMs: 60_000 })
+  const run = client.workflow(order, 'slow')
+  await run.start({ failures: 0, delayMs: 60_000 })
+  await run.approve(true)
+  await until(
+    30_000,
+    () => 'the effect has not begun',
+    async () => JSON.stringify(await run.status()).includes('charge'),
+  )
   await expectSpareNodes(0)
   cluster.child(0).kill('SIGTERM')
   await expectSpareNodes(-1)

@@ -145,7 +145,7 @@ for (const restarts of [false, true]) {
     if (restarts) {
       cluster.crash(n1)
       cluster.start(n1)
-      await cluster.world.advance(140_000)
+      await cluster.world.advance(10_000)
     }
     await limitKeys(cluster, n1, 2)
     for (const key of ['a', 'b']) await cluster.writeAt(n1, [[key, 'v']])
