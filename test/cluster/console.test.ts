@@ -159,9 +159,9 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     const cluster = await TestCluster.start({ sets: ['shards=0'] })
     t.after(() => cluster.stop())
     const page = await visit(`${cluster.node(0).http}/console`)
-    await shows(page, '#health', 'can lose any 1 node')
+    await shows(page, '#warnings', 'can lose any 1 node')
     await cluster.kill(2)
-    await shows(page, '#health', '2 of 3 voters healthy (n1, n2)')
+    await shows(page, '#warnings', '2 of 3 voters healthy (n1, n2)')
   })
 
   it("with IAM, it has only the viewer's permissions", async (t) => {
