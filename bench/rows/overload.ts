@@ -63,7 +63,8 @@ const overloadRow = ({ name, calls: title, handler, clients }: Load): Row => ({
   async prepare(cluster, scale) {
     const callActor = await connectActors(cluster, 1)
     let calls = 0
-    const call = () => callActor(0, `${calls++ % ACTORS}`, handler, '1')
+    // Each row has its own actors, because a node remembers which actors were slow, and serves those later.
+    const call = () => callActor(0, `${handler}-${calls++ % ACTORS}`, handler, '1')
     await measureCapacity(call, clients, 20 * scale)
     const capacity = await measureCapacity(call, clients, 10 * scale)
     return {

@@ -80,7 +80,7 @@ export class ActiveActor implements LoadedActor {
   isScheduled = false
   /** When its next job may start, in the scheduler's virtual time. */
   virtualUs = 0
-  /** How long its last job took, and the longest of its recent ones. */
+  /** How long its last job took, and the most that a recent one was charged. */
   costUs = 0
   peakUs = 0
   /** Its record was read from the store, and none of its rows yet. */

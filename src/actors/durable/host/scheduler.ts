@@ -11,8 +11,10 @@ import type { ActiveActor } from './active-actor.ts'
 const SLICE_US = 10_000
 /** A job counts as at least this long, so that time also advances in the simulator. */
 const MIN_JOB_US = 10
-/** A job is charged at most this much more than the longest of its actor's recent jobs took. */
-const UNPROVEN_US = 1000
+/** A job is charged at most twice its actor's highest recent charge, plus this much. */
+const MAX_CHARGE_STEP_US = 1000
+/** Among many busy actors, that step shrinks, so that paying for it takes at most this much of the others' work. */
+const MAX_STEP_DELAY_US = 50_000
 const PEAK_DECAY = 0.95
 
 /** The executor of one region. */
@@ -106,9 +108,12 @@ export class Scheduler {
     // It advances by each actor's fair share, or a stream of new actors could hold it back forever.
     const shareUs = actor.costUs / this.#busyActors
     this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)
-    // One slow job may have met a garbage collection. Among many actors, paying for that would take seconds.
-    actor.virtualUs += Math.min(actor.costUs, actor.peakUs + UNPROVEN_US)
-    actor.peakUs = Math.max(actor.costUs, PEAK_DECAY * actor.peakUs)
+    // A slow job may only have met a garbage collection. Its actor would wait until every other one has used as much
+    // time, which takes seconds among a thousand. So the charge reaches the real cost only after several slow jobs.
+    const stepUs = Math.min(MAX_CHARGE_STEP_US, MAX_STEP_DELAY_US / this.#busyActors)
+    const chargeUs = Math.min(actor.costUs, 2 * actor.peakUs + stepUs)
+    actor.virtualUs += chargeUs
+    actor.peakUs = Math.max(chargeUs, PEAK_DECAY * actor.peakUs)
     return actor.costUs
   }
 
