@@ -32,13 +32,21 @@ const LAYERS = {
     'bench/main.ts',
   ],
   'src/base': [],
+  'src/package': [],
   'src/core': ['src/base'],
   'src/storage': ['src/base', 'src/core/raft'],
   'src/net': ['src/base', 'src/core/membership'],
   'src/runtime': ['src/base', 'src/storage', 'src/net'],
   'src/actors': ['src/base', 'src/core', 'src/storage', RUNTIME_API],
   'src/actors/index.ts': ['src/base/json.ts', 'src/core/durable', 'src/actors'],
-  'src/workflows': ['src/actors/index.ts'],
+  'src/attempts': [
+    'src/base',
+    'src/core/durable',
+    'src/actors/durable/code',
+    'src/actors/durable/effect.ts',
+    'src/actors/durable/logger.ts',
+  ],
+  'src/workflows': ['src/base/assert.ts', 'src/base/backoff.ts', 'src/actors/index.ts'],
   'src/rpc': ['src/base'],
   'src/formats': ['src/base', 'src/core', GENERATED],
   'src/api': ['src/base', 'src/core', 'src/rpc', 'src/formats', RUNTIME_API, ...PROTOCOLS],
@@ -53,29 +61,38 @@ const LAYERS = {
     'src/rpc',
     'src/formats',
   ],
-  'src/node/config': ['src/base', 'src/core/iam', 'src/node/os/cgroup.ts', ...DEFAULTS],
+  'src/node/config': [
+    'src/base',
+    'src/package',
+    'src/core/iam',
+    'src/node/os/cgroup.ts',
+    ...DEFAULTS,
+  ],
   'src/node': [
     'src/base',
+    'src/package',
     'src/core',
     'src/storage',
     'src/net',
     'src/runtime',
     'src/actors',
+    'src/attempts',
     'src/rpc',
     'src/formats',
     'src/api',
   ],
   'src/worker': [
     'src/base',
+    'src/package',
     'src/core/durable',
     'src/actors/durable/effect.ts',
+    'src/attempts',
     'src/client',
-    'src/node/actors',
-    'src/node/config/own-files.ts',
   ],
   'src/local': ['src/node/error.ts', 'src/node/os/ports.ts'],
   'src/cli': [
     'src/base',
+    'src/package',
     'src/local',
     'src/core/durable/bulk.ts',
     'src/core/durable/reserved-names.ts',
@@ -91,6 +108,7 @@ const LAYERS = {
   ],
   'sim/real': [
     'src/base',
+    'src/package',
     'src/local',
     'src/client',
     'src/node',
@@ -102,21 +120,19 @@ const LAYERS = {
   ],
   sim: [
     'src/base',
+    'src/package',
     'src/core',
     'src/storage',
     'src/net',
     'src/runtime',
     'src/actors',
+    'src/attempts',
     'src/rpc',
     'src/formats',
     'src/api',
     'src/node/config',
-    'src/node/actors/assignment.ts',
-    'src/node/actors/effects.ts',
     'src/node/actors/host-link.ts',
     'src/node/actors/manifest.ts',
-    'src/node/actors/progress.ts',
-    'src/node/actors/secrets.ts',
     'src/node/os/directories.ts',
     'src/node/restore/contents.ts',
     'src/client/actors',
@@ -129,6 +145,7 @@ const LAYERS = {
   ],
   bench: [
     'src/base',
+    'src/package',
     'src/core/durable/namespace.ts',
     'src/core/iam',
     'src/cli/deploy/bundle.ts',
@@ -149,11 +166,13 @@ const LAYERS = {
 const ORDERS = {
   src: [
     'base',
+    'package',
     'core',
     'storage',
     'net',
     'runtime',
     'actors',
+    'attempts',
     'workflows',
     'rpc',
     'formats',
@@ -185,6 +204,19 @@ const ORDERS = {
     'users-server.ts',
   ],
 }
+
+/** What users import into their own programs. A worker starts its thread by path, so that is listed too. */
+const LIBRARIES = [
+  'src/worker/index.ts',
+  'src/worker/thread.ts',
+  'src/client',
+  'src/actors/index.ts',
+  'src/workflows/index.ts',
+]
+/** The server's code. No chain of imports may lead here from `LIBRARIES`. */
+const SERVER = ['src/node', 'src/api', 'src/runtime', 'src/storage', 'src/net', 'src/actors']
+/** The exceptions within `SERVER`: the API with which users define actors, and what runs their code. */
+const ACTOR_API = ['src/actors/index.ts', 'src/actors/durable/*.ts', 'src/actors/durable/code']
 
 /** Shared code inside layers that also contain services. It may not import any of them. */
 const SERVICE_INDEPENDENT = ['src/core/raft', 'src/actors/raft-peer']
@@ -314,6 +346,10 @@ export default {
       select(SERVICE_INDEPENDENT),
       select(SERVICES.map((service) => `src/*/${service}`)),
     ),
+    forbid('libraries-independent-of-server', select(LIBRARIES), {
+      ...select(SERVER, ACTOR_API),
+      reachable: true,
+    }),
     forbid('engine-independent-of-suites', select(['sim/engine']), select(['sim'], ['sim/engine'])),
     ...Object.entries(ADAPTERS).map(([adapter, users]) =>
       forbid(`adapter:${adapter}`, select(PRODUCT, [adapter, ...users]), select([adapter])),

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir } from 'node:os'
-import { versionOfPackage } from '../src/node/config/own-files.ts'
+import { versionOfPackage } from '../src/package/own-files.ts'
 import type { Options } from './options.ts'
 import { postgresDirectory } from './peers/dbos.ts'
 import { install } from './peers/packages.ts'

@@ -1,6 +1,6 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
-import { preferSources } from '../src/node/config/own-files.ts'
+import { preferSources } from '../src/package/own-files.ts'
 import { CallsSuite, generateCallsSchedule } from './calls/suite.ts'
 import { generateChainfireSchedule, generateMaintenanceSchedule } from './chainfire/generate.ts'
 import { ChainfireSuite } from './chainfire/run.ts'

@@ -1,7 +1,7 @@
 /** Calls to durable actors, in the same form for Plasma and for its peers. */
 
 import { connect } from '../../src/client/connect.ts'
-import { packageFile } from '../../src/node/config/own-files.ts'
+import { packageFile } from '../../src/package/own-files.ts'
 import { type Cluster, retry } from '../cluster.ts'
 import { cycle } from './row.ts'
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { Piscina } from 'piscina'
-import { packageFile } from '../../src/node/config/own-files.ts'
+import { packageFile } from '../../src/package/own-files.ts'
 import { FLAREDB } from '../clients/methods.ts'
 import { ACTOR_FILES, connectActors } from './actor-calls.ts'
 import { createNamespace } from './data.ts'

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { preferSources } from '../../src/node/config/own-files.ts'
+import { preferSources } from '../../src/package/own-files.ts'
 import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
 import { parseSchedule } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'

@@ -2,7 +2,7 @@
 
 import { pathToFileURL } from 'node:url'
 import { Piscina } from 'piscina'
-import { packageFile } from '../../src/node/config/own-files.ts'
+import { packageFile } from '../../src/package/own-files.ts'
 import { RunAborted } from '../engine/failure/shrink.ts'
 import type { RunReport } from '../engine/report.ts'
 import type { RunSchedule } from '../engine/run.ts'

@@ -23,8 +23,8 @@ export const CALLS = [
     'a query waits for the call before it',
     edit(
       'core/durable/apply-call.ts',
-      "  if (turn === 'early') return { record, outcome: EARLY }\n",
-      '',
+      "if (turn === 'early') return EARLY\n  if (turn === 'expired')",
+      "if (turn === 'expired')",
     ),
   ),
   mutant(
@@ -39,11 +39,7 @@ export const CALLS = [
   mutant(
     'calls-timeout-not-withdrawn',
     'a request that times out is withdrawn',
-    edit(
-      'core/durable/run-tasks.ts',
-      'withdrawRequest(timedOut, request, environment)',
-      'timedOut',
-    ),
+    edit('core/durable/run-tasks.ts', 'withdrawRequest(tx, request)', ''),
   ),
   mutant(
     'calls-cancel-not-withdrawn',
@@ -53,7 +49,7 @@ export const CALLS = [
   mutant(
     'calls-deletion-keeps-requests',
     'the requests of a deleted actor are withdrawn',
-    edit('core/durable/deletion.ts', 'abandonRequests(before, host)', 'before'),
+    edit('core/durable/deletion.ts', 'abandonRequests(tx)', ''),
   ),
   mutant(
     'calls-withdrawal-keeps-wait',

@@ -31,11 +31,7 @@ export const DURABLE = [
   mutant(
     'actor-timer-early',
     'a timer does not fire before it is due',
-    edit(
-      'core/durable/apply.ts',
-      'dueMs <= environment.nowMs)',
-      'dueMs <= environment.nowMs + 500)',
-    ),
+    edit('core/durable/apply.ts', 'dueMs <= actor.host.nowMs)', 'dueMs <= actor.host.nowMs + 500)'),
   ),
   mutant(
     'actor-index-not-rebuilt',
@@ -112,9 +108,9 @@ export const DURABLE = [
     'actor-failed-rows-kept',
     'a handler that fails changes no rows',
     edit(
-      'actors/durable/host/environment.ts',
-      'actor.usedRows?.rollback()',
-      'if (actor.usedRows?.hasMissed) actor.usedRows.rollback()',
+      'core/durable/run.ts',
+      'const { host, record: before } = tx',
+      'const { host, record: before } = tx\n  savepoint = { ...savepoint, rowChanges: Infinity }',
     ),
   ),
   mutant(
@@ -154,16 +150,16 @@ export const DURABLE = [
     'actor-effect-before-commit',
     'an effect starts only after its commit',
     edit(
-      'actors/durable/effects/claims.ts',
-      'this.#claims.push(claim)',
-      'this.#runner.start(claim)',
+      'actors/durable/effects/reservations.ts',
+      'tx.afterCommit(\n      () => effects.start(attempt),\n      () => effects.release(attempt.effect),\n    )',
+      'effects.start(attempt)',
     ),
   ),
   mutant(
     'actor-effect-key-changes',
     'all attempts of an effect have the same idempotency key',
     edit(
-      'node/actors/effects.ts',
+      'attempts/effects.ts',
       'idempotencyKeyOf(actor, task)',
       'idempotencyKeyOf(actor, { id: task.id + task.attempts })',
     ),
@@ -203,21 +199,21 @@ export const DURABLE = [
   mutant(
     'actor-dead-letter-dropped',
     'a message that keeps failing becomes a dead letter',
-    edit('core/durable/run-tasks.ts', '? addDeadLetter(record, rows, failed)', '? record'),
+    edit('core/durable/run-tasks.ts', 'addDeadLetter(tx, failed)', ''),
   ),
   mutant(
     'actor-timer-not-retried',
     'a timer that throws is retried',
     edit(
       'core/durable/apply.ts',
-      'return { ...record, timers: [...others, retry] }',
-      'return record',
+      'tx.update({ timers: [...others, { ...timer, attempts, dueMs: tx.nowMs + delayMs }] })',
+      '',
     ),
   ),
   mutant(
     'actor-replay-discards',
     'a dead letter that is replayed runs again',
-    edit('core/durable/apply-call.ts', 'call.handler === DISCARD\n', 'true\n'),
+    edit('core/durable/apply-call.ts', 'if (handler === DISCARD)', 'if (true)'),
   ),
   mutant(
     'actor-event-notice-lost',
@@ -233,8 +229,8 @@ export const DURABLE = [
     'a subscriber falls behind only beyond the retention',
     edit(
       'core/durable/events.ts',
-      '++lastEvent - environment.limits.keptEvents',
-      '++lastEvent - environment.limits.keptEvents + 1',
+      '++lastEvent - host.limits.keptEvents',
+      '++lastEvent - host.limits.keptEvents + 1',
     ),
   ),
   mutant(
@@ -269,7 +265,7 @@ export const DURABLE = [
   mutant(
     'actor-entries-not-rebuilt',
     'a search finds the actors that have not changed since a split or a merge',
-    edit('actors/durable/host/index-builder.ts', 'batch.writeAllEntries(actor)', ''),
+    edit('actors/durable/host/index-builder.ts', 'actor.batch.writeAllEntries(actor)', ''),
   ),
   mutant(
     'actor-built-version-ignored',
@@ -303,7 +299,7 @@ export const DURABLE = [
   mutant(
     'actor-acknowledges-too-many',
     'an acknowledgement in memory covers only the messages that were delivered',
-    edit('actors/durable/host/message-sender.ts', 'delivery.to, last, ', 'delivery.to, Infinity, '),
+    edit('actors/durable/host/message-sender.ts', 'delivery.to, last)', 'delivery.to, Infinity)'),
   ),
   mutant(
     'actor-direct-to-other-region',
@@ -355,6 +351,6 @@ export const EXPIRY = [
   mutant(
     'actor-history-never-expires',
     'an entry of a history is kept for keepMs',
-    edit('core/durable/history.ts', 'write(row, value, keepMs)', 'write(row, value)'),
+    edit('core/durable/history.ts', 'writeBlind(row, value, keepMs)', 'writeBlind(row, value)'),
   ),
 ]

@@ -10,7 +10,7 @@ export const LIFETIME = [
   mutant(
     'collection-promise-broken',
     'no new message is numbered below the watermark',
-    edit('core/durable/outbox.ts', 'Math.max(sentMs, promiseMs)', 'sentMs'),
+    edit('core/durable/outbox.ts', 'Math.max(sentMs, promiseMs, messagesMs)', 'sentMs'),
   ),
   mutant(
     'collection-ignores-outboxes',
@@ -48,7 +48,7 @@ export const LIFETIME = [
   mutant(
     'collection-receiver-ignores-floor',
     'a late message is not applied again after its cursor was deleted',
-    edit('actors/durable/host/jobs.ts', 'environment.floors.lastMessage', '0'),
+    edit('core/durable/apply.ts', 'host.floors.lastMessage', '0'),
   ),
   mutant(
     'collection-deletes-any-cursor',
@@ -67,7 +67,7 @@ export const LIFETIME = [
   mutant(
     'collection-keeps-records',
     'the record of an actor that never had a state is collected',
-    edit(COLLECTOR, '    batch.setRecord(actor, emptied(record))\n', ''),
+    edit('actors/durable/host/collector.ts', '    tx.record = emptied(record)\n', ''),
   ),
   mutant(
     'collection-forgets-sessions',

@@ -29,7 +29,7 @@ export const REALTIME = [
   mutant(
     'realtime-connect-repeated',
     'a new leader does not run onConnect again',
-    edit('core/durable/apply.ts', 'readConnection(before, rows, id) !== undefined', 'false'),
+    edit('core/durable/apply.ts', 'readConnection(tx.record, tx.rows, id) !== undefined', 'false'),
   ),
   mutant(
     'realtime-lease-never-ends',

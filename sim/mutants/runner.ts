@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../src/node/config/own-files.ts'
+import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../src/package/own-files.ts'
 import { UsageError } from '../commands/arguments.ts'
 import { Output, type OutputFlags } from '../commands/output.ts'
 import type { Failing } from '../engine/failure/reductions.ts'

@@ -50,7 +50,7 @@ export const WORKERS = [
   mutant(
     'worker-takes-too-many',
     'a worker gets no more than it has room for',
-    edit('actors/durable/effects/take.ts', 'this.free === 0 || ', ''),
+    edit('actors/durable/effects/poll.ts', 'this.free === 0 || ', ''),
   ),
   mutant(
     'worker-offer-not-repeated',
@@ -64,19 +64,15 @@ export const WORKERS = [
   mutant(
     'worker-saved-not-given',
     'a saved value is there for the next attempt',
-    edit(
-      'core/durable/run-tasks.ts',
-      'environment.claim(actor, claimed, saved)',
-      'environment.claim(actor, claimed)',
-    ),
+    edit('core/durable/run-tasks.ts', 'readSaved(tx, task)', 'void readSaved(tx, task)'),
   ),
   mutant(
     'worker-saved-missed',
     'a saved value that is not in memory is loaded',
     edit(
       'core/durable/run-tasks.ts',
-      '  if (environment.rows.hasMissed) return undefined\n  const claimed',
-      '  environment.rows.takeMisses()\n  const claimed',
+      'readSaved(tx, task)',
+      'tx.readIfLoaded(() => readSaved(tx, task))',
     ),
   ),
   mutant(

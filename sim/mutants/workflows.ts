@@ -138,12 +138,20 @@ export const WORKFLOWS = [
   mutant(
     'workflows-retry-renews-every-key',
     'a retried step that may have been done keeps its key',
-    edit('workflows/tries.ts', 'hasNewKey ? since : this.keyTryOf(id)', 'since'),
+    edit(
+      'workflows/superseded-steps.ts',
+      'hasNewKey ? retryNumber : this.keyRetryNumberOf(id)',
+      'retryNumber',
+    ),
   ),
   mutant(
     'workflows-retry-keeps-every-key',
     'a retried step that was undone gets a new key',
-    edit('workflows/tries.ts', 'hasNewKey ? since : this.keyTryOf(id)', '0'),
+    edit(
+      'workflows/superseded-steps.ts',
+      'hasNewKey ? retryNumber : this.keyRetryNumberOf(id)',
+      '0',
+    ),
   ),
   mutant(
     'workflows-retry-keeps-undone',
@@ -192,7 +200,7 @@ export const WORKFLOWS = [
     'workflows-refusal-redone',
     'a retry does not handle a signal whose sender has had its reply',
     edit('workflows/answered-signals.ts', 'step.hasSender', 'false'),
-    edit('workflows/execution.ts', 'this.steps.verifyNotAnswered(step, isReplaced)', ''),
+    edit('workflows/execution.ts', 'this.steps.verifyNotAnswered(step, isSuperseded)', ''),
   ),
   mutant(
     'workflows-unanswered-signal-kept',

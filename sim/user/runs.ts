@@ -10,11 +10,11 @@ import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
 import { CONNECT, DISCONNECT } from '../../src/core/durable/connections.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/invocation.ts'
 import { actorOfRow } from '../../src/core/durable/keys.ts'
 import type { CallRequest } from '../../src/core/durable/operations.ts'
 import type { Rejected } from '../../src/core/durable/outcomes.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
 import type { ActorCall, ActorId, Exception } from '../../src/core/durable/types.ts'
 import { showHandler } from '../../src/formats/history.ts'
 import {

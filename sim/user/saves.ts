@@ -1,9 +1,9 @@
 /** The saved values of one attempt of a fake. A fault can make it run twice, or stop it at a save. */
 
 import type { Claim } from '../../src/actors/durable/effects/attempt.ts'
-import type { AttemptLink } from '../../src/node/actors/effects.ts'
-import { Progress, type ProgressMethods } from '../../src/node/actors/progress.ts'
-import { Secrets } from '../../src/node/actors/secrets.ts'
+import type { AttemptLink } from '../../src/attempts/effects.ts'
+import { Progress, type ProgressMethods } from '../../src/attempts/progress.ts'
+import { Secrets } from '../../src/attempts/secrets.ts'
 
 export const MADE_UP_SECRETS = new Proxy({}, { get: (_, name) => `made-up-secret-${String(name)}` })
 

@@ -3,7 +3,7 @@
 import { join, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 
 const OWN_CODE = ['src', 'dist', 'sim/engine', 'sim/user', 'node_modules']
   .map((directory) => join(PACKAGE_ROOT, directory, sep))

@@ -2,7 +2,7 @@
 
 import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/invocation.ts'
 import { nameOf } from './states.ts'
 import { newEntries } from './story/describe-steps.ts'
 

@@ -1,6 +1,8 @@
 /** A worker's process: the shipped `QueueWorker`, behind a clock and a connection that can pause or die. */
 
 import type { Effect } from '../../src/actors/index.ts'
+import { attemptOf } from '../../src/attempts/assignment.ts'
+import { type AttemptLink, runAttempt } from '../../src/attempts/effects.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
 import { Isolation } from '../../src/client/workers/isolation.ts'
 import { QueueWorker } from '../../src/client/workers/queue-worker.ts'
@@ -10,8 +12,6 @@ import type {
   WorkerTransport,
 } from '../../src/client/workers/remote-attempt.ts'
 import type { Assignment } from '../../src/core/durable/queues.ts'
-import { attemptOf } from '../../src/node/actors/assignment.ts'
-import { type AttemptLink, runAttempt } from '../../src/node/actors/effects.ts'
 
 const CONCURRENCY = 3
 const THREAD = { runUserCode: <T>(_: unknown, run: () => T) => run(), environment: {} }

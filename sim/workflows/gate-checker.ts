@@ -1,8 +1,8 @@
 /** Checks the order and the rate at which a limiter gives out its places. */
 
 import assert from 'node:assert/strict'
+import type { Invocation } from '../../src/core/durable/invocation.ts'
 import type { Send } from '../../src/core/durable/record.ts'
-import type { Invocation } from '../../src/core/durable/run.ts'
 
 interface Rate {
   readonly count: number

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
+import { idempotencyKeyOf } from '../../src/actors/durable/code/effect-values.ts'
 import { changedTasks } from '../../src/actors/durable/code/run-entry.ts'
-import { idempotencyKeyOf } from '../../src/actors/durable/effects/attempt.ts'
-import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/invocation.ts'
 import type { Entry } from '../../src/workflows/journal.ts'
 import type { WatchRun } from '../user/runs.ts'
 import { newEntries } from '../user/story/describe-steps.ts'

@@ -1,8 +1,8 @@
 /** A naive model of one schedule. It lists every due time, and checks that each ends as exactly one of started, skipped and missed. */
 
 import assert from 'node:assert/strict'
+import type { Invocation } from '../../src/core/durable/invocation.ts'
 import type { Send } from '../../src/core/durable/record.ts'
-import type { Invocation } from '../../src/core/durable/run.ts'
 
 export const OVERLAPS = ['skip', 'queue', 'cancel', 'allow'] as const
 export const CATCH_UP_MS = 20_000

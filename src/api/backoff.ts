@@ -3,6 +3,7 @@
  * retry is immediate.
  */
 
+import { backoffMs } from '../base/backoff.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 
 const MAX_DELAY_MS = 200
@@ -44,8 +45,8 @@ export class Backoff<Trace extends DelayRecorder = DelayRecorder> {
 
   /** The timeout for one attempt at a request that can be retried on another node. */
   get attemptTimeoutMs(): number {
-    const timeoutMs = INITIAL_ATTEMPT_TIMEOUT_MS * 2 ** this.#timeouts
-    return Math.min(this.remainingMs, MAX_ATTEMPT_TIMEOUT_MS, timeoutMs)
+    const timeoutMs = backoffMs(INITIAL_ATTEMPT_TIMEOUT_MS, MAX_ATTEMPT_TIMEOUT_MS, this.#timeouts)
+    return Math.min(this.remainingMs, timeoutMs)
   }
 
   /** Doubles `attemptTimeoutMs`, up to its maximum. */
@@ -65,8 +66,8 @@ export class Backoff<Trace extends DelayRecorder = DelayRecorder> {
 
   /** Calls `run` after at least `minDelayMs`, or `fail(error)` if that would pass the deadline. */
   retry<E>(minDelayMs: number, error: E, run: () => void, fail: (error: E) => void): void {
-    const backoffMs = this.#retries === 0 ? 0 : Math.min(MAX_DELAY_MS, 2 ** this.#retries)
-    const delayMs = Math.max(minDelayMs, backoffMs)
+    const pauseMs = this.#retries === 0 ? 0 : backoffMs(1, MAX_DELAY_MS, this.#retries)
+    const delayMs = Math.max(minDelayMs, pauseMs)
     this.#retries++
     if (delayMs > 0) this.trace?.recordBackoff(delayMs)
     if (delayMs === 0) run()

@@ -4,9 +4,9 @@
 
 import { flushCompileCache } from 'node:module'
 import { loadParsedConfig } from '../node/config/load.ts'
-import { versionOfPackage } from '../node/config/own-files.ts'
 import { isUnusedDirectory } from '../node/disk/data-directory.ts'
 import { type RunningNode, startNode } from '../node/start.ts'
+import { versionOfPackage } from '../package/own-files.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
 
 export interface NodeCommandOptions {

@@ -2,8 +2,8 @@
 
 import { Argument, Command, Option } from 'commander'
 import { APPS, type App } from '../node/config/apps.ts'
-import { preferSources, versionOfPackage } from '../node/config/own-files.ts'
 import { NodeError } from '../node/error.ts'
+import { preferSources, versionOfPackage } from '../package/own-files.ts'
 import { withCredentialFlags } from './auth/credentials.ts'
 import type { Shell } from './completion.ts'
 import { reportError } from './error.ts'

@@ -1,5 +1,6 @@
 /** Cells, which hold the part of an actor that survives restarts, and the queue that schedules them. */
 
+import { backoffMs } from '../base/backoff.ts'
 import { Fifo } from '../base/fifo.ts'
 import type { Actor, ActorDefinition, RestartPolicy } from './actor.ts'
 import type { LaneLimit } from './limits.ts'
@@ -118,7 +119,7 @@ export class RestartWindow {
     const { delayMs, maxDelayMs, intensity, periodMs } = this.#policy
     this.#times = this.#times.filter((timeMs) => timeMs > nowMs - periodMs)
     if (this.#times.length >= intensity) return 'failed'
-    const delay = Math.min(maxDelayMs, delayMs * 2 ** this.#times.length)
+    const delay = backoffMs(delayMs, maxDelayMs, this.#times.length)
     this.#times.push(nowMs)
     return delay
   }

@@ -1,16 +1,16 @@
 /** Runs the attempts of a worker on its main thread, with the code that runs them on a node. */
 
-import type { Log } from '../base/ports.ts'
-import type { Assignment } from '../core/durable/queues.ts'
-import { attemptOf } from '../node/actors/assignment.ts'
+import { attemptOf } from '../attempts/assignment.ts'
 import {
   ATTEMPT_OVER,
   type AttemptLink,
   type EffectThread,
   runAttempt,
-} from '../node/actors/effects.ts'
-import { stackOf } from '../node/actors/guard.ts'
-import { NodeUserLog } from '../node/actors/user-log.ts'
+} from '../attempts/effects.ts'
+import { stackOf } from '../attempts/stack.ts'
+import { NodeUserLog } from '../attempts/user-log.ts'
+import type { Log } from '../base/ports.ts'
+import type { Assignment } from '../core/durable/queues.ts'
 import type { Implementation } from './implement.ts'
 import { type Claim, type ToThread, winClaim } from './messages.ts'
 

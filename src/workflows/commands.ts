@@ -13,15 +13,16 @@ import type { Lineage, Start, StepType, Told } from './journal.ts'
 import type { Limiter } from './limiter.ts'
 import {
   CANCEL_CHILD,
+  decodeTicket,
+  type EncodedTicket,
   HELD_BY,
   nameOf,
-  ON_PLACE,
+  ON_PERMIT,
   ON_REPLY,
   ON_RUN,
   onEffect,
   type RunContext,
   START_CHILD,
-  type Ticket,
 } from './state.ts'
 import type { Receiver, Workflow } from './types.ts'
 import { hashOf } from './values.ts'
@@ -32,7 +33,7 @@ export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value:
 /** The place of a step in its run. */
 export interface Origin {
   /** It must come back with the result. */
-  readonly data: Ticket
+  readonly data: EncodedTicket
   /** It is the same after a restore, and for each attempt. */
   readonly key: string
   /** An earlier try has begun the step with it. */
@@ -83,10 +84,10 @@ export const hashOfActor = ({ kind, key }: ActorId): string => hashOf([kind, key
 export const extendLineage = (
   lineage: Lineage | undefined,
   run: ActorId,
-  places: readonly string[],
+  permits: readonly string[],
 ): Lineage => ({
   ancestors: [...(lineage?.ancestors ?? []).slice(-MAX_LINEAGE), hashOfActor(run)],
-  places: [...(lineage?.places ?? []), ...places].slice(-MAX_LINEAGE),
+  places: [...(lineage?.places ?? []), ...permits].slice(-MAX_LINEAGE),
 })
 
 /** Removes what `childKey` has added. */
@@ -145,7 +146,7 @@ function named(call: Call, id: string): Pick<Call, 'method' | 'input'> {
   if (!isWorkflow(actor) || (method !== 'start' && method !== 'startWith')) return call
   return {
     method: 'startWith',
-    input: method === 'start' ? { id, input } : { id, ...Object(input) },
+    input: method === 'start' ? { id, input } : { id, ...(input as object) },
   }
 }
 
@@ -185,7 +186,7 @@ export function childCommand(name: string, call: Omit<Call, 'method'>): Command 
     input,
     begin(context, origin) {
       const { data, repeats, lineage, run, key: id, hasOldKey } = origin
-      const [journal, step, , , tries] = data
+      const { journal, step, retryNumber } = decodeTicket(data)
       refuseCycle(lineage, child)
       const start = {
         input,
@@ -193,7 +194,7 @@ export function childCommand(name: string, call: Omit<Call, 'method'>): Command 
         run,
         journal,
         step,
-        tries,
+        tries: retryNumber,
         lineage,
         ...(hasOldKey && { hasOldKey }),
       }
@@ -227,7 +228,7 @@ export function limitCommand(
       throw new TypeError(
         `this run or a parent of it has a place at ${nameOf(gate)} already, so they could wait for each other forever; use another limiter or key`,
       )
-    const methods = context.request(limiter, key, { onResult: ON_PLACE, data, repeats })
+    const methods = context.request(limiter, key, { onResult: ON_PERMIT, data, repeats })
     const task = methods.acquire({ priority, onStall: HELD_BY })
     return { task, onStop: { ...gate, handler: 'release', input: task } }
   }

@@ -7,6 +7,8 @@
  */
 
 import { declareDurableActor, parseJson, stringifyJson, z } from 'plasma-cluster/actors'
+import { assert } from '../base/assert.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { extendLineage, type Origin } from './commands.ts'
 import { Execution } from './execution.ts'
 import { Faults } from './faults.ts'
@@ -17,8 +19,8 @@ import {
   append,
   type End,
   type Entry,
+  encodeEntry,
   type Input,
-  lineOf,
   type Refusal,
   STEP_TYPES,
   type Start,
@@ -29,7 +31,7 @@ import { errorOfBug, errorOfFault, park, RETRY, unpark } from './parking.ts'
 import type { Settings } from './settings.ts'
 import { hideWaits, storeWaits } from './shown-waits.ts'
 import { Inbox, reportUnread } from './signals.ts'
-import { isLive, type RunContext, type RunState } from './state.ts'
+import { encodeTicket, isLive, type RunContext, type RunState } from './state.ts'
 import type { RunOutcome } from './status.ts'
 import type { OpenStep } from './step-table.ts'
 import { hashOf, type Stored, sizeOf } from './values.ts'
@@ -38,7 +40,7 @@ import { hashOf, type Stored, sizeOf } from './values.ts'
 const STEP_BUDGET = { rows: 400, bytes: 2_260_000 }
 const MAX_CANCELS = 32
 /** An input of 1 MiB in the journal, whose rows escape it again. */
-const MAX_INPUT_LINE_BYTES = 2_100_000
+const MAX_INPUT_ENTRY_BYTES = 2_100_000
 /** A handler reads the tasks that it cancels, so only one of those may be larger. */
 const SMALL_BYTES = 65_536
 const SLOW_STEP_MS = 1000
@@ -46,8 +48,8 @@ const REPLAY_BACKOFF_MS = 500
 const STALL = { firstMs: 10, maxMs: 10_000 }
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000
 
-/** `later`: the next thing needs another handler. `stalled`: it needs space in the outbox. */
-type Progress = 'acted' | 'later' | 'stalled' | 'idle'
+/** The result of trying to do the next thing that the code waits for. After `out-of-budget`, another handler goes on. */
+type Progress = 'advanced' | 'out-of-budget' | 'outbox-full' | 'waiting'
 
 export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)
 
@@ -60,11 +62,11 @@ export function beginJournal(
   note?: Entry,
 ): void {
   const { journal, replaced } = context.collections
-  const line = lineOf(input)
-  if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
+  const encodedEntry = encodeEntry(input)
+  if (sizeOf(encodedEntry) > MAX_INPUT_ENTRY_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
-  append(journal, note ? [line, lineOf(note)] : [line])
+  append(journal, note ? [encodedEntry, encodeEntry(note)] : [encodedEntry])
   if (replaced.count() > 0) replaced.clear()
   Object.assign(state, { journal: id, tries: undefined })
   // It may be from a discarded handler, which had the same ID.
@@ -87,11 +89,11 @@ class Driver {
   readonly #execution: Execution
   readonly #inbox: Inbox
   readonly #faults: Faults
-  readonly #lines: string[] = []
+  readonly #pendingEntries: string[] = []
   /** The steps whose tasks this handler has cancelled or withdrawn. */
   readonly #released = new Set<OpenStep>()
-  /** Of `#lines`, which are written at the end. */
-  #lineBytes = 0
+  /** Total size of the encoded entries that this handler has yet to write. */
+  #pendingBytes = 0
 
   constructor(workflow: Settings, state: RunState, context: RunContext) {
     this.#workflow = workflow
@@ -121,17 +123,21 @@ class Driver {
       return
     }
     if (!isReplayed && execution.failure === undefined) {
-      if (entry !== undefined) append(journal, [lineOf(entry)])
+      if (entry !== undefined) append(journal, [encodeEntry(entry)])
       this.#continueReplay()
       return
     }
     if (this.#state.replay) this.#state.replay = undefined
+    assert(
+      execution.failure !== undefined || execution.reader.row === journal.count(),
+      'the code sees new entries only after a complete replay',
+    )
     // The memory is invalid if this handler throws before it has written what it applies.
     execution.reader.row = Infinity
     if (entry?.entry === 'end') this.#noteIfSlow(entry)
     for (const each of entry ? [entry] : this.#faults.ends) this.#record(each)
     this.#proceedOrPark()
-    append(journal, this.#lines)
+    append(journal, this.#pendingEntries)
     execution.reader.row = journal.count()
   }
 
@@ -164,8 +170,8 @@ class Driver {
     const { row: before = 0, losses = 0 } = this.#state.replay ?? {}
     const isLost = row <= before
     this.#state.replay = isLost ? { row: 0, losses: losses + 1 } : { row, losses }
-    const backoffMs = Math.min(RETRY.maxMs, REPLAY_BACKOFF_MS * 2 ** losses)
-    this.#context.setTimer('proceed', isLost ? backoffMs * this.#context.random() : 0)
+    const delayMs = backoffMs(REPLAY_BACKOFF_MS, RETRY.maxMs, losses)
+    this.#context.setTimer('proceed', isLost ? delayMs * this.#context.random() : 0)
   }
 
   /** Cancels, withdraws and repeats tasks. That reads their rows, and does not advance the code. */
@@ -187,11 +193,11 @@ class Driver {
   }
 
   /** What keeps this handler from doing more, or from doing this step's work. */
-  #obstacleTo(step: OpenStep | undefined): 'later' | 'stalled' | undefined {
+  #obstacleTo(step: OpenStep | undefined): 'out-of-budget' | 'outbox-full' | undefined {
     const { write, messageBytes } = this.#context.budget
-    if (write.rows < STEP_BUDGET.rows || write.bytes - this.#lineBytes < STEP_BUDGET.bytes)
-      return 'later'
-    return step && sends(step) && messageBytes === 0 ? 'stalled' : undefined
+    if (write.rows < STEP_BUDGET.rows || write.bytes - this.#pendingBytes < STEP_BUDGET.bytes)
+      return 'out-of-budget'
+    return step && sends(step) && messageBytes === 0 ? 'outbox-full' : undefined
   }
 
   #proceedOrPark(): void {
@@ -208,11 +214,11 @@ class Driver {
     const [workflow, state, context] = [this.#workflow, this.#state, this.#context]
     const execution = this.#execution
     let progress = this.#act()
-    while (progress === 'acted') progress = this.#act()
-    if (progress === 'idle' && this.#faults.needsReview)
-      progress = context.budget.messageBytes === 0 ? 'stalled' : 'later'
+    while (progress === 'advanced') progress = this.#act()
+    if (progress === 'waiting' && this.#faults.needsReview)
+      progress = context.budget.messageBytes === 0 ? 'outbox-full' : 'out-of-budget'
     this.#storeView()
-    const ending = progress === 'idle' ? execution.ending : undefined
+    const ending = progress === 'waiting' ? execution.ending : undefined
     const isCheckpoint = ending !== undefined && 'checkpoint' in ending
     if (isCheckpoint) this.#checkpoint(ending.checkpoint as Stored)
     this.#checkIndexes()
@@ -224,7 +230,7 @@ class Driver {
       if (!isCheckpoint) this.#record(note)
     }
     storeWaits(state, execution.steps, context)
-    this.#scheduleNext(outcome === 'stalled' ? outcome : progress)
+    this.#scheduleNext(outcome === 'outbox-full' ? outcome : progress)
     if (typeof outcome === 'object') this.#finish(outcome)
   }
 
@@ -240,10 +246,10 @@ class Driver {
     if (refusal !== undefined) this.#refuse(refusal)
     else if (step === undefined) return this.#endFirstWait()
     else if (step.start === undefined) this.#begin(step)
-    else if (pendingTask(step) !== undefined && !isReleased) return 'later'
+    else if (pendingTask(step) !== undefined && !isReleased) return 'out-of-budget'
     else if (step.waiter !== undefined) this.#record({ entry: 'withdraw', id: step.id, atMs })
     else this.#stop(step.start)
-    return 'acted'
+    return 'advanced'
   }
 
   /** Code that has caught its cancellation usually expects its next step to run, so operators must learn that it did not. */
@@ -257,11 +263,12 @@ class Driver {
 
   #begin(step: OpenStep): void {
     const { id, command, waiter } = step as Required<OpenStep>
+    assert(step.start === undefined && step.end === undefined, 'a step starts once, before its end')
     const { type, target, input, timeoutMs, told } = command
     const atMs = this.#context.nowMs
     this.#execution.verifyNew(step)
-    const keyTry = this.#execution.keys.renewalFor(id, command)
-    const begun = this.#beginWork(step, { keyTry })
+    const keyRetryNumber = this.#execution.keys.renewalFor(id, command)
+    const begun = this.#beginWork(step, { keyRetryNumber })
     const { isCompensating, undoes } = this.#execution
     const marks = isCompensating && ({ isCompensation: true, undoes } as const)
     const start = {
@@ -271,7 +278,7 @@ class Driver {
       type,
       target,
       timeoutMs,
-      keyTry,
+      keyTry: keyRetryNumber,
       answers: waiter?.answering.at(-1),
       told,
       ...recordInput(input),
@@ -284,9 +291,12 @@ class Driver {
     } else this.#record({ ...start, ...begun, ...(isLarge && { isLarge }) })
   }
 
-  #beginWork(step: OpenStep, { repeats, keyTry }: Pick<Origin, 'repeats'> & Pick<Start, 'keyTry'>) {
+  #beginWork(
+    step: OpenStep,
+    { repeats, keyRetryNumber }: Pick<Origin, 'repeats'> & { keyRetryNumber?: number | undefined },
+  ) {
     const { id, command, waiter } = step as Required<OpenStep>
-    const { id: run, journal, unread, tries } = this.#state
+    const { id: run, journal, unread, tries: retryNumber } = this.#state
     const { lineage, isCompensating } = this.#execution
     const { self, nowMs, deployment } = this.#context
     const purpose = this.#execution.purposeOf(command)
@@ -294,16 +304,14 @@ class Driver {
     const elapsedMs = isCompensating ? 0 : nowMs - (step.start?.atMs ?? nowMs)
     try {
       return command.begin(this.#context, {
-        data: tries
-          ? [journal, id, purpose, deployment, tries]
-          : [journal, id, purpose, deployment],
-        ...this.#execution.keys.keyOf(id, keyTry),
+        data: encodeTicket({ journal, step: id, purpose, deployment, retryNumber }),
+        ...this.#execution.keys.keyOf(id, keyRetryNumber),
         run,
         unread,
         repeats,
         timeoutMs: timeoutMs && timeoutMs - elapsedMs,
         get lineage() {
-          return extendLineage(lineage, self, waiter?.places ?? [])
+          return extendLineage(lineage, self, waiter?.permits ?? [])
         },
       })
     } catch (error) {
@@ -325,23 +333,29 @@ class Driver {
     const { waits } = this.#execution.steps
     const atMs = this.#context.nowMs
     const signal = this.#inbox.next(waits)
-    if (signal === 'unknown') return 'later'
+    if (signal === 'unknown') return 'out-of-budget'
     const { id = '', dueMs = Infinity } = waits.firstSleep ?? {}
     if (dueMs <= atMs && dueMs < (signal?.value.atMs ?? Infinity))
-      this.#record({ entry: 'end', id, atMs })
-    else if (signal !== undefined) this.#record(this.#inbox.take(signal))
-    else return 'idle'
-    return 'acted'
+      this.#endWait({ entry: 'end', id, atMs })
+    else if (signal !== undefined) this.#endWait(this.#inbox.take(signal))
+    else return 'waiting'
+    return 'advanced'
+  }
+
+  /** Records the end of a sleep, or of a wait for a signal. */
+  #endWait(end: End): void {
+    assert(this.#execution.steps.startOf(end.id) !== undefined, 'a wait ends once, after its start')
+    this.#record(end)
   }
 
   /** The code gets the entry as a replay would read it. */
   #record(entry: Entry): void {
-    const line = lineOf(entry)
-    this.#lines.push(line)
-    this.#lineBytes += sizeOf(line)
-    this.#execution.reader.length += line.length
+    const encodedEntry = encodeEntry(entry)
+    this.#pendingEntries.push(encodedEntry)
+    this.#pendingBytes += sizeOf(encodedEntry)
+    this.#execution.reader.length += encodedEntry.length
     if (entry.entry === 'end') this.#trace(entry)
-    this.#execution.apply(parseJson(line) as Entry, this.#context.log)
+    this.#execution.apply(parseJson(encodedEntry) as Entry, this.#context.log)
   }
 
   #trace({ id, error }: End): void {
@@ -357,11 +371,11 @@ class Driver {
 
   #scheduleNext(progress: Progress): void {
     const [context, execution] = [this.#context, this.#execution]
-    if (this.#lines.length > 0) execution.stalls = 0
-    if (progress === 'later') context.setTimer('proceed', 0)
-    if (progress === 'stalled')
-      context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
-    if (progress !== 'idle') return
+    if (this.#pendingEntries.length > 0) execution.stalls = 0
+    if (progress === 'out-of-budget') context.setTimer('proceed', 0)
+    if (progress === 'outbox-full')
+      context.setTimer('proceed', backoffMs(STALL.firstMs, STALL.maxMs, execution.stalls++))
+    if (progress !== 'waiting') return
     const dueMs = Math.min(execution.steps.waits.firstSleep?.dueMs ?? Infinity, this.#faults.dueMs)
     if (dueMs === Infinity) context.cancelTimer('wake')
     else context.setTimer('wake', Math.min(dueMs - context.nowMs, 50 * YEAR_MS))
@@ -372,9 +386,9 @@ class Driver {
     const atMs = this.#context.nowMs
     const id = hashOf([this.#state.journal])
     beginJournal(this.#state, this.#context, id, { entry: 'input', atMs, ...input, lineage })
-    this.#lines.length = 0
+    this.#pendingEntries.length = 0
     if (message === undefined) this.#state.isCancelled = undefined
-    else this.#lines.push(lineOf({ entry: 'cancel', message }))
+    else this.#pendingEntries.push(encodeEntry({ entry: 'cancel', message }))
     this.#context.setTimer('proceed', 0)
   }
 

@@ -3,8 +3,7 @@
 import type { Operation } from 'plasma-cluster/actors'
 import { RETRY_RUN, type RunContext, type RunState } from './state.ts'
 import type { RunError } from './status.ts'
-import type { StartOptions } from './types.ts'
-import { hashOf } from './values.ts'
+import { hashOf, hasMembers, type Members } from './values.ts'
 
 type Run = Pick<RunState, 'status' | 'error' | 'startedMs'>
 
@@ -29,11 +28,11 @@ export const forEndUsers =
     const { name, input } = operation
     // Force skips the compensations, and steps have the inputs and results of effects.
     if (name === 'resume' || name === 'steps' || name === RETRY_RUN) return false
-    if (name === 'cancel' && Object(input).force === true) return false
+    if (name === 'cancel' && hasMembers(input) && input.force === true) return false
     // It tells nothing that `status` does not.
     if (name === 'result') return authorize(withOperation(request, callOf('status')))
     return name === 'startWith'
-      ? mayStartWith(authorize, request, Object(input))
+      ? mayStartWith(authorize, request, hasMembers(input) ? input : {})
       : authorize(request)
   }
 
@@ -44,14 +43,15 @@ const withOperation = (request: Request, operation: Operation, state = request.s
 })
 
 /** As the start, and then as the signal to a run of this user. */
-function mayStartWith(authorize: Authorize, request: Request, options: StartOptions): boolean {
+function mayStartWith(authorize: Authorize, request: Request, options: Members): boolean {
   const { input, reuse = 'never', signal, id } = options
   // It would let a user do again what a key is meant to allow once, or choose the keys of its steps.
   if (reuse !== 'never' || id !== undefined) return false
   if (authorize(withOperation(request, callOf('start', input))) !== true) return false
   if (signal === undefined) return true
-  const { name, value } = Object(signal)
-  const isNew = Object(request.state).status === 'none'
+  if (!hasMembers(signal)) return false
+  const { name, value } = signal
+  const isNew = hasMembers(request.state) && request.state.status === 'none'
   const state = isNew ? { status: 'running', startedBy: request.user.id } : request.state
   return typeof name === 'string' && authorize(withOperation(request, callOf(name, value), state))
 }

@@ -1,6 +1,7 @@
 /** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
 
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
+import { assert } from '../base/assert.ts'
 import type { Command } from './commands.ts'
 import { Fiber, Scheduler } from './fiber.ts'
 import { type Ending, RunFlow } from './flow.ts'
@@ -19,7 +20,7 @@ import type { Purpose, RunRows, RunState } from './state.ts'
 import { StepError } from './step-error.ts'
 import { StepKeys } from './step-keys.ts'
 import { type OpenStep, StepTable } from './step-table.ts'
-import { isSetAside, Replacements, TryFilter } from './tries.ts'
+import { isSupersededId, RetryFilter, SupersededSteps } from './superseded-steps.ts'
 import { load } from './values.ts'
 
 /** The characters that one handler replays: about 500 small steps. */
@@ -45,7 +46,7 @@ export class Execution {
   readonly #scheduler: Scheduler
   /** The runs to which it has sent a start. */
   readonly #started = new Set<string>()
-  #filter: TryFilter | undefined
+  #filter: RetryFilter | undefined
   #keys: StepKeys | undefined
   #past: PastSteps | undefined
   #root: Fiber | undefined
@@ -134,16 +135,16 @@ export class Execution {
 
   /** Throws if a step that is about to begin would repeat work that a retry has kept, or would contradict a reply. */
   verifyNew(step: OpenStep): void {
-    const isReplaced = this.#filter?.replacements.has(step.id, 0) === true
-    this.steps.verifyNotAnswered(step, isReplaced)
-    if (!this.isCompensating && !isReplaced) this.steps.verifyNotRenamed(step)
+    const isSuperseded = this.#filter?.superseded.isSuperseded(step.id, 0) === true
+    this.steps.verifyNotAnswered(step, isSuperseded)
+    if (!this.isCompensating && !isSuperseded) this.steps.verifyNotRenamed(step)
     if (this.failure !== undefined) throw this.failure
   }
 
   /** Reads a slice of the rows, apart from the replay. Undefined if that has not reached their end. */
   readPast(rows: RunRows): PastSteps | undefined {
-    const replacements = this.#past?.replacements ?? Replacements.read(this.#identity, rows)
-    this.#past ??= replacements && new PastSteps(replacements)
+    const superseded = this.#past?.superseded ?? SupersededSteps.read(this.#identity, rows)
+    this.#past ??= superseded && new PastSteps(superseded)
     return this.#past?.read(rows.collections.journal) ? this.#past : undefined
   }
 
@@ -151,10 +152,11 @@ export class Execution {
   replay(rows: RunRows, log?: Logger): 'done' | 'more' | 'missed' {
     const { reader } = this
     const { journal } = rows.collections
-    const replacements = this.#filter?.replacements ?? Replacements.read(this.#identity, rows)
-    if (replacements === undefined) return 'missed'
-    this.#filter ??= new TryFilter(replacements)
+    const superseded = this.#filter?.superseded ?? SupersededSteps.read(this.#identity, rows)
+    if (superseded === undefined) return 'missed'
+    this.#filter ??= new RetryFilter(superseded)
     this.#keys ??= new StepKeys(this.#identity.journal, this.#filter, this.omit)
+    assert(reader.row <= journal.count(), 'a replay never passes the end of the journal')
     const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
     if (this.failure !== undefined || reader.row === journal.count()) return 'done'
     for (const entries of reader.read(journal)) {
@@ -170,12 +172,12 @@ export class Execution {
 
   /** Runs the code until it waits again. Without `log`, what it logs is discarded. */
   apply(recorded: Entry, log?: Logger): void {
-    const entry = this.#filter ? this.#filter.pass(recorded) : recorded
+    const entry = this.#filter ? this.#filter.translate(recorded) : recorded
     if (this.failure !== undefined || entry === undefined) return
     this.#keys?.follow(recorded)
     this.#log = log
     this.#runAfter(() => this.#dispatch(entry))
-    if (recorded.entry === 'start' && recorded !== entry) this.#onReplaced(recorded)
+    if (recorded.entry === 'start' && recorded !== entry) this.#onSuperseded(recorded)
     while (this.#runAfter(() => this.steps.deliverKept()));
     this.#log = undefined
     if (this.#identity.forced !== undefined) this.steps.abandonUnclaimed()
@@ -193,7 +195,7 @@ export class Execution {
     }
   }
 
-  #onReplaced(start: Start): void {
+  #onSuperseded(start: Start): void {
     if (hasKey(start) && this.keys.keyOf(start.id).hasOldKey) this.steps.expectAgain(start)
   }
 
@@ -209,16 +211,17 @@ export class Execution {
       this.steps.verifyOrder()
       this.#root?.cancel(entry.message)
     } else if (entry.entry !== 'parked' && entry.entry !== 'unread' && entry.entry !== 'retried') {
-      const problem = `the journal has the unknown entry ${JSON.stringify(entry satisfies never)}`
-      this.steps.mismatch(problem, 'deploy with the release that has written it')
+      const message = `the journal has the unknown entry ${JSON.stringify(entry satisfies never)}`
+      this.steps.mismatch(message, 'deploy with the release that has written it')
     }
   }
 
   #onStart(start: Start): void {
-    const isKept = this.#filter?.hasSetAside === true && this.#filter.tries !== this.#identity.tries
+    const isKept =
+      this.#filter?.hasMetSuperseded === true && this.#filter.retryNumber !== this.#identity.tries
     const [, run] = (start.type === 'send' && /^(.*)\.start(With)?$/s.exec(`${start.target}`)) || []
     if (run !== undefined) this.#started.add(run)
-    if (isSetAside(start.id)) this.steps.onReplaced(start)
+    if (isSupersededId(start.id)) this.steps.onSuperseded(start)
     else this.steps.onStart(start, isKept)
   }
 
@@ -234,9 +237,8 @@ export class Execution {
       end({ ok: false, error })
       return
     }
-    const { value, problem } = load(this.#workflow.input, input)
-    if (problem)
-      this.steps.mismatch(`the input has an old ${problem}`, 'let its schema accept that')
+    const { value, error } = load(this.#workflow.input, input)
+    if (error) this.steps.mismatch(`the input has an old ${error}`, 'let its schema accept that')
     const at = (level: keyof Logger) => (message: string, fields?: object) =>
       this.#log?.[level](message, fields)
     const log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }

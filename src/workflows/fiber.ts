@@ -29,7 +29,7 @@ export class Scheduler {
   /** The groups in progress, by their IDs. */
   readonly groups = new Map<string, { admit(branch: string): boolean }>()
   #current: Fiber | undefined
-  readonly #ready: [Fiber, Outcome][] = []
+  readonly #ready: { fiber: Fiber; outcome: Outcome }[] = []
 
   get current(): Fiber {
     if (this.#current === undefined) throw new TypeError('a flow works only within its own run')
@@ -42,7 +42,7 @@ export class Scheduler {
   }
 
   enqueue(fiber: Fiber, outcome: Outcome): void {
-    this.#ready.push([fiber, outcome])
+    this.#ready.push({ fiber, outcome })
   }
 
   /** Starts the branch of a step that is in the journal, if only a group's `concurrency` holds it back. Returns whether it did. */
@@ -54,7 +54,7 @@ export class Scheduler {
 
   /** Runs until every fiber waits. */
   run(): void {
-    for (const [fiber, outcome] of this.#ready) {
+    for (const { fiber, outcome } of this.#ready) {
       if (this.failure !== undefined) break
       this.#current = fiber
       const end = this.#advance(fiber, outcome)
@@ -104,8 +104,8 @@ export class Fiber {
   shields = 0
   /** It is one step in a race. No other step can take its ID, and no code could use its late result. */
   isLoneRacer = false
-  /** Hashes of the limiters' keys at which it, or a branch around it, has a place. */
-  places: readonly string[] = []
+  /** Hashes of the limiters' keys at which it, or a branch around it, has a permit. */
+  permits: readonly string[] = []
   /** The IDs of the signal steps whose handlers it is within, outermost first. */
   answering: readonly string[] = []
   /** How often it has been thrown its cancellation. */
@@ -139,8 +139,8 @@ export class Fiber {
     const id = this.peekId(name)
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
     if (id.length <= MAX_ID_LENGTH) return id
-    const problem = `the ID of step "${id.slice(0, 80)}…" exceeds ${MAX_ID_LENGTH} characters`
-    throw this.#scheduler.halt(new RangeError(`${problem}; use shorter names, or nest less`))
+    const message = `the ID of step "${id.slice(0, 80)}…" exceeds ${MAX_ID_LENGTH} characters`
+    throw this.#scheduler.halt(new RangeError(`${message}; use shorter names, or nest less`))
   }
 
   resume(outcome: Outcome): void {

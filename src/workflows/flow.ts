@@ -37,7 +37,7 @@ import type {
   Step,
   Workflow,
 } from './types.ts'
-import { byteLength, copyJson, describeIssue, store } from './values.ts'
+import { byteLength, copyJson, describeIssue, hasMembers, store } from './values.ts'
 
 /** How the function has ended, or the input with which it starts again. */
 export type Ending = Outcome | { readonly checkpoint: unknown }
@@ -171,7 +171,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const isValid = key !== undefined || hasOnlyInput(keyOrOptions)
     this.#require(isValid, name, 'needs { input }, or a key and an input')
     this.#requireOtherRun(name, workflow, key)
-    const input = this.#copy(name, key === undefined ? Object(keyOrOptions).input : value)
+    const input = this.#copy(name, hasMembers(keyOrOptions) ? keyOrOptions.input : value)
     return this.#step(name, () => this.#child(name, workflow, key, input), true)
   }
 
@@ -327,11 +327,11 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   #methods(name: string, actor: Receiver, key: string, commandOf: (call: Call) => Command) {
-    const { handlers, inputs } = Object(actor)
-    this.#require((handlers ?? inputs) !== undefined, name, 'needs an actor and a key')
+    const methods = methodsOf(actor)
+    this.#require(methods !== undefined, name, 'needs an actor and a key')
     const stepOf = (method: string) => (value: unknown) =>
       this.#command(commandOf({ actor, key, method, input: this.#copy(name, value) }))
-    return Object.fromEntries(Object.keys(handlers ?? inputs).map((each) => [each, stepOf(each)]))
+    return Object.fromEntries(Object.keys(methods as object).map((each) => [each, stepOf(each)]))
   }
 
   #requireOtherRun(name: string, workflow: Workflow, key: string | undefined): void {
@@ -359,7 +359,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     this.#require(concurrency >= 1, name, 'needs a concurrency of at least 1')
     const branches = Object.entries(given).map(([key, branch]) => ({
       name: key,
-      isLoneRacer: type === 'race' && Object(branch).isSingle === true,
+      isLoneRacer: type === 'race' && isSingleStep(branch),
       steps: this.#stepsOf(name, branch),
     }))
     return { name, type, branches, concurrency, isDecisive }
@@ -390,16 +390,16 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return { winner, [winner]: unwrap(outcome) }
   }
 
-  *#hold(command: Command, place: string, steps: () => Steps): Steps {
+  *#hold(command: Command, permit: string, steps: () => Steps): Steps {
     const fiber = this.#scheduler.current
-    const { places } = fiber
+    const { permits } = fiber
     const step = yield* this.#ask(command)
     yield SUSPENSION
-    fiber.places = [...places, place]
+    fiber.permits = [...permits, permit]
     try {
       return yield* steps()
     } finally {
-      fiber.places = places
+      fiber.permits = permits
       this.#table.abandon(step)
     }
   }
@@ -442,8 +442,8 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   *#checkpoint(input: unknown): Steps<void> {
-    const { path, shields, places, answering } = this.#scheduler.current
-    const isOutermost = path === '' && shields + places.length + answering.length === 0
+    const { path, shields, permits, answering } = this.#scheduler.current
+    const isOutermost = path === '' && shields + permits.length + answering.length === 0
     this.#require(isOutermost, 'checkpoint', 'is within a branch; return from that first')
     yield* this.#refuseIfCancelled({ name: 'checkpoint', type: 'checkpoint' })
     const { input: schema } = this.#workflow
@@ -481,16 +481,23 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   /** A mistake halts the run, so that no `catch` compensates for it. */
-  #require(condition: boolean, name: unknown, problem: string): void {
+  #require(condition: boolean, name: unknown, message: string): void {
     if (condition) return
     const hasName = typeof name === 'string' && name !== ''
-    const text = hasName ? `step "${name}" ${problem}` : 'the first argument must name the step'
+    const text = hasName ? `step "${name}" ${message}` : 'the first argument must name the step'
     throw this.#scheduler.halt(new TypeError(text))
   }
 }
 
 const isStep = (value: unknown): value is Step<unknown> =>
-  Symbol.iterator in Object(value) && !('length' in Object(value))
+  hasMembers(value) && Symbol.iterator in value && !('length' in value)
+
+/** Tells whether a branch is one step that runs none of the user's code. */
+const isSingleStep = (branch: unknown): boolean => hasMembers(branch) && branch.isSingle === true
+
+/** Returns the methods of a defined or declared actor by name, or undefined if the user has passed something else. */
+const methodsOf = (actor: unknown): unknown =>
+  hasMembers(actor) ? (actor.handlers ?? actor.inputs) : undefined
 
 const hasOnlyInput = (options: unknown): boolean =>
   typeof options === 'object' &&

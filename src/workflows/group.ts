@@ -70,7 +70,7 @@ export class Group {
       const onEnd = (outcome: Outcome): void => this.#onEnd(fiber, index, name, outcome)
       const fiber = new Fiber(this.#scheduler, `${id}/${escapeName(name)}/`, steps(), onEnd)
       fiber.isLoneRacer = isLoneRacer
-      fiber.places = this.#parent.places
+      fiber.permits = this.#parent.permits
       fiber.answering = this.#parent.answering
       this.#running.add(fiber)
       this.#started++

@@ -19,7 +19,7 @@ import { restartReviews } from './parking.ts'
 import { resultHandlersOf } from './results.ts'
 import { continueRetry, onRetry, resume, retryOptions } from './retry.ts'
 import { MIN_KEEP_MS, type Settings } from './settings.ts'
-import { waitsOf } from './shown-waits.ts'
+import { decodeWait, waitsOf } from './shown-waits.ts'
 import { addSignal, addWaiter, reportUnread, type Signal } from './signals.ts'
 import { start, startChild } from './start.ts'
 import type { Owner } from './state.ts'
@@ -36,8 +36,9 @@ import {
 } from './state.ts'
 import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
-import { Replacements } from './tries.ts'
+import { SupersededSteps } from './superseded-steps.ts'
 import type { StartOptions } from './types.ts'
+import { hasMembers } from './values.ts'
 
 /** A call of `result` is kept for its repeat only while the run has fewer waiters than this. */
 const MAX_KEPT_WAITERS = 1000
@@ -57,10 +58,10 @@ const holders = z.array(z.object({ kind: z.string(), key: z.string() }))
 
 /** JSON drops a member that is undefined, so its schema must get that. */
 const withMember = (name: string, schema: z.ZodType) => {
-  const isObject = (given: unknown) =>
-    typeof given === 'object' && !(Symbol.iterator in Object(given))
+  const isObjectOrNull = (given: unknown): given is object | null =>
+    typeof given === 'object' && (given === null || !(Symbol.iterator in given))
   return z.preprocess(
-    (given) => (isObject(given) ? { [name]: undefined, ...Object(given) } : given),
+    (given) => (isObjectOrNull(given) ? { [name]: undefined, ...given } : given),
     schema,
   )
 }
@@ -196,7 +197,7 @@ function onStartChild(
     id,
     hasOldKey,
     lineage,
-    ...place
+    ...position
   }: Omit<Owner, keyof Requester> & {
     input: unknown
     id: string
@@ -208,11 +209,12 @@ function onStartChild(
   // Its compensations may have used up some of its keys, and not others.
   if (hasOldKey && state.status === 'none')
     throw new Error(
-      `the child ${nameOf(context.self)} no longer exists; to start a new one, retry with "${place.step}" as "undone"`,
+      `the child ${nameOf(context.self)} no longer exists; to start a new one, retry with "${position.step}" as "undone"`,
     )
   const requester = context.defer()
-  const request = { given: Object(context.rawInput).input, input, id, lineage }
-  startChild(workflow, state, context, request, { ...requester, ...place })
+  const { rawInput } = context
+  const request = { given: hasMembers(rawInput) ? rawInput.input : undefined, input, id, lineage }
+  startChild(workflow, state, context, request, { ...requester, ...position })
   addWaiter(state, context, requester)
   if (isLive(state)) advance(workflow, state, context)
   else answerWaiters(state, context)
@@ -304,12 +306,12 @@ function steps(
 ): StepPage {
   const { journal, startedMs = 0 } = state
   const cursor = given ?? { journal, row: 0 }
-  const replacements = Replacements.read(state, context)
-  if (cursor.journal !== journal || !replacements) return { steps: [], ends: [], notes: [] }
+  const superseded = SupersededSteps.read(state, context)
+  if (cursor.journal !== journal || !superseded) return { steps: [], ends: [], notes: [] }
   return readSteps(context.collections.journal, cursor, {
     startedMs,
     omit: history?.omit ?? [],
-    replacements,
+    superseded,
   })
 }
 
@@ -328,7 +330,7 @@ function noteHolders(state: RunState, heldBy: ActorId[], context: RunContext): v
   if (state.status === 'none') throw notStarted(context)
   const limiter = nameOf(context.sender as ActorId)
   if (heldBy.length === 0) delete state.heldBy?.[limiter]
-  else if (state.awaited?.some(([, target]) => target === limiter))
+  else if (state.awaited?.some((wait) => decodeWait(wait).detail === limiter))
     state.heldBy = { ...state.heldBy, [limiter]: heldBy }
 }
 

@@ -8,7 +8,7 @@ import { isLive, type RunRows, type RunState } from './state.ts'
 import type { RunError } from './status.ts'
 import { stepNamesOf } from './step-names.ts'
 import type { RunIndex } from './types.ts'
-import { jsonOf, load, shorten } from './values.ts'
+import { hasMembers, jsonOf, load, shorten } from './values.ts'
 
 type Index = (state: RunState, context: RunRows) => Indexed
 
@@ -86,7 +86,7 @@ function evaluate(
   const entry = (known?.journal === state.journal && known.entry) || inputOf(collections.journal)
   inputs.set(collections, { journal: state.journal, entry })
   const input = entry && load(workflow.input, entry)
-  if (input === undefined || input.problem !== undefined) return null
+  if (input === undefined || input.error !== undefined) return null
   return attribute(input.value, viewOf(workflow, state))
 }
 
@@ -104,7 +104,7 @@ export function valuesOf(workflow: Settings, state: RunState, context: RunRows) 
       count += values.length
       byName.set(name, indexed)
     } catch (error) {
-      const { message = error, stack = '' } = Object(error)
+      const { message = error, stack = '' } = hasMembers(error) ? error : {}
       throw Object.assign(new TypeError(`the index ${name} has failed: ${message}`), { stack })
     }
   }

@@ -1,6 +1,19 @@
 /**
- * A run's journal: one line of JSON for each entry, in numbered rows. A handler usually appends one row. A long line
- * has several rows to itself, so that a step's value may be as large as a row.
+ * A run's journal: the entries from which a replay rebuilds the run, stored in numbered rows. Each entry is encoded as
+ * JSON, followed by a newline. A handler usually appends one row. A long entry has several rows to itself, so that a
+ * step's value may be as large as a row.
+ *
+ * Invariants:
+ *
+ * 1. Rows are numbered from 0 without gaps, and are only appended. A checkpoint or a new run replaces the whole journal,
+ *    and a retry changes no row (`superseded-steps.ts`).
+ * 2. The first entry is the input. The last row ends with a whole entry, because one commit writes all of an entry's rows.
+ * 3. A step starts once, unless a retry supersedes it. The code gets at most one end for that start, and only after it.
+ *    The journal itself may have an end for a step that has ended or was stopped, because a handler appends a result
+ *    without checking it. `step-table.ts` ignores such an end.
+ * 4. A replay never reads past the last row, and the code sees a new entry only once the replay has reached that row.
+ *    While a handler applies entries that it has yet to write, `driver.ts` sets the read position to infinity, so that
+ *    `Execution.recall` drops the execution if that handler is discarded.
  */
 
 import {
@@ -11,6 +24,7 @@ import {
   type ResultError,
   stringifyJson,
 } from 'plasma-cluster/actors'
+import { assert } from '../base/assert.ts'
 import type { RecordedInput } from './inputs.ts'
 import type { Stored } from './values.ts'
 
@@ -139,18 +153,26 @@ export type JournalRows = ReadonlyCollection<number, string>
 const ROW_LENGTH = 8000
 const PAGE_ROWS = 32
 
-export const lineOf = (entry: Entry): string => `${stringifyJson(entry)}\n`
+export const encodeEntry = (entry: Entry): string => `${stringifyJson(entry)}\n`
 
-function parseLines(text: string): Entry[] {
-  const lines = text.split('\n').slice(0, -1)
-  return lines.map((line) => parseJson(line) as Entry)
+function decodeEntries(text: string): Entry[] {
+  const encodedEntries = text.split('\n').slice(0, -1)
+  return encodedEntries.map((encodedEntry) => parseJson(encodedEntry) as Entry)
 }
 
-export function append(journal: Collection<number, string>, lines: readonly string[]): void {
+export function append(
+  journal: Collection<number, string>,
+  encodedEntries: readonly string[],
+): void {
   const texts = ['']
-  for (const line of lines) {
+  for (const encodedEntry of encodedEntries) {
+    assert(encodedEntry.endsWith('\n'), 'only whole entries are appended')
     const last = texts.pop() ?? ''
-    texts.push(...(last.length + line.length <= ROW_LENGTH ? [last + line] : [last, line]))
+    texts.push(
+      ...(last.length + encodedEntry.length <= ROW_LENGTH
+        ? [last + encodedEntry]
+        : [last, encodedEntry]),
+    )
   }
   for (const text of texts) {
     for (let at = 0; at < text.length; at += ROW_LENGTH)
@@ -177,12 +199,14 @@ export class JournalReader {
   *read(journal: JournalRows, firstRows = PAGE_ROWS): Generator<Entry[]> {
     for (let limit = firstRows; this.row < journal.count(); limit = PAGE_ROWS) {
       const rows = journal.range({ from: this.row, limit })
-      for (const { value } of rows) {
+      for (const { key, value } of rows) {
+        assert(key === this.row, "the journal's rows have no gaps")
         const text = this.#partial + value
         this.row++
         this.length += value.length
         this.#partial = text.endsWith('\n') ? '' : text
-        if (this.#partial === '') yield parseLines(text)
+        if (this.#partial === '') yield decodeEntries(text)
+        else assert(this.row < journal.count(), 'the journal ends with a whole entry')
       }
       if (rows.length < limit) return
     }

@@ -29,7 +29,7 @@ export function outcomeFor(isUser: boolean, run: EndedRun, context: RunContext):
   return { status: run.status, value: storedValue(run, context), error } as RunOutcome
 }
 
-/** Throws if it cannot be stored. `stalled`: that is not known while the outbox is full. */
+/** Throws if it cannot be stored. `outbox-full`: that is not known while the outbox is full. */
 export function outcomeToKeep(ending: Outcome, { view }: RunState, context: RunContext) {
   const ended = ending.ok
     ? { status: 'completed', value: jsonOf(ending.value) ? ending.value : withNulls(ending.value) }
@@ -38,7 +38,7 @@ export function outcomeToKeep(ending: Outcome, { view }: RunState, context: RunC
   const bytes = sizeOf(outcome)
   if (bytes <= SMALL_OUTCOME_BYTES) return outcome
   const { messageBytes } = context.budget
-  if (messageBytes === 0) return 'stalled'
+  if (messageBytes === 0) return 'outbox-full'
   const limit = outcome.status === 'completed' ? messageBytes : SMALL_OUTCOME_BYTES
   if (bytes + sizeOf(view) + STATUS_BYTES <= limit) return outcome
   const text = `the result exceeds about ${limit} bytes; store it, and return a reference`

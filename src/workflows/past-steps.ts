@@ -11,7 +11,7 @@ import {
   type Start,
   signalOf,
 } from './journal.ts'
-import { isSetAside, type Replacements, TryFilter } from './tries.ts'
+import { isSupersededId, RetryFilter, type SupersededSteps } from './superseded-steps.ts'
 
 /** The characters that one handler reads. */
 const SLICE_LENGTH = 500_000
@@ -23,8 +23,8 @@ export interface PastStep
   > {
   /** The position of its latest start. */
   readonly position: number
-  /** The try in which it has last begun. */
-  readonly tries: number
+  /** The retry number of the step's latest start. */
+  readonly retryNumber: number
   /** True for a signal whose sender has asked for a reply. */
   hasSender?: boolean
   /** The position of its first start, in any try. */
@@ -47,30 +47,32 @@ export class PastSteps {
   readonly reader = new JournalReader()
   /** For each name that a compensation `undoes`, the position at which the latest such compensation has begun, in any try. */
   readonly compensated = new Map<string, number>()
-  readonly #filter: TryFilter
+  readonly #filter: RetryFilter
   readonly #steps = new Map<string, PastStep>()
   #position = 0
   #isCancelled = false
 
-  constructor(replacements: Replacements) {
-    this.#filter = new TryFilter(replacements)
+  constructor(superseded: SupersededSteps) {
+    this.#filter = new RetryFilter(superseded)
   }
 
-  get replacements(): Replacements {
-    return this.#filter.replacements
+  get superseded(): SupersededSteps {
+    return this.#filter.superseded
   }
 
   /** The steps that count, in order. */
   get all(): PastStep[] {
-    const steps = this.#steps.values().filter(({ id, tries }) => !this.replacements.has(id, tries))
+    const steps = this.#steps
+      .values()
+      .filter(({ id, retryNumber }) => !this.superseded.isSuperseded(id, retryNumber))
     return [...steps].sort((a, b) => a.order - b.order)
   }
 
   /** The steps that an earlier retry has replaced under their old keys, and that the code has not begun again. */
   get dormant(): PastStep[] {
-    const { replacements } = this
-    const isDormant = ({ id, tries }: PastStep) =>
-      replacements.has(id, tries) && tries >= replacements.keyTryOf(id)
+    const { superseded } = this
+    const isDormant = ({ id, retryNumber }: PastStep) =>
+      superseded.isSuperseded(id, retryNumber) && retryNumber >= superseded.keyRetryNumberOf(id)
     return [...this.#steps.values().filter(hasKey).filter(isDormant)]
   }
 
@@ -87,8 +89,8 @@ export class PastSteps {
 
   #add(entry: Entry): void {
     const position = this.#position++
-    if (this.#filter.pass(entry)?.entry === 'cancel') this.#isCancelled = true
-    if (!('id' in entry) || isSetAside(entry.id)) return
+    if (this.#filter.translate(entry)?.entry === 'cancel') this.#isCancelled = true
+    if (!('id' in entry) || isSupersededId(entry.id)) return
     const step = this.#steps.get(entry.id)
     if (entry.entry === 'start') {
       const { id, type, target, task, isCompensation, undoes, told } = entry
@@ -97,9 +99,11 @@ export class PastSteps {
       this.#steps.set(id, {
         ...{ id, type, target, told, position },
         hasUsedKey:
-          step?.type === 'run' && !step.isRefused && step.tries >= this.replacements.keyTryOf(id),
+          step?.type === 'run' &&
+          !step.isRefused &&
+          step.retryNumber >= this.superseded.keyRetryNumberOf(id),
         order: step?.order ?? position,
-        tries: this.#filter.tries,
+        retryNumber: this.#filter.retryNumber,
         answers: signalOf(entry),
         status: 'running',
         ...(task && { task }),

@@ -1,25 +1,27 @@
 /** The result handlers of a run. They tell a decision, which the code gets, from a fault, which parks the run. */
 
 import { type Effect, type Result, type ResultError, resultHandler, z } from 'plasma-cluster/actors'
+import { backoffMs } from '../base/backoff.ts'
 import { advance } from './driver.ts'
 import { parkedDelayMs, scheduleReview } from './parking.ts'
 import type { Settings } from './settings.ts'
 import {
+  decodeTicket,
+  type EncodedTicket,
+  encodedTicket,
   isLive,
-  ON_PLACE,
+  ON_PERMIT,
   ON_REPLY,
   ON_RUN,
   onEffect,
   type RunContext,
   type RunState,
-  type Ticket,
-  ticket,
 } from './state.ts'
 import type { RunOutcome } from './status.ts'
-import { Replacements } from './tries.ts'
+import { SupersededSteps } from './superseded-steps.ts'
 import { type Stored, unwrapOutput } from './values.ts'
 
-type StepResult = Result<unknown, Ticket>
+type StepResult = Result<unknown, EncodedTicket>
 type Verdict =
   | Stored
   | { readonly error: ResultError; readonly isLaterAttempt?: true }
@@ -28,7 +30,7 @@ type Verdict =
 interface FaultVerdict {
   readonly fault: ResultError
   /** The delay before the next attempt, without jitter. Infinite if the step waits for an operator or a deployment. */
-  readonly backoffMs?: number
+  readonly delayMs?: number
 }
 
 /** The names of the causes with which a host ends an effect whose own code has not failed. */
@@ -36,8 +38,11 @@ const HOST_CAUSES = ['HandlerUnavailable', 'AttemptsLost']
 
 export function resultHandlersOf(workflow: Settings): Record<string, unknown> {
   const handlerFor = (source: Effect | z.ZodType, judge: (result: StepResult) => Verdict) =>
-    resultHandler(source, ticket, (state: RunState, result: StepResult, context: RunContext) =>
-      onResult(workflow, state, context, result, judge),
+    resultHandler(
+      source,
+      encodedTicket,
+      (state: RunState, result: StepResult, context: RunContext) =>
+        onResult(workflow, state, context, result, judge),
     )
   const ofEffects = [...workflow.effects].map(([effect, copy]) => [
     onEffect(effect),
@@ -45,7 +50,7 @@ export function resultHandlersOf(workflow: Settings): Record<string, unknown> {
   ])
   return {
     [ON_REPLY]: handlerFor(z.unknown(), judgeReply),
-    [ON_PLACE]: handlerFor(z.unknown(), (result) =>
+    [ON_PERMIT]: handlerFor(z.unknown(), (result) =>
       result.ok ? { value: undefined } : { fault: result.error },
     ),
     [ON_RUN]: handlerFor(z.unknown(), judgeRun),
@@ -61,10 +66,14 @@ function onResult(
   judge: (result: StepResult) => Verdict,
 ): void {
   const { id: task, data, retries = 0, failures, key } = result
-  const [journal, id, purpose, deployment, tries = 0] = data
+  const { journal, step: id, purpose, deployment, retryNumber = 0 } = decodeTicket(data)
   const isStopped = !result.ok && result.error.reason === 'cancelled'
   if (journal !== state.journal || !isLive(state) || isStopped) return
-  if (tries < (state.tries ?? 0) && Replacements.read(state, context)?.has(id, tries)) return
+  if (
+    retryNumber < (state.tries ?? 0) &&
+    SupersededSteps.read(state, context)?.isSuperseded(id, retryNumber)
+  )
+    return
   const { faults } = context.collections
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
@@ -86,30 +95,26 @@ function onResult(
 }
 
 /** As before the run was parked, jitter takes up to half of an effect's backoff. */
-function nextAttemptMs(
-  { backoffMs }: FaultVerdict,
-  state: RunState,
-  { nowMs, random }: RunContext,
-) {
-  if (backoffMs === Infinity) return undefined
-  if (backoffMs === undefined) return nowMs + parkedDelayMs(state, nowMs)
-  return nowMs + Math.ceil(backoffMs * (1 - random() / 2))
+function nextAttemptMs({ delayMs }: FaultVerdict, state: RunState, { nowMs, random }: RunContext) {
+  if (delayMs === Infinity) return undefined
+  if (delayMs === undefined) return nowMs + parkedDelayMs(state, nowMs)
+  return nowMs + Math.ceil(delayMs * (1 - random() / 2))
 }
 
 function judgeEffect(effect: Effect, result: StepResult): Verdict {
-  const [, , purpose] = result.data
+  const { purpose } = decodeTicket(result.data)
   if (result.ok) return unwrapOutput(result.value) ?? { given: result.value }
   const { error, retries = 0 } = result
   if (error.code !== undefined) return retries > 0 ? { error, isLaterAttempt: true } : { error }
   // The same code would only repeat work that is done, or end another worker.
   if (error.reason === 'invalid-output' || result.failures !== undefined)
-    return { fault: error, backoffMs: Infinity }
+    return { fault: error, delayMs: Infinity }
   if (HOST_CAUSES.includes(error.causes?.[0]?.name ?? '')) return { fault: error }
-  const { attempts, backoffMs, maxBackoffMs } = effect.retry
+  const { attempts, backoffMs: firstMs, maxBackoffMs } = effect.retry
   const isExhausted = effect.limitsAttempts && retries + 1 >= attempts
   // Nothing would undo a compensation that gave up.
   if (isExhausted && purpose !== 'undo') return { error }
-  return { fault: error, backoffMs: Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(retries, 40)) }
+  return { fault: error, delayMs: backoffMs(firstMs, maxBackoffMs, retries) }
 }
 
 function judgeReply(result: StepResult): Verdict {

@@ -36,7 +36,7 @@ export interface Plan {
 }
 
 type Run = Pick<RunState, 'status' | 'error' | 'forced'>
-type Placed = Pick<PastStep, 'id' | 'order'>
+type Positioned = Pick<PastStep, 'id' | 'order'>
 
 type Past = Pick<PastSteps, 'all' | 'dormant' | 'compensated'>
 
@@ -118,7 +118,7 @@ function planSteps(
   )
   if (options.undone === undefined) refuseDoubts(all, failures, declared.doubtful)
 
-  const isReplaced = (step: PastStep) =>
+  const isSuperseded = (step: PastStep) =>
     step.isCompensation ||
     step.status === 'cancelled' ||
     (isUndone(step) && step.status !== 'failed') ||
@@ -127,7 +127,7 @@ function planSteps(
     isLater(step)
   const hasNewKey = (step: PastStep) =>
     isUndone(step) || discarded.has(step) || step.isCompensation === true
-  const steps = withPlaces(all, isReplaced, kept)
+  const steps = withPermits(all, isSuperseded, kept)
   const undecided = [...steps.filter(({ status }) => status !== 'completed'), ...dormant].filter(
     (step) => !hasNewKey(step) && !keepKey.has(step),
   )
@@ -206,16 +206,16 @@ function refuseDoubts(
 }
 
 /** Adds the places that were given back after a replaced step had begun, or after the last step. */
-function withPlaces(
+function withPermits(
   all: readonly PastStep[],
-  isReplaced: (step: PastStep) => boolean,
+  isSuperseded: (step: PastStep) => boolean,
   kept: ReadonlySet<PastStep>,
 ): PastStep[] {
   const steps: PastStep[] = []
   let nextOrder = all.findLast((step) => !step.isCompensation)?.order ?? 0
   for (const step of all.toReversed()) {
     if (kept.has(step)) continue
-    if (!isReplaced(step) && (step.stopOrder ?? 0) <= nextOrder) continue
+    if (!isSuperseded(step) && (step.stopOrder ?? 0) <= nextOrder) continue
     steps.push(step)
     nextOrder = Math.min(nextOrder, step.order)
   }
@@ -223,13 +223,13 @@ function withPlaces(
 }
 
 /** Tells whether a step follows one of those, or with -1 precedes it, and not in a parallel branch. They must be in that order. */
-function orderedWith(others: readonly Placed[], sign: 1 | -1) {
+function orderedWith(others: readonly Positioned[], sign: 1 | -1) {
   const first = new Map<string, { name: string; order: number }>()
   for (const { id, order } of others)
-    for (const [branch, name] of levelsOf(id))
+    for (const { branch, name } of levelsOf(id))
       if (!first.has(branch)) first.set(branch, { name, order })
-  return ({ id, order }: Placed): boolean =>
-    levelsOf(id).some(([branch, name]) => {
+  return ({ id, order }: Positioned): boolean =>
+    levelsOf(id).some(({ branch, name }) => {
       const other = first.get(branch)
       return other !== undefined && other.name !== name && sign * (order - other.order) > 0
     })

@@ -3,7 +3,7 @@
 import { ApplicationError, z } from 'plasma-cluster/actors'
 import { advance } from './driver.ts'
 import { Execution } from './execution.ts'
-import { append, hasKey, isWork, lineOf } from './journal.ts'
+import { append, encodeEntry, hasKey, isWork } from './journal.ts'
 import { unpark } from './parking.ts'
 import type { PastStep, PastSteps } from './past-steps.ts'
 import { type Plan, type PlannedStep, planRetry } from './retry-plan.ts'
@@ -11,13 +11,13 @@ import type { Settings } from './settings.ts'
 import { discardUnanswered } from './signals.ts'
 import { isLive, nameOf, type RunContext, type RunState } from './state.ts'
 import type { RetriedStep, RetryPlan, RunRetryOptions } from './status.ts'
-import { CANCELLATION } from './tries.ts'
+import { CANCELLATION } from './superseded-steps.ts'
 import { accepts, describeIssue, type Stored, shorten, sizeOf, store } from './values.ts'
 
 const SHOWN_STEPS = 200
 const TELLING_MS = 500
 /** Of the row that lists the replaced steps. */
-const MAX_REPLACED_BYTES = 1_000_000
+const MAX_SUPERSEDED_BYTES = 1_000_000
 /** It may wait in the state. */
 const MAX_RESULT_BYTES = 65_536
 const NO_STEPS: RetryPlan = { steps: [], count: 0 }
@@ -87,14 +87,14 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
 
 /** For a child whose parent is retried. An exception other than a refusal parks the parent. */
 export function retryChild(workflow: Settings, state: RunState, context: RunContext): void {
-  let problem = 'its journal is long'
+  let reason = 'its journal is long'
   try {
     if (retry(workflow, state, context, {}, undefined) !== undefined) return
   } catch (error) {
     if (!(error instanceof ApplicationError)) throw error
-    problem = error.message
+    reason = error.message
   }
-  throw new Error(`retry the child ${nameOf(context.self)} first: ${problem}`)
+  throw new Error(`retry the child ${nameOf(context.self)} first: ${reason}`)
 }
 
 /** Returns undefined if it needs another handler, as for a long journal. It throws an `ApplicationError` only before the next try has begun. */
@@ -122,7 +122,7 @@ function retry(
     const hasTold = () => context.collections.waiters.count() === 0
     if (!isLive(state) && !(hasTold() && discardUnanswered(workflow, state, context)))
       return undefined
-    beginTry(state, context, past, plan, by)
+    beginRetry(state, context, past, plan, by)
   }
   return describe(plan.steps.filter((step) => plan.staysFailed || !step.isCompensation))
 }
@@ -147,7 +147,7 @@ function resumeLater(state: RunState, context: RunContext): void {
   context.setTimer('proceed', 0)
 }
 
-function beginTry(
+function beginRetry(
   state: RunState,
   context: RunContext,
   past: PastSteps,
@@ -155,23 +155,24 @@ function beginTry(
   by: string | undefined,
 ): void {
   const { collections, nowMs: atMs } = context
-  const { status, error, tries = 0 } = state
+  const { status, error } = state
+  const retryNumber = (state.tries ?? 0) + 1
   const cancellation = plan.staysFailed ? [] : [{ id: CANCELLATION, hasNewKey: false }]
-  const replaced = past.replacements.with([...plan.steps, ...cancellation], tries + 1)
-  if (sizeOf(replaced) > MAX_REPLACED_BYTES)
+  const row = past.superseded.supersede([...plan.steps, ...cancellation], retryNumber)
+  if (sizeOf(row) > MAX_SUPERSEDED_BYTES)
     throw new ApplicationError(
       'too-many-steps',
       `${plan.steps.length} steps would run again; choose a later one`,
     )
   const message = shorten(`it was ${status}${error ? `: ${error.message}` : ''}`, 1000)
   const notes = status === 'parked' ? [unpark(state, context)] : []
-  collections.replaced.put(0, replaced)
+  collections.replaced.put(0, row)
   collections.result.delete(state.id)
   append(
     collections.journal,
-    [...notes, { entry: 'retried', atMs, message, by } as const].map(lineOf),
+    [...notes, { entry: 'retried', atMs, message, by } as const].map(encodeEntry),
   )
-  Object.assign(state, { status: 'running', tries: tries + 1 })
+  Object.assign(state, { status: 'running', tries: retryNumber })
   for (const name of ['error', 'value', 'isValueLarge', 'endedMs', 'forced', 'replay'] as const)
     state[name] = undefined
   if (!plan.staysFailed) state.isCancelled = undefined
@@ -198,7 +199,7 @@ function supply(
   // An attempt may be in flight again.
   context.cancel(step.task)
   append(journal, [
-    lineOf({ entry: 'end', id: step.id, atMs: context.nowMs, ...stored, isSupplied: true }),
+    encodeEntry({ entry: 'end', id: step.id, atMs: context.nowMs, ...stored, isSupplied: true }),
   ])
   context.setTimer('proceed', 0)
   return NO_STEPS

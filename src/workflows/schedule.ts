@@ -28,7 +28,7 @@ import {
 } from './schedule-backlog.ts'
 import type { RunOutcome } from './status.ts'
 import type { Workflow } from './types.ts'
-import { byteLength } from './values.ts'
+import { byteLength, hasMembers } from './values.ts'
 
 export interface ScheduleOptions<Input = unknown> {
   /** Unique among workflows and actors. */
@@ -100,7 +100,10 @@ const MAX_KEY_BYTES = 480
 
 const scheduleOptions = z.strictObject({
   kind: z.string(),
-  workflow: z.custom((value) => Object(value).role === 'workflow', 'use defineWorkflow'),
+  workflow: z.custom(
+    (value) => hasMembers(value) && value.role === 'workflow',
+    'use defineWorkflow',
+  ),
   input: z.custom((value) => typeof value === 'function', 'it must be a function').optional(),
   overlap: z.enum(['skip', 'queue', 'cancel', 'allow']).optional(),
   catchUpMs: z.number().min(1000).max(MAX_DELAY_MS).optional(),
@@ -240,7 +243,7 @@ function workOff(
   context: Context,
   backlog: Backlog,
 ): number {
-  for (let turn = 0; turn < BATCH; turn++) {
+  for (let handled = 0; handled < BATCH; handled++) {
     const { oldest } = backlog
     const { messageBytes, write } = context.budget
     if (oldest === undefined) return Infinity

@@ -2,12 +2,13 @@
 
 import type { Effect, QueryContext } from 'plasma-cluster/actors'
 import { attemptsOf } from './older-nodes.ts'
-import type { RunContext, RunState } from './state.ts'
+import type { EncodedWait, RunContext, RunState } from './state.ts'
 import type { RunWait } from './status.ts'
 import { MAX_NAMES, stepNamesOf } from './step-names.ts'
 import type { StepTable } from './step-table.ts'
 
-type Named = [name: string, sinceMs: number]
+/** A value of the index `step`, which the state stores in the same form. */
+type StepIndexValue = [name: string, sinceMs: number]
 
 const SHOWN_STEPS = 10
 /** Most steps end sooner, and then cost no entry in the index. */
@@ -16,6 +17,27 @@ const INDEX_DELAY_MS = 1000
 const SLOW_STEP_MS = 250
 const LASTING_TYPES = ['sleep', 'signal']
 
+/** What a step in progress waits for. Only an effect that runs in workers stores `queue` and `task`. */
+interface Wait {
+  readonly type: string
+  /** The step's target, or the due time of a sleep. */
+  readonly detail: string | number | undefined
+  /** The queue that the step has chosen, or null for the effect's own. */
+  readonly queue: string | null | undefined
+  readonly task: number | undefined
+}
+
+function encodeWait({ type, detail, queue, task }: Wait): EncodedWait {
+  if (detail === undefined) return [type]
+  if (queue === undefined) return [type, detail]
+  return task === undefined ? [type, detail, queue] : [type, detail, queue, task]
+}
+
+export function decodeWait(encoded: EncodedWait | undefined): Wait {
+  const [type = '', detail, queue, task] = encoded ?? []
+  return { type, detail, queue, task }
+}
+
 export function storeWaits(state: RunState, steps: StepTable, context: RunContext): void {
   const { nowMs } = context
   const before = indexedStepsOf(state)
@@ -23,7 +45,7 @@ export function storeWaits(state: RunState, steps: StepTable, context: RunContex
   const untilMs = indexed?.untilMs ?? nowMs + INDEX_DELAY_MS
   const wasSlow = state.sinceMs?.length && nowMs - Math.max(...state.sinceMs) >= SLOW_STEP_MS
   showSteps(state, steps, nowMs)
-  const isWorking = state.awaited?.some(([type]) => !LASTING_TYPES.includes(type))
+  const isWorking = state.awaited?.some((wait) => !LASTING_TYPES.includes(decodeWait(wait).type))
   const mayEndSoon = state.status === 'running' && isWorking && !wasSlow
   const kept = mayEndSoon && nowMs < untilMs ? keptSteps(state, before) : undefined
   if (kept && !indexed) context.setTimer('index', INDEX_DELAY_MS)
@@ -32,7 +54,7 @@ export function storeWaits(state: RunState, steps: StepTable, context: RunContex
 }
 
 /** A name that no step has any more leaves the index at once. Undefined if the rest is up to date. */
-function keptSteps(state: RunState, before: Named[]): Named[] | undefined {
+function keptSteps(state: RunState, before: StepIndexValue[]): StepIndexValue[] | undefined {
   if (before.length === 0) return before
   const present = new Map(stepsOf(state))
   const kept = before.filter(([name]) => present.has(name))
@@ -50,9 +72,7 @@ function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
     const { type = '', target = start?.dueMs, queue } = command ?? {}
     // The status reads these tasks, and ten large inputs would exceed what a query may read.
     const task = start?.isLarge && shown.length > 1 ? undefined : start?.task
-    if (target !== undefined && queue !== undefined)
-      return task === undefined ? [type, target, queue] : [type, target, queue, task]
-    return target === undefined ? [type] : [type, target]
+    return encodeWait({ type, detail: target, queue, task })
   })
   const isDerived = all.length <= SHOWN_STEPS && steps.names.size <= MAX_NAMES
   if (!isDerived || state.steps) state.steps = isDerived ? undefined : steps.names.list(nowMs)
@@ -77,7 +97,7 @@ export function waitsOf(
   context: Pick<QueryContext, 'lacksWorker' | 'isPaused' | 'attemptsOf'>,
 ): RunWait[] {
   return waitingFor.map((step, i) => {
-    const [type = '', detail, chosen, task] = awaited?.[i] ?? []
+    const { type, detail, queue: chosen, task } = decodeWait(awaited?.[i])
     const common = { step, type, sinceMs: sinceMs?.[i] ?? 0 }
     if (typeof detail !== 'string') return { ...common, dueMs: detail }
     const effect = type === 'run' ? effects.find(({ name }) => name === detail) : undefined
@@ -101,11 +121,11 @@ export function waitsOf(
   })
 }
 
-export const indexedStepsOf = (state: RunState): Named[] =>
+export const indexedStepsOf = (state: RunState): StepIndexValue[] =>
   state.indexed?.steps.map(([name, ms]) => [name, ms]) ?? stepsOf(state)
 
 /** Each name once, with its earliest time. */
-function stepsOf({ steps, waitingFor, sinceMs }: RunState): Named[] {
+function stepsOf({ steps, waitingFor, sinceMs }: RunState): StepIndexValue[] {
   if (steps !== undefined) return steps.map(([name, ms]) => [name, ms])
   const names = new Map<string, number>()
   for (const [i, id] of waitingFor.entries()) {

@@ -95,7 +95,7 @@ export function discardUnanswered(
     if (workflow.signals.get(name)?.reply === undefined) continue
     const after: Row['key'] = [name, state.discardedUpTo?.[name] ?? 0]
     for (const { key, value } of signals.range({ prefix: [name], after, limit })) {
-      state.discardedUpTo = { ...state.discardedUpTo, [name]: key[1] }
+      state.discardedUpTo = { ...state.discardedUpTo, [name]: decodeKey(key).number }
       // The sender of a one-way message was told nothing.
       if (value.waiter !== undefined) {
         signals.delete(key)
@@ -122,9 +122,10 @@ export const describeUnread = (unread: Readonly<Record<string, number>>): string
 /** Throws if the code could not take the first of the unread signals. */
 export function checkSignals({ signals }: Settings, { collections }: RunRows): void {
   for (const { key, value } of collections.signals.range({ limit: CHECKED_SIGNALS })) {
-    const signal = signals.get(key[0])
-    const problem = signal ? load(signal.input, value).problem : 'it is not declared'
-    if (problem) throw new Error(`the run has yet to take the signal ${key[0]}, but ${problem}`)
+    const { name } = decodeKey(key)
+    const signal = signals.get(name)
+    const error = signal ? load(signal.input, value).error : 'it is not declared'
+    if (error) throw new Error(`the run has yet to take the signal ${name}, but ${error}`)
   }
 }
 
@@ -132,6 +133,8 @@ interface Row {
   readonly key: [name: string, number: number]
   readonly value: StoredSignal
 }
+
+const decodeKey = ([name, number]: Row['key']) => ({ name, number })
 
 /** What one handler knows of the unread signals. It reads them before the code goes on. */
 export class Inbox {
@@ -164,16 +167,18 @@ export class Inbox {
       const step = waits.firstFor(name)?.id
       if (step === undefined) continue
       if (row === 'unknown') return 'unknown'
-      if (row.key[1] < (next?.key[1] ?? Infinity)) next = { ...row, step }
+      if (next === undefined || decodeKey(row.key).number < decodeKey(next.key).number)
+        next = { ...row, step }
     }
     return next
   }
 
   take({ key, value, step }: Row & { readonly step: string }): End {
     const { collections, nowMs } = this.#context
+    const { name } = decodeKey(key)
     collections.signals.delete(key)
-    countUnread(this.#state, key[0], -1, value)
-    this.#oldest.set(key[0], 'unknown')
+    countUnread(this.#state, name, -1, value)
+    this.#oldest.set(name, 'unknown')
     if (collections.signals.count() === 0) this.#oldest.clear()
     return { entry: 'end', id: step, ...value, atMs: nowMs }
   }

@@ -21,6 +21,14 @@ export interface Owner extends Requester {
   readonly tries?: number | undefined
 }
 
+/** The stored form of what a step waits for. `shown-waits.ts` encodes and decodes it. */
+export type EncodedWait = [
+  type: string,
+  detail?: string | number,
+  queue?: string | null,
+  task?: number,
+]
+
 const storedState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   /** Empty for a run of Plasma 0.3.0. */
@@ -42,10 +50,8 @@ const storedState = z.object({
   waitingFor: z.custom<string[]>().default(() => []),
   /** When each of those steps has begun. */
   sinceMs: z.custom<number[]>().optional(),
-  /** What each of them waits for. `detail` is its target or its due time. Only an effect that runs in workers has the last two. */
-  awaited: z
-    .custom<[type: string, detail?: string | number, queue?: string | null, task?: number][]>()
-    .optional(),
+  /** What each of them waits for. */
+  awaited: z.custom<EncodedWait[]>().optional(),
   /** By the names of the limiters that have stopped giving out places. */
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
   /** The values of the index `step`, if those are not all the steps in progress. */
@@ -139,8 +145,13 @@ export type EndedRun = Pick<
   'id' | 'status' | 'value' | 'isValueLarge' | 'error' | 'startedMs'
 >
 
-/** The entries of this step before the try `since` no longer count, and it has the key of the try `keyTry`. */
-export type Replaced = [step: string, since: number, keyTry: number, isKeyConfirmed?: true]
+/** The stored form of a step that a retry has superseded. `superseded-steps.ts` encodes and decodes it. */
+export type EncodedSupersededStep = [
+  id: string,
+  retryNumber: number,
+  keyRetryNumber: number,
+  isKeyConfirmed?: true,
+]
 
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),
@@ -154,8 +165,8 @@ export const collections = {
   result: collection(z.unknown()),
   /** Likewise the runs that were replaced before all their waiters had a reply. */
   earlier: collection(z.custom<EndedRun>()),
-  /** One row, once the round has been retried. See `tries.ts`. */
-  replaced: collection(z.custom<Replaced[]>(), { key: z.int() }),
+  /** One row, once the round has been retried. See `superseded-steps.ts`. */
+  replaced: collection(z.custom<EncodedSupersededStep[]>(), { key: z.int() }),
 }
 
 export const events = { ended: z.custom<RunEnd>() }
@@ -175,25 +186,48 @@ export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 const PURPOSES = ['step', 'undo', 'own-run'] as const
 export type Purpose = (typeof PURPOSES)[number]
 
-/** What comes back with the result of a step. An ended run of Plasma 0.3.0 may still get a late result that has only the first two parts. */
-export const ticket = z.tuple([
+/** The stored form of a `Ticket`. An ended run of Plasma 0.3.0 may still get a late result that has only the first two parts. */
+export const encodedTicket = z.tuple([
   z.string(),
   z.string(),
   z.enum(PURPOSES).optional(),
   z.int().optional(),
   z.int().optional(),
 ])
-export type Ticket = [
+export type EncodedTicket = [
   journal: string,
   step: string,
   purpose?: Purpose | undefined,
   deployment?: number | undefined,
-  tries?: number | undefined,
+  retryNumber?: number | undefined,
 ]
+
+/** Identifies the step that a result belongs to. It is stored with the step's task, and comes back with the result. */
+interface Ticket {
+  readonly journal: string
+  readonly step: string
+  readonly purpose: Purpose | undefined
+  /** The deployment that began the step. */
+  readonly deployment: number | undefined
+  /** How often the round had been retried when the step began. Undefined before the first retry. */
+  readonly retryNumber: number | undefined
+}
+
+export function encodeTicket(ticket: Ticket): EncodedTicket {
+  const { journal, step, purpose, deployment, retryNumber } = ticket
+  return retryNumber
+    ? [journal, step, purpose, deployment, retryNumber]
+    : [journal, step, purpose, deployment]
+}
+
+export function decodeTicket(encoded: EncodedTicket): Ticket {
+  const [journal, step, purpose, deployment, retryNumber] = encoded
+  return { journal, step, purpose, deployment, retryNumber }
+}
 
 /** The names of handlers that are stored with pending tasks, or that other actors send to. */
 export const ON_REPLY = 'on-reply'
-export const ON_PLACE = 'on-place'
+export const ON_PERMIT = 'on-place'
 export const ON_RUN = 'on-run'
 export const onEffect = ({ name }: { readonly name: string }): string => `ran-${name}`
 export const START_CHILD = 'start-child'

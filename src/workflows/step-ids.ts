@@ -3,10 +3,10 @@
 export const SHOWN_NAMES = 10
 
 /** Each branch that a step is within, with the name of the step or group that it has there. */
-export function levelsOf(id: string): [branch: string, name: string][] {
+export function levelsOf(id: string): { branch: string; name: string }[] {
   const parts = id.split('/')
   return parts.flatMap((name, depth) =>
-    depth % 2 ? [] : [[parts.slice(0, depth).join('/'), name]],
+    depth % 2 ? [] : [{ branch: parts.slice(0, depth).join('/'), name }],
   )
 }
 

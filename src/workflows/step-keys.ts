@@ -12,7 +12,7 @@
 import type { Command } from './commands.ts'
 import { findDifference, isSameInput } from './inputs.ts'
 import { type Entry, hasKey, isCertainRefusal, type Start } from './journal.ts'
-import type { TryFilter } from './tries.ts'
+import type { RetryFilter } from './superseded-steps.ts'
 
 /** The `code` of the error with which a run is parked by a `KeyConflict`. */
 export const INPUT_CHANGED = 'input-changed'
@@ -42,7 +42,7 @@ export const isSameRequest = (start: Start, command: Command): boolean =>
 /** What has been sent under a step's current key. */
 interface KeyUse {
   readonly start: Start
-  readonly keyTry: number
+  readonly keyRetryNumber: number
   /** True if all earlier tries under this key were refused. A refusal says nothing about the requests before it. */
   readonly wasUnused: boolean
   isRefused: boolean
@@ -50,12 +50,12 @@ interface KeyUse {
 
 export class StepKeys {
   readonly #journal: string
-  readonly #filter: TryFilter
+  readonly #filter: RetryFilter
   readonly #omit: readonly string[]
   /** By step ID. It has only steps that a retry has replaced, so it stays empty in most runs. */
   readonly #uses = new Map<string, KeyUse>()
 
-  constructor(journal: string, filter: TryFilter, omit: readonly string[]) {
+  constructor(journal: string, filter: RetryFilter, omit: readonly string[]) {
     this.#journal = journal
     this.#filter = filter
     this.#omit = omit
@@ -64,14 +64,14 @@ export class StepKeys {
   /** Takes each entry of the journal as it was recorded, after the filter has seen it. */
   follow(entry: Entry): void {
     if (entry.entry !== 'start' && entry.entry !== 'end') return
-    const { replacements, tries } = this.#filter
+    const { superseded, retryNumber } = this.#filter
     const { id } = entry
-    if (!replacements.has(id, 0) || tries < replacements.keyTryOf(id)) return
+    if (!superseded.isSuperseded(id, 0) || retryNumber < superseded.keyRetryNumberOf(id)) return
     const use = this.#uses.get(id)
     if (entry.entry === 'start') {
-      const keyTry = entry.keyTry ?? this.#keyTryOf(id)
-      const wasUnused = use?.keyTry !== keyTry || use.isRefused
-      this.#uses.set(id, { start: entry, keyTry, wasUnused, isRefused: false })
+      const keyRetryNumber = entry.keyTry ?? this.#keyRetryNumberOf(id)
+      const wasUnused = use?.keyRetryNumber !== keyRetryNumber || use.isRefused
+      this.#uses.set(id, { start: entry, keyRetryNumber, wasUnused, isRefused: false })
     } else if (use?.wasUnused && isCertainRefusal(entry)) use.isRefused = true
   }
 
@@ -81,24 +81,24 @@ export class StepKeys {
    */
   renewalFor(id: string, command: Command): number | undefined {
     const use = this.#uses.get(id)
-    const { replacements, tries } = this.#filter
+    const { superseded, retryNumber } = this.#filter
     if (use === undefined || isSameRequest(use.start, command)) return undefined
-    if (replacements.isKeyConfirmed(id)) return undefined
+    if (superseded.isKeyConfirmed(id)) return undefined
     // A child can fail after some of its own steps have succeeded.
     const hadNoEffect = use.start.type === 'run' && use.isRefused
     // A message is applied again in any case. Its key only names the run that it may start.
-    if (hadNoEffect || !hasKey(use.start)) return tries
+    if (hadNoEffect || !hasKey(use.start)) return retryNumber
     throw new KeyConflict(use.start, command, this.#omit)
   }
 
   /** Returns the text from which a step's key is derived, and whether an earlier try has used that key. */
   keyOf(id: string, renewal?: number): { key: string; hasOldKey: boolean } {
-    const keyTry = renewal ?? this.#keyTryOf(id)
-    const hasOldKey = this.#filter.replacements.has(id, keyTry)
-    return { key: `${this.#journal}.${keyTry || ''}/${id}`, hasOldKey }
+    const keyRetryNumber = renewal ?? this.#keyRetryNumberOf(id)
+    const hasOldKey = this.#filter.superseded.isSuperseded(id, keyRetryNumber)
+    return { key: `${this.#journal}.${keyRetryNumber || ''}/${id}`, hasOldKey }
   }
 
-  #keyTryOf(id: string): number {
-    return this.#uses.get(id)?.keyTry ?? this.#filter.replacements.keyTryOf(id)
+  #keyRetryNumberOf(id: string): number {
+    return this.#uses.get(id)?.keyRetryNumber ?? this.#filter.superseded.keyRetryNumberOf(id)
   }
 }

@@ -4,7 +4,7 @@ import { stringifyJson } from 'plasma-cluster/actors'
 import { excerpt, omitMembers } from './inputs.ts'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
 import type { RunNote, StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
-import { isSetAside, type Replacements } from './tries.ts'
+import { isSupersededId, type SupersededSteps } from './superseded-steps.ts'
 import type { Stored } from './values.ts'
 import { byteLength } from './values.ts'
 
@@ -19,12 +19,12 @@ const isAbbreviated = (text: string): boolean => /^[[{].*…\w+$/s.test(text)
 
 export function readSteps(
   rows: JournalRows,
-  { journal, row, tries = 0 }: StepCursor,
+  { journal, row, tries: retryNumber = 0 }: StepCursor,
   {
     startedMs,
     omit,
-    replacements,
-  }: { startedMs: number; omit: readonly string[]; replacements: Replacements },
+    superseded,
+  }: { startedMs: number; omit: readonly string[]; superseded: SupersededSteps },
 ): StepPage {
   const reader = new JournalReader(row)
   const steps: StepStatus[] = []
@@ -37,9 +37,9 @@ export function readSteps(
       const step = 'id' in change ? latest.get(change.id) : undefined
       if (!('id' in change)) {
         notes.push(change)
-        if (change.type === 'retried') tries++
+        if (change.type === 'retried') retryNumber++
       } else if ('type' in change) {
-        const isReplaced = replacements.has(change.id, tries)
+        const isReplaced = superseded.isSuperseded(change.id, retryNumber)
         steps.push(Object.assign(change, isReplaced && { isReplaced }))
         latest.set(change.id, change)
       } else if (step === undefined) ends.push(change)
@@ -50,7 +50,7 @@ export function readSteps(
   }
   const next =
     reader.row < rows.count()
-      ? { journal, row: reader.row, ...(tries > 0 && { tries }) }
+      ? { journal, row: reader.row, ...(retryNumber > 0 && { tries: retryNumber }) }
       : undefined
   return { steps, ends, notes, next }
 }
@@ -67,7 +67,7 @@ function changeOf(entry: Entry, startedMs: number, omit: readonly string[]): Cha
     return [{ type, ...note }]
   }
   const { id, atMs } = entry
-  if (isSetAside(id)) return []
+  if (isSupersededId(id)) return []
   if (entry.entry === 'start') {
     const { type, target, task, dueMs, isCompensation, undoes } = entry
     const input =

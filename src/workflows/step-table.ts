@@ -4,6 +4,7 @@
  */
 
 import type { ResultError } from 'plasma-cluster/actors'
+import { assert } from '../base/assert.ts'
 import { type Command, withoutSuffix } from './commands.ts'
 import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
 import { findDifference } from './inputs.ts'
@@ -114,7 +115,7 @@ export class StepTable {
   }
 
   /** The run must stop such a step if it is still in progress. */
-  onReplaced(start: Start): void {
+  onSuperseded(start: Start): void {
     this.abandon(Object.assign(this.#add(start.id), { start }))
   }
 
@@ -227,12 +228,12 @@ export class StepTable {
    * Halts the run if a step would do work for a signal whose sender has had its reply, as when a retry has changed what the
    * handler decides on. Only work that was promised, and that the retry has replaced, may be done again.
    */
-  verifyNotAnswered({ id, command, waiter }: OpenStep, isReplaced: boolean): void {
+  verifyNotAnswered({ id, command, waiter }: OpenStep, isSuperseded: boolean): void {
     if (command === undefined || !isWork(command) || !waiter?.answering.length) return
     for (const { start } of this.#kept) {
       const signal = start?.type === 'reply' ? signalOf(start) : undefined
       if (signal === undefined || !waiter.answering.includes(signal)) continue
-      if (!isReplaced || start?.told !== 'value') this.#contradict(signal, `run step "${id}"`)
+      if (!isSuperseded || start?.told !== 'value') this.#contradict(signal, `run step "${id}"`)
     }
   }
 
@@ -243,8 +244,8 @@ export class StepTable {
     )
   }
 
-  mismatch(problem: string, advice = ADVICE): void {
-    const error = Object.assign(new Error(`${problem}; ${advice}`), { name: 'JournalMismatch' })
+  mismatch(message: string, advice = ADVICE): void {
+    const error = Object.assign(new Error(`${message}; ${advice}`), { name: 'JournalMismatch' })
     this.#scheduler.halt(withoutStack(error))
   }
 
@@ -267,7 +268,8 @@ export class StepTable {
 
   /** Both the code and the journal now have the step. */
   #match(step: OpenStep): void {
-    const { id, command, start } = step as Required<OpenStep>
+    const { id, command, start } = step
+    assert(command !== undefined && start !== undefined, 'a matched step has a command and a start')
     this.#skipped = 0
     // A step in that race may have been replaced.
     const mayDiffer = step.isKept && start.type === 'race'
@@ -294,15 +296,19 @@ export class StepTable {
 
   #deliver(step: OpenStep, end: End): void {
     const { id, waiter, command } = step
+    assert(
+      step.start !== undefined && step.end === end,
+      'a step gets its first end, after its start',
+    )
     this.#endWait(step)
-    if (!holdsPlace(step)) this.#remove(step)
+    if (!holdsPermit(step)) this.#remove(step)
     if (end.error !== undefined) {
       waiter?.resume({ ok: false, error: errorOf(step, waiter, end.error) })
       return
     }
-    const { value, problem } = load(command?.schema, end)
-    if (problem === undefined) waiter?.resume({ ok: true, value })
-    else this.mismatch(`step "${id}" has an old ${problem}`, 'let its schema accept that')
+    const { value, error } = load(command?.schema, end)
+    if (error === undefined) waiter?.resume({ ok: true, value })
+    else this.mismatch(`step "${id}" has an old ${error}`, 'let its schema accept that')
   }
 
   #interrupt(step: OpenStep, fiber: Fiber): void {
@@ -331,20 +337,20 @@ export class StepTable {
 
   #verifyRemoval(step: OpenStep): void {
     if (step.start?.type === 'changed') return
-    const problem = `the run has step "${step.id}", which the code does not reach`
+    const message = `the run has step "${step.id}", which the code does not reach`
     const first = this.#open.get(step.id.replace(/#\d+$/, ''))
     // If the code still uses the name, the counter would give this step's result to a later one.
     const isNameUnused = first !== undefined && this.#unclaimed.has(first)
-    if (isFinished(step) && isNameUnused) this.#requireEdit(step.id, problem)
-    else this.mismatch(problem)
+    if (isFinished(step) && isNameUnused) this.#requireEdit(step.id, message)
+    else this.mismatch(message)
   }
 
   /** Only the author can tell whether this difference is harmless. */
-  #requireEdit(id: string, problem: string, advice = 'keep the code deterministic'): void {
+  #requireEdit(id: string, message: string, advice = 'keep the code deterministic'): void {
     const names = withoutCounters(id).split('/')
     if (names.some((name) => this.#editedSteps.includes(name))) return
     const option = `editedSteps: ['${decodeURIComponent(names.at(-1) ?? '')}']`
-    this.mismatch(problem, `${advice}, or after a deliberate edit, set ${option}`)
+    this.mismatch(message, `${advice}, or after a deliberate edit, set ${option}`)
   }
 }
 
@@ -365,11 +371,11 @@ function errorOf({ id, isCancelled }: OpenStep, waiter: Fiber, error: ResultErro
 }
 
 /** A limiter's step stays open from its result until it is stopped. */
-const holdsPlace = ({ start, end }: OpenStep): boolean =>
+const holdsPermit = ({ start, end }: OpenStep): boolean =>
   start?.type === 'limit' && end?.error === undefined
 
 const isFinished = (step: OpenStep): boolean =>
-  step.isStopped === true || (step.end !== undefined && !holdsPlace(step))
+  step.isStopped === true || (step.end !== undefined && !holdsPermit(step))
 
 /** The key that a child is given depends on its step's name. */
 const receiverOf = ({ type, target }: Pick<Start, 'type' | 'target'>) =>

@@ -42,9 +42,8 @@ export function possiblyUndone(
 
 /** `doubtful` has the compensations that do not tell. Those of a run that has not finished with them never do. */
 export function declaredUndone(all: readonly PastStep[], isFinished: boolean) {
-  const [own, compensations] = [false, true].map((is) =>
-    all.filter((step) => isWork(step) && (step.isCompensation === true) === is),
-  ) as [PastStep[], PastStep[]]
+  const own = all.filter((step) => isWork(step) && !step.isCompensation)
+  const compensations = all.filter((step) => isWork(step) && step.isCompensation)
   const isKnown = (step: PastStep) => isFinished && step.status === 'completed' && step.undoes
   const doubtful = compensations.filter((step) => !isKnown(step))
   const known = compensations.filter(isKnown)
@@ -74,12 +73,11 @@ function covers(compensations: readonly PastStep[], occurrences: readonly PastSt
 /** The steps of each step or group with this name or ID. The ID of the first with a name may end with `#1`. */
 function occurrencesOf(name: string, steps: readonly PastStep[]): Map<string, PastStep[]> {
   const escaped = escapeName(name)
-  const occurrenceOf = ({ id }: PastStep): string | undefined =>
-    id === name || `${id}#1` === name
-      ? id
-      : levelsOf(id)
-          .find(([, each]) => withoutCounters(each) === escaped)
-          ?.join('/')
+  const occurrenceOf = ({ id }: PastStep): string | undefined => {
+    if (id === name || `${id}#1` === name) return id
+    const level = levelsOf(id).find((each) => withoutCounters(each.name) === escaped)
+    return level && `${level.branch}/${level.name}`
+  }
   const groups = Map.groupBy(steps, occurrenceOf)
   groups.delete(undefined)
   return groups as Map<string, PastStep[]>

@@ -14,6 +14,10 @@ export const isObject = (value: unknown): value is Members =>
   value !== null &&
   Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null
 
+/** Tells whether a value from a user can have members: it is any object, including an array or a function. */
+export const hasMembers = (value: unknown): value is Members =>
+  (typeof value === 'object' && value !== null) || typeof value === 'function'
+
 const encoder = new TextEncoder()
 
 export const byteLength = (text: string): number =>
@@ -112,7 +116,7 @@ export const unwrapOutput = (output: unknown): Stored | undefined =>
 export function load(schema: z.ZodType | undefined, { given, value, isTransformed }: Stored) {
   if (schema === undefined || isTransformed) return { value }
   const { data, error } = schema.safeParse(value === undefined ? given : value)
-  if (error) return { problem: describeIssue(error) }
+  if (error) return { error: describeIssue(error) }
   return { value: value === undefined ? unshared(data) : withDefaults(value, data) }
 }
 

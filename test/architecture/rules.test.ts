@@ -50,6 +50,8 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/core/builtin.ts': "import 'node:fs'",
     'src/base/a.ts': "import type { B } from './b.ts'",
     'src/base/b.ts': "import type { A } from './a.ts'",
+    'src/client/indirect.ts': "import type { A } from '../actors/durable/definition.ts'",
+    'src/actors/durable/definition.ts': "import type { A } from '../iam/actor.ts'",
     'src/other/a.ts': "import 'node:fs'",
     'test/cluster/internal.ts': "import '../../src/actors/iam/actor.ts'",
     'package.json':
@@ -74,6 +76,7 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/api/iam/types.ts layer:src/api',
     'src/base/a.ts no-cycles',
     'src/cli/by-path.ts layer:src/cli',
+    'src/client/indirect.ts libraries-independent-of-server',
     'src/core/builtin.ts no-node-modules',
     'src/core/lazy.ts package:pino',
     'src/core/unlisted.ts package-missing-from-PACKAGES',

@@ -1,6 +1,6 @@
 /** Tests `plasma init` and the top-level command line. */
 
-// @covers src/cli/*.ts src/cli/init src/node/config bin main.ts
+// @covers src/cli/*.ts src/cli/init src/node/config src/package bin main.ts
 
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'

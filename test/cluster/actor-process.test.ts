@@ -1,6 +1,6 @@
 /** Users' code that loops, exits, fills the memory or prints too much, on real nodes. The tests share a cluster. */
 
-// @covers src/node/actors src/runtime/threads
+// @covers src/node/actors src/attempts src/runtime/threads
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'

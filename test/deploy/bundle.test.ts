@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { inflateSync } from 'node:zlib'
 import { bundleActors } from '../../src/cli/deploy/bundle.ts'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 import { runProgram } from '../support/child.ts'
 
 function project(t: TestContext, files: Record<string, string>): string {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { bundleActors } from '../../src/cli/deploy/bundle.ts'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 
 const SOURCE = `import { z } from 'plasma-cluster/actors'
 import { defineLimiter, defineSchedule, defineWorkflow } from 'plasma-cluster/workflows'

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 import type { Release } from './releases.ts'
 import type { Libraries } from './services.ts'
 

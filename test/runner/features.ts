@@ -88,7 +88,8 @@ export const FEATURES: Readonly<Record<string, readonly string[]>> = {
   effects: [
     'src/core/durable/{effects,*tasks,saved}.ts',
     'src/actors/durable/effects',
-    'src/node/actors/{effects,secrets}.ts',
+    'src/actors/durable/code/effect-values.ts',
+    'src/attempts/{effects,secrets}.ts',
   ],
   workers: [
     'src/worker',
@@ -134,7 +135,7 @@ export const FEATURES: Readonly<Record<string, readonly string[]>> = {
     'src/api/durable/repairs.ts',
     'src/api/deploy/pauses.ts',
     'src/{node,client}/actors/jobs.ts',
-    'src/workflows/{retry*,tries.ts,undone-steps.ts,parking.ts}',
+    'src/workflows/{retry*,superseded-steps.ts,undone-steps.ts,parking.ts}',
   ],
   workflows: ['src/workflows', 'src/client/actors/workflow-run.ts'],
 }

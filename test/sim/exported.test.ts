@@ -20,7 +20,7 @@ import { VERSIONS } from '../../src/base/versions.ts'
 import { encodeRowKey } from '../../src/core/durable/collection-keys.ts'
 import { connectionRows } from '../../src/core/durable/connections.ts'
 import { collectionRange, cursorRow, overflowRow } from '../../src/core/durable/keys.ts'
-import { addOverflow, enqueue, newSend } from '../../src/core/durable/outbox.ts'
+import { addOverflow, newSend } from '../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -33,7 +33,7 @@ import {
 import { addDeadLetter, addTask, NEW_TASK, type TaskRows } from '../../src/core/durable/tasks.ts'
 import { waitRows } from '../../src/core/durable/waits.ts'
 import { ExportWriter } from '../../src/formats/actor-export.ts'
-import { sentAt } from '../support/send-clock.ts'
+import { enqueued, recordAfter } from '../support/host-environment.ts'
 
 const TIME_MS = Date.UTC(2031, 4, 6, 7)
 const HOUR_MS = 3_600_000
@@ -98,14 +98,19 @@ const task = (id: number, fields: Pick<Task, 'type' | 'handler'> & Partial<Task>
   ...{ ...NEW_TASK, id, createdMs: TIME_MS, dueMs: undefined },
   ...fields,
 })
+function withTask(record: ActorRecord, rows: TaskRows, added: Task, add = addTask): ActorRecord {
+  const store = { record, rows }
+  add(store, added)
+  return store.record
+}
 const idle: Build = (record) => record
 const paying =
   (to: string, ...amounts: number[]) =>
   (record: ActorRecord) =>
-    enqueue(
+    enqueued(
       record,
       amounts.map((coins) => newSend(id(to), 'add', `${coins}`)),
-      sentAt(TIME_MS),
+      TIME_MS,
     )
 const withTimer: Build = (record) => ({
   ...record,
@@ -113,7 +118,7 @@ const withTimer: Build = (record) => ({
 })
 /** Its first attempt is running. */
 const withEffect: Build = (record, rows) =>
-  addTask(
+  withTask(
     record,
     rows,
     task(1, { type: 'effect', handler: 'fetched', attempts: 1, dueMs: TIME_MS + 10_000 }),
@@ -146,7 +151,7 @@ it('finishes messages, effects and timers once, and faults strike them', async (
     a(record, rows) {
       const later = [newSend(id('b'), 'add', '4')]
       rows.set(overflowRow(rows.actor, 0), overflowRecord.encode(later))
-      return addOverflow(paying('b', 8, 1, 2)(record), later)
+      return recordAfter(paying('b', 8, 1, 2)(record), TIME_MS, (tx) => addOverflow(tx, later))
     },
     b(record, rows) {
       rows.set(cursorRow(rows.actor, id('a')), numberRecord.encode(applied))
@@ -172,14 +177,13 @@ it('fails only the requests that an actor outside the export has received', asyn
     (before, rows) => {
       const request = task(1, { type: 'request', handler: 'answered', peer: id(peer) })
       const sends = isSent ? [] : [newSend(id(peer), 'ask', '', 1)]
-      return enqueue(addTask(before, rows, request), sends, sentAt(TIME_MS))
+      return enqueued(withTask(before, rows, request), sends, TIME_MS)
     }
   const from = exportOf({
     a: asking('outside', true),
     b: asking('outside', false),
     c: asking('d', true),
-    d: (record) =>
-      enqueue(record, [newSend(id('c'), '', '{"ok":true,"value":7}', 1)], sentAt(TIME_MS)),
+    d: (record) => enqueued(record, [newSend(id('c'), '', '{"ok":true,"value":7}', 1)], TIME_MS),
   })
   await scenario({ actors, from }, async ({ sleep, states }) => {
     await sleep(0)
@@ -194,10 +198,11 @@ it('ends connections, and keeps dead letters for a replay', async () => {
   const letter = task(5, { type: 'message', handler: 'add', input: '3', peer: id('b') })
   const from = exportOf({
     a: (record, rows) =>
-      addDeadLetter(
+      withTask(
         connectionRows.add(record, rows, encodeRowKey('x'), '{"id":"x"}'),
         rows,
         letter,
+        addDeadLetter,
       ),
   })
   await scenario({ actors, from }, async ({ cluster, sleep, states }) => {

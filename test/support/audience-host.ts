@@ -6,11 +6,8 @@ import { Budget } from '../../src/actors/durable/audience/budget.ts'
 import type { Member } from '../../src/actors/durable/audience/member.ts'
 import { Outlet } from '../../src/actors/durable/audience/outlet.ts'
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
-import { Claims } from '../../src/actors/durable/effects/claims.ts'
-import { EffectRunner } from '../../src/actors/durable/effects/effect-runner.ts'
 import { ActiveActor, type Job } from '../../src/actors/durable/host/active-actor.ts'
-import { HostEnvironment } from '../../src/actors/durable/host/environment.ts'
-import { UserUsage } from '../../src/actors/durable/host/user-usage.ts'
+import type { HostEnvironment } from '../../src/actors/durable/host/environment.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
 import type { DurableActor } from '../../src/actors/index.ts'
 import type { Bytes, KeyText } from '../../src/base/bytes.ts'
@@ -19,12 +16,13 @@ import type { AttachmentRequest, Push } from '../../src/core/durable/attachments
 import { Batch } from '../../src/core/durable/batch.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import { actorRecord, NEW_RECORD } from '../../src/core/durable/record.ts'
-import { run } from '../../src/core/durable/run.ts'
+import { runHandler } from '../../src/core/durable/run.ts'
+import { Transactor } from '../../src/core/durable/transactor.ts'
 import type { RegionWriteError } from '../../src/core/flaredb/region/types.ts'
+import { environmentOf } from './host-environment.ts'
 import { codeOf } from './one-handler.ts'
 import { room } from './room-actors.ts'
 import { ScriptedContext } from './scripted-context.ts'
-import { unused } from './unused.ts'
 
 export const ROOM = { kind: 'room', key: 'ada' }
 export const ROUTER = 1n
@@ -84,28 +82,11 @@ export class AudienceHost {
     const { context, submit } = this
     const limits = { ...DURABLE_LIMITS, ...options.limits }
     const code = { ...codeOf({ ...room, ...options.changes }), ...options.code }
-    const effects = new EffectRunner(context, limits, undefined, () => ({ send: unused }))
-    const shared = {
-      code,
-      limits,
-      usage: new UserUsage(context, limits),
-      scheduler: { fits: () => this.hasTime, countHandler() {} },
-      hasClusterVersion: () => true,
-      codeAgeMs: () => 0,
-    }
+    const scheduler = { fits: () => this.hasTime, countHandler() {} }
     this.limits = limits
     this.memberBudget = new Budget(options.memberBytes ?? limits.attachmentBytes)
     this.pushBudget = new Budget(options.pushBytes ?? limits.attachmentBytes)
-    this.environment = new HostEnvironment(
-      context,
-      shared,
-      new Claims(effects, {
-        add: unused,
-        isResumed: () => false,
-        take: undefined,
-        lacksWorker: () => false,
-      }),
-    )
+    this.environment = environmentOf(context, { code, limits, scheduler })
     const { environment, memberBudget, pushBudget } = this
     this.audiences = new Audiences({ context, environment, code, memberBudget, pushBudget, submit })
     this.outlet = this.newOutlet(1)
@@ -142,8 +123,7 @@ export class AudienceHost {
     this.submit({
       actor: 'room/ada',
       bytes: 0,
-      run: (batch, actor) =>
-        batch.setRecord(actor, run(actor.record, invocation, this.environment).record),
+      run: (actor) => actor.transact((tx) => runHandler(tx, invocation)),
       done() {},
     })
   }
@@ -166,7 +146,7 @@ export class AudienceHost {
       if (value === undefined) this.stored.delete(row)
       else this.stored.set(row, value)
     }
-    this.environment.endBatch(error === undefined)
+    this.environment.endBatch(batch, error === undefined)
     for (const actor of actors) {
       actor.usedRows?.endBatch(error === undefined)
       if (error !== undefined) actor.unload()
@@ -203,10 +183,9 @@ export class AudienceHost {
 
   #run(job: Job, batch: Batch): ActiveActor {
     const actor = this.actor(job.actor ?? '')
-    const queued = { actor, replay: undefined }
+    const queued = { actor, rerun: undefined }
     for (; ; this.loads++) {
-      this.environment.run(queued, batch, job.run)
-      const misses = actor.usedRows?.takeMisses()
+      const misses = Transactor.run(this.environment, queued, batch, job.run)
       if (misses === undefined) return actor
       for (const row of misses.rows) actor.rows.load(row, this.stored.get(row))
       for (const scan of misses.scans) {

@@ -4,9 +4,9 @@ import type { HandlerServices } from '../../src/actors/durable/code/handler-cont
 import { invoke, type UserCode } from '../../src/actors/durable/code/invoke.ts'
 import { ActiveActor } from '../../src/actors/durable/host/active-actor.ts'
 import type { DurableActor } from '../../src/actors/index.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/invocation.ts'
 import { afterActor } from '../../src/core/durable/keys.ts'
 import { NEW_RECORD } from '../../src/core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
 
 export const NOW_MS = 1000
 

@@ -6,7 +6,7 @@ import { z } from 'plasma-cluster/actors'
 import type { Flow, RunStatus, StepStatus, WorkflowOptions } from 'plasma-cluster/workflows'
 import { Execution } from '../../src/workflows/execution.ts'
 import { findDifference } from '../../src/workflows/inputs.ts'
-import { type Entry, lineOf } from '../../src/workflows/journal.ts'
+import { type Entry, encodeEntry } from '../../src/workflows/journal.ts'
 import { settingsOf } from '../../src/workflows/settings.ts'
 import { DurableWorld } from '../support/durable-world.ts'
 import { unused } from '../support/unused.ts'
@@ -248,7 +248,7 @@ it("a deployment's check replays a journal beyond its first slice", () => {
       { entry: 'start', id, atMs: 0, type: 'signal', target: 'go' },
       { entry: 'end', id, atMs: 0, given: 'x'.repeat(60_000) },
     )
-  const rows = entries.map((entry, key) => ({ key, value: lineOf(entry) }))
+  const rows = entries.map((entry, key) => ({ key, value: encodeEntry(entry) }))
   const journal = {
     count: () => rows.length,
     get: (key: number) => rows[key]?.value,

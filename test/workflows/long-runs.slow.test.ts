@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { RunStatus } from 'plasma-cluster/workflows'
-import { HostEnvironment } from '../../src/actors/durable/host/environment.ts'
+import { UserHandlers } from '../../src/actors/durable/host/user-handlers.ts'
 import { DurableWorld } from '../support/durable-world.ts'
 import { DAY, diary, work, workflowOf } from './support.ts'
 
@@ -20,7 +20,7 @@ async function settle(world: DurableWorld, run: string, waitingFor: string): Pro
 
 it('a long journal is replayed once, in slices', async (t) => {
   const STEPS = 20_000
-  const invocations = t.mock.method(HostEnvironment.prototype, 'invoke').mock
+  const invocations = t.mock.method(UserHandlers.prototype, 'invoke').mock
   const stepsByHandler = new Map<number, number>()
   const child = workflowOf((flow) => flow.sleep(DAY), { kind: 'child' })
   const job = workflowOf(function* (flow) {

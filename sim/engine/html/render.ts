@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { packageFile } from '../../../src/node/config/own-files.ts'
+import { packageFile } from '../../../src/package/own-files.ts'
 import type { Trace } from '../trace/types.ts'
 
 const LIBRARIES = ['htm', 'htm/preact', 'preact']

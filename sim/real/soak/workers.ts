@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { RUNS_FROM_SOURCE } from '../../../src/node/config/own-files.ts'
+import { RUNS_FROM_SOURCE } from '../../../src/package/own-files.ts'
 
 const WORKERS = 2
 

@@ -6,21 +6,22 @@
 import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
 import type { Claim } from '../../../src/actors/durable/effects/attempt.ts'
 import { Backlog } from '../../../src/actors/durable/effects/backlog.ts'
-import { Claims } from '../../../src/actors/durable/effects/claims.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
-import { runAcknowledgement, runDelivery } from '../../../src/actors/durable/host/jobs.ts'
 import { RefusedCalls } from '../../../src/actors/durable/host/refused-calls.ts'
 import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
+import { ATTEMPT_OVER, type AttemptLink } from '../../../src/attempts/effects.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { type Bytes, EMPTY, type KeyText } from '../../../src/base/bytes.ts'
-import { applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyDelivery, applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
 import { applyCall } from '../../../src/core/durable/apply-call.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
 import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, RETENTION_MS } from '../../../src/core/durable/limits.ts'
+import { acknowledge } from '../../../src/core/durable/outbox.ts'
 import type { CallOutcome } from '../../../src/core/durable/outcomes.ts'
 import {
   type ActorRecord,
@@ -31,9 +32,10 @@ import type { RowScan } from '../../../src/core/durable/row-cache.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
 import { BLOCKED } from '../../../src/core/durable/tasks.ts'
+import type { ActorTransaction } from '../../../src/core/durable/transaction.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { withdrawWait } from '../../../src/core/durable/withdrawals.ts'
-import { ATTEMPT_OVER, type AttemptLink } from '../../../src/node/actors/effects.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
@@ -131,6 +133,7 @@ export class ModelActor {
       scheduler: ONE_HANDLER_PER_JOB,
       hasClusterVersion: () => true,
       codeAgeMs: () => YEAR_MS,
+      effects,
     }
     const environment = () => this.#environment
     const backlog = new Backlog({
@@ -141,8 +144,8 @@ export class ModelActor {
       effects,
       submit,
     })
-    this.#environment = new HostEnvironment(context, shared, new Claims(effects, backlog))
-    this.#chores = new Chores(this.#environment, submit)
+    this.#environment = new HostEnvironment(context, shared, backlog)
+    this.#chores = new Chores(LIMITS, submit)
     this.attachments = new ModelAttachments({
       context,
       environment: this.#environment,
@@ -168,15 +171,9 @@ export class ModelActor {
   }
 
   call(call: RoutedCall): CallOutcome {
-    return this.#run((batch, actor) => {
+    return this.#transact((tx) => {
       const isQuery = roleOf(this.#code.kinds.get(this.id.kind), call.handler) === 'query'
-      const apply = (placed: RoutedCall) => {
-        const { record, outcome } = applyCall(actor.record, placed, isQuery, this.#environment)
-        batch.setRecord(actor, record)
-        return outcome
-      }
-      // All rows are in memory, so none is missed.
-      return this.#refused.apply(call, apply) as CallOutcome
+      return this.#refused.apply(call, (placed) => applyCall(tx, placed, isQuery))
     })
   }
 
@@ -191,59 +188,46 @@ export class ModelActor {
 
   /** Commits the record unchanged, which sets the wake-up and sends the outbox. */
   resume(): void {
-    this.#run((batch, actor) => batch.setRecord(actor, { ...actor.record }))
+    this.#transact((tx) => tx.update({}))
   }
 
   disconnect(connection: string): void {
-    this.#run((batch, actor) =>
-      batch.setRecord(actor, applyDisconnect(actor.record, connection, this.#environment)),
-    )
+    this.#transact((tx) => applyDisconnect(tx, connection))
   }
 
   withdraw(wait: string): void {
-    this.#run((batch, actor) =>
-      batch.setRecord(actor, withdrawWait(actor.record, wait, this.#environment)),
-    )
+    this.#transact((tx) => withdrawWait(tx, wait))
   }
 
   /** Returns false if the message must be delivered again. */
   receive(from: ActorId, message: OutboxMessage): boolean {
     const delivery = { from, to: this.id, messages: [message] }
-    const applied = this.#run((batch, actor) =>
-      runDelivery(this.#environment, batch, actor, delivery),
-    )
+    const applied = this.#run((actor) => applyDelivery(actor, delivery))
     // The receiver in an export may be several messages ahead of its sender.
-    return applied !== undefined && applied >= message.sequence
+    return applied >= message.sequence
   }
 
   acknowledge({ to, sequence }: OutboxMessage): void {
-    this.#run((batch, actor) => runAcknowledgement(batch, actor, to, sequence))
+    this.#transact((tx) => acknowledge(tx, to, sequence))
   }
 
   /** Runs the first task of a queue, or else the first timer, if it is due. A host may do these in any order. */
   wake(queue?: string): void {
     const { wakeMs = 0 } = this.record
-    const environment = this.#environment
     this.#wakeMs = undefined
-    this.#run((batch, actor) => {
-      const before = expireSessions(actor.record, environment)
-      const after =
-        queue === undefined
-          ? applyTimers(before, this.id, environment)
-          : applyQueue(before, this.id, queue, environment)
-      batch.setRecord(actor, after)
-      batch.wake(actor, wakeMs, after === before)
+    this.#run((actor) => {
+      actor.transact(expireSessions)
+      const before = actor.record
+      if (queue === undefined) applyTimers(actor)
+      else applyQueue(actor, queue)
+      actor.endWakeUp(wakeMs, actor.record === before)
     })
   }
 
   /** Returns whether the effect had no outcome yet. */
   report(report: AttemptReport): boolean | undefined {
     if (report.chunks !== undefined) return this.attachments.audiences.publish(report)
-    return this.#run((batch, actor) => {
-      const after = applyReport(actor.record, report, this.#environment)
-      if (after !== undefined) batch.setRecord(actor, after.record)
-      return after?.isWanted
-    })
+    return this.#transact((tx) => applyReport(tx, report))
   }
 
   scanEvents({ from, to }: RowScan, visit: (row: KeyText, value: Bytes) => void): void {
@@ -258,7 +242,11 @@ export class ModelActor {
       if (row >= range.from && row < range.to && expiryMs > this.#context.wallMs) visit(row, value)
   }
 
-  #run<T>(job: (batch: Batch, actor: ActiveActor) => T, done?: () => void): T {
+  #transact<T>(change: (tx: ActorTransaction) => T): T {
+    return this.#run((actor) => actor.transact(change))
+  }
+
+  #run<T>(job: (actor: Transactor<ActiveActor>) => T, done?: () => void): T {
     const actor = this.active
     const nowMs = this.#context.wallMs
     const { lastEvent } = actor.record
@@ -266,13 +254,22 @@ export class ModelActor {
     if (kinds !== this.#code.kinds) actor.state = undefined
     this.#code.kinds = kinds
     const batch = new Batch('')
-    const result = this.#environment.run({ actor, replay: undefined }, batch, job)
+    let result!: T
+    const misses = Transactor.run(
+      this.#environment,
+      { actor, rerun: undefined },
+      batch,
+      (transactor) => {
+        result = job(transactor)
+      },
+    )
+    assert(misses === undefined, 'the model has all rows in memory')
     // Work that is stalled is tried again after as long as it has waited, so that waiting for days costs little.
     const dueMs = Math.min(...actor.record.timers.map((timer) => timer.dueMs))
     const retryMs = dueMs > nowMs ? YEAR_MS : Math.min(YEAR_MS, LIMITS.retryMs + nowMs - dueMs)
     // The record is never loaded again, so it need not be encoded.
     const writes = batch.finish(nowMs, { ...LIMITS, retryMs }, () => EMPTY)
-    this.#environment.endBatch(true)
+    this.#environment.endBatch(batch, true)
     actor.rows.endBatch(true)
     done?.()
     if (writes.size === 0) return result

@@ -64,7 +64,10 @@ export class Model {
     for (const [receiver, [next]] of nextMessages(actor.record.outbox)) {
       const pair = `${actor.active.row}\0${receiver}`
       if (next === undefined || this.#pairs.has(pair)) continue
-      const message = must(withInput(next, actor.active.ownRows), 'all rows are in memory')
+      const message = must(
+        withInput(next, { actor: actor.active.row, get: (key) => actor.active.rows.get(key) }),
+        'all rows are in memory',
+      )
       const deliver = (retryUs: number): void => {
         if (this.actor(message.to).receive(actor.id, message)) {
           this.#pairs.delete(pair)

@@ -2,9 +2,9 @@
 
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import { parseJson, reviveJson } from '../../../src/base/json.ts'
+import type { InvocationResult } from '../../../src/core/durable/invocation.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
-import type { InvocationResult } from '../../../src/core/durable/run.ts'
 import { show, showDuration } from '../../../src/formats/history.ts'
 import type { End, Entry, Start } from '../../../src/workflows/journal.ts'
 
@@ -37,7 +37,7 @@ const journalOf = ({ collections }: ActorRecord) =>
 
 export function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
   const { from } = collectionRange(actor.row, journalOf(record)?.id ?? 0)
-  const texts = [...(actor.usedRows?.changes() ?? [])].map(([row, , value]) =>
+  const texts = [...(actor.usedRows?.changes() ?? [])].map(({ key: row, after: value }) =>
     value && row.startsWith(from) ? JSON.parse(rowRecord.decode(value).json) : '',
   )
   const lines = texts.join('').split('\n').slice(0, -1)

@@ -6,6 +6,7 @@
 import { shortDigest } from '../../base/crypto.ts'
 import { nodeNameSchema } from '../../base/ids.ts'
 import { canonicalJson } from '../../base/json.ts'
+import type { Fields } from '../../base/schema.ts'
 import {
   added,
   bool,
@@ -252,19 +253,35 @@ const changes = { ...lease, isFirst: bool, changes: list(attachmentChange, MAX_C
 const accepted = { reply: bool, error: writeError }
 const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
 
+/**
+ * Declares the requests that a region passes on to its host. Only their address differs on the way: a caller names the
+ * region's epoch, and the region names itself. Those that change an actor are answered once that is committed.
+ */
+function hostRequests<Address extends object>(address: Fields<Address>) {
+  const addressed = <Body>(body: Fields<Body>) =>
+    ({ ...address, ...body }) as Fields<Address & Body>
+  return {
+    'call-actors': request(addressed({ calls, startWithinMs }), outcomes),
+    'report-attempts': request(addressed({ reports }), wanted),
+    'change-attachments': request(addressed(changes), accepted),
+    /** A long poll, which renews the lease. */
+    'await-pushes': request(addressed({ ...lease, waitMs: count }), pushes),
+    /** From a worker's node. The attempts of a reply that is lost begin again after their leases. */
+    'take-attempts': request(addressed(take), assignments),
+    'report-work': request(addressed({ report: workerReport }), reported),
+  }
+}
+
+export type ForwardedKind = keyof ReturnType<typeof hostRequests>
+
 /** What durable actors add to the protocol of a region. */
 export const linkProtocol = {
-  /** These are idempotent, and are answered once their changes are committed. */
-  'call-actors': request({ epoch, calls, startWithinMs }, outcomes),
+  ...hostRequests({ epoch }),
   /** Delivers messages from one region to another. Each side follows the other's clock. */
   'deliver-with-clock': request(
     { epoch, deliveries, clock },
     { reply: struct({ cursors: cursors.reply, clock }), error: writeError },
   ),
-  'report-attempts': request({ epoch, reports }, wanted),
-  'change-attachments': request({ epoch, ...changes }, accepted),
-  /** A long poll, which renews the lease. */
-  'await-pushes': request({ epoch, ...lease, waitMs: count }, pushes),
   /** The others come from the region's host. See `CoprocessedRegion`. */
   'load-rows': request(
     { epoch, query: regionQuery, linearizable: bool },
@@ -293,9 +310,6 @@ export const linkProtocol = {
   ),
   /** Asks the placement driver. */
   'get-watermark': request({}, { reply: watermarkReply, error: regionError }),
-  /** From a worker's node. The attempts of a reply that is lost begin again after their leases. */
-  'take-attempts': request({ epoch, ...take }, assignments),
-  'report-work': request({ epoch, report: workerReport }, reported),
 }
 export type LinkProtocol = typeof linkProtocol
 
@@ -306,11 +320,8 @@ const hostProtocol = {
   open: request({ descriptor, token: count }, { reply: bool }),
   /** Fails the pending requests. */
   close: message({ region }),
-  'call-actors': request({ region, calls, startWithinMs }, outcomes),
+  ...hostRequests({ region }),
   'deliver-messages': request({ region, deliveries }, cursors),
-  'report-attempts': request({ region, reports }, wanted),
-  'change-attachments': request({ region, ...changes }, accepted),
-  'await-pushes': request({ region, ...lease, waitMs: count }, pushes),
   /** From `StartAttempt`. */
   'attempt-published': message({ token: count }),
   'attempt-ended': message({ token: count, result: attemptResult }),
@@ -323,8 +334,6 @@ const hostProtocol = {
   'hand-over': request({}, { reply: count }),
   /** From the node's other user threads: their milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
-  'take-attempts': request({ region, ...take }, assignments),
-  'report-work': request({ region, report: workerReport }, reported),
   'pauses-changed': message({}),
   /** From `StartAttempt`. The reply is whether it is committed, and the error why nothing can be saved yet. */
   save: request({ token: count, value: savedValue }, { reply: bool, error: errorSchema }),

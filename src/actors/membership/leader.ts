@@ -4,6 +4,7 @@
  * take the planned steps. Rounds stop when the cluster matches the roster.
  */
 
+import { backoffMs } from '../../base/backoff.ts'
 import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { ClusterHealth } from '../../core/membership/availability.ts'
 import { applyChange, type Change } from '../../core/membership/changes.ts'
@@ -84,7 +85,7 @@ export class Leader {
    * have stopped. Writing the record again makes its comparison fail.
    */
   #hasPendingWrite = true
-  #pauseMs = MIN_PAUSE_MS
+  #pauseDoublings = 0
   #progress: readonly Progress[] = []
   /** The replicas left on each draining store, by member ID. */
   #replicas = new Map<string, number>()
@@ -192,7 +193,7 @@ export class Leader {
       if (outcome === 'unknown') this.#hasPendingWrite = true
       if (outcome === 'written') {
         this.#hasPendingWrite = false
-        this.#pauseMs = MIN_PAUSE_MS
+        this.#pauseDoublings = 0
         this.#report(stored.roster, roster)
         this.#distributor.publish(roster)
       }
@@ -276,8 +277,9 @@ export class Leader {
   #endRound(isSettled: boolean): void {
     this.#isInRound = false
     if (this.#queued.length + this.#finalizers.length > 0) this.#timer.start(0)
-    else if (!isSettled) this.#timer.start(this.#pauseMs)
-    this.#pauseMs = Math.min(2 * this.#pauseMs, MAX_PAUSE_MS)
+    else if (!isSettled)
+      this.#timer.start(backoffMs(MIN_PAUSE_MS, MAX_PAUSE_MS, this.#pauseDoublings))
+    this.#pauseDoublings++
   }
 
   #change(stored: StoredRoster, requests: readonly ChangeRequest[], health: ClusterHealth): void {
@@ -310,7 +312,7 @@ export class Leader {
       this.#takeStep(group, observed.groups.get(group) as GroupView, step)
     }
     for (const member of drain) this.#drain(member)
-    if (steps.length > 0) this.#pauseMs = MIN_PAUSE_MS
+    if (steps.length > 0) this.#pauseDoublings = 0
     const base = { ...stored, needsWrite: stored.needsWrite || this.#hasPendingWrite }
     this.#commit(base, roster, (outcome) => this.#endRound(isSettled && outcome === 'written'))
   }

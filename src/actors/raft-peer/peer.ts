@@ -15,6 +15,7 @@
  */
 
 import { must, unreachable } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import type { GroupId, PeerId } from '../../base/ids.ts'
 import { RaftMachine } from '../../core/raft/machine.ts'
 import {
@@ -141,7 +142,7 @@ export class RaftPeer<Header> {
   #paused: readonly Entry[] = []
   #compactedIndex: number
   #uncompactedBytes = 0
-  #campaignRetryMs = 0
+  #campaignRetries = 0
   #campaignUntilMs = 0
   #nextRecheckMs = Number.NEGATIVE_INFINITY
 
@@ -534,7 +535,7 @@ export class RaftPeer<Header> {
   campaign(): void {
     const { electionTicks, tickMs } = this.#options.limits
     this.#campaignUntilMs = this.#context.nowMs + electionTicks * tickMs
-    this.#campaignRetryMs = FIRST_CAMPAIGN_RETRY_MS
+    this.#campaignRetries = 0
     this.#tryCampaign()
     this.scheduleProcess()
   }
@@ -559,8 +560,8 @@ export class RaftPeer<Header> {
     if (leader !== undefined) return
     // A candidate's votes may be in flight, and a new campaign would invalidate them.
     if (role !== 'candidate') this.#campaignOnce()
-    const delayMs = Math.min(this.#campaignRetryMs, this.#options.limits.tickMs)
-    this.#campaignRetryMs = 2 * delayMs
+    const { tickMs } = this.#options.limits
+    const delayMs = backoffMs(FIRST_CAMPAIGN_RETRY_MS, tickMs, this.#campaignRetries++)
     if (this.#context.nowMs + delayMs < this.#campaignUntilMs) this.#campaignTimer.start(delayMs)
   }
 }

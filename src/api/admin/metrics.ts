@@ -272,7 +272,7 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_queue_workers: 'Workers that have polled or renewed within the last 10 s.',
   plasma_queue_backlog: 'The effects of the actors that wait for a worker.',
   plasma_queue_oldest_wait_seconds: 'For how long the oldest of those has waited.',
-  plasma_workflow_parked_runs: 'Runs that are parked.',
+  plasma_workflow_parked_runs: 'Runs that are parked. Only the sum over all nodes is meaningful.',
   plasma_actor_active: 'Durable actors in memory.',
   plasma_actor_handler_seconds: 'Run time of a handler or timer of a durable actor.',
   plasma_actor_effect_seconds: 'Duration of an attempt of an effect.',

@@ -1,5 +1,6 @@
 /** What a job does to actors, as a client of them. See `actors/durable/bulk/job.ts`. */
 
+import { backoffMs } from '../../base/backoff.ts'
 import { shortDigest } from '../../base/crypto.ts'
 import { stringifyJson } from '../../base/json.ts'
 import { ApplicationError } from '../../core/durable/application-error.ts'
@@ -40,7 +41,7 @@ import type { ServedKind } from './overview.ts'
 import { SharedSession } from './shared-session.ts'
 
 /** How a job waits for a run that needs further handlers: the first delay, which then doubles, and the last. */
-const POLL = { firstMs: 10, lastMs: 5000 }
+const POLL = { firstMs: 10, giveUpAtMs: 5000 }
 const CALLER = { requestBytes: 0, isClosed: false }
 
 /** An `ApplicationError` tells that another attempt would not help. */
@@ -237,9 +238,10 @@ export class RoutedRepairs implements Repairs {
 
   /** Returns the first value that is not undefined, or undefined after a few seconds. */
   async #poll<T>(read: () => Promise<T | undefined>): Promise<T | undefined> {
-    for (let delayMs = POLL.firstMs; ; delayMs *= 2) {
+    for (let polls = 0; ; polls++) {
+      const delayMs = backoffMs(POLL.firstMs, POLL.giveUpAtMs, polls)
       const value = await read()
-      if (value !== undefined || delayMs > POLL.lastMs) return value
+      if (value !== undefined || delayMs === POLL.giveUpAtMs) return value
       await new Promise<void>((resolve) => this.#router().after(delayMs, resolve))
     }
   }

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import colors from 'picocolors'
-import { RUNS_FROM_SOURCE } from '../../node/config/own-files.ts'
+import { RUNS_FROM_SOURCE } from '../../package/own-files.ts'
 import { printLine } from './log.ts'
 
 /** Its attempts would fail anyway, because the node stops too. */

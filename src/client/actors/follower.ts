@@ -4,7 +4,7 @@ import type { AttachRequest } from '../../core/durable/operations.ts'
 import type { ActorError } from './error.ts'
 import { errorOf } from './error.ts'
 import { Inbox } from './inbox.ts'
-import { backoffMs, sleep } from './retries.ts'
+import { jitteredBackoffMs, sleep } from './retries.ts'
 import type { ActorTransport, Message, OpenAttachment, Problem } from './transport.ts'
 import { CLOSED } from './transport.ts'
 
@@ -43,7 +43,7 @@ export class Follower {
       if (problem.code !== 'unavailable' && problem.code !== 'overloaded') throw errorOf(problem)
       if (problem !== BEHIND) this.#onWarning(errorOf(problem))
       if (problem === BEHIND || clock.nowMs() - startMs > MAX_BACKOFF_MS) failures = 0
-      await sleep(clock, backoffMs(clock, failures, MAX_BACKOFF_MS))
+      await sleep(clock, jitteredBackoffMs(clock, failures, MAX_BACKOFF_MS))
     }
   }
 

@@ -1,5 +1,6 @@
 /** When the client tries again. */
 
+import { backoffMs } from '../../base/backoff.ts'
 import type { RequestName, Requests } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import type {
@@ -19,8 +20,8 @@ export const sleep = (clock: ClientClock, ms: number): Promise<void> =>
   new Promise((resolve) => clock.after(ms, resolve))
 
 /** With jitter, because all clients of a node lose it at once. */
-export function backoffMs(clock: ClientClock, failures: number, maxMs: number): number {
-  const ms = Math.min(FIRST_BACKOFF_MS * 2 ** failures, maxMs)
+export function jitteredBackoffMs(clock: ClientClock, failures: number, maxMs: number): number {
+  const ms = backoffMs(FIRST_BACKOFF_MS, maxMs, failures)
   return Math.ceil((ms * (1 + clock.random())) / 2)
 }
 
@@ -37,7 +38,7 @@ export async function withRetries<T>(
     const outcome = await attempt()
     const deadlineMs = !outcome.ok && retriesUntil(outcome.problem)
     if (deadlineMs === false) return outcome
-    const ms = backoffMs(clock, failures, MAX_REQUEST_BACKOFF_MS)
+    const ms = jitteredBackoffMs(clock, failures, MAX_REQUEST_BACKOFF_MS)
     if (clock.nowMs() + ms + MIN_ATTEMPT_MS > deadlineMs) return outcome
     await sleep(clock, ms)
   }

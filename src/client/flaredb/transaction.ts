@@ -3,6 +3,7 @@
  * commit. The first attempt is optimistic. After a conflict, the next one queues for the keys.
  */
 
+import { backoffMs } from '../../base/backoff.ts'
 import { type Bytes, compareBytes, EMPTY } from '../../base/bytes.ts'
 import {
   type Aborted,
@@ -216,7 +217,7 @@ export async function transact<T>(
     if (!again || attempt >= tries) throw new Conflict(reason, text)
     // The server's queue orders conflicts. Only other failures need a pause.
     if (reason === 'failed') {
-      const pauseMs = Math.min(MAX_BACKOFF_MS, BACKOFF_MS * 2 ** attempt) * Math.random()
+      const pauseMs = backoffMs(BACKOFF_MS, MAX_BACKOFF_MS, attempt) * Math.random()
       await new Promise((resolve) => setTimeout(resolve, pauseMs))
     }
     reserved = transaction.mutations().map(({ namespace, key }) => ({ namespace, key }))

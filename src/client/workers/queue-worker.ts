@@ -2,7 +2,7 @@
 
 import { isTransient } from '../../core/durable/operations.ts'
 import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/queues.ts'
-import { backoffMs } from '../actors/retries.ts'
+import { jitteredBackoffMs } from '../actors/retries.ts'
 import { ATTEMPT_MS, type Problem } from '../actors/transport.ts'
 import type { Isolation } from './isolation.ts'
 import { RemoteAttempt, type RemoteAttemptOptions } from './remote-attempt.ts'
@@ -78,7 +78,7 @@ export class QueueWorker {
       if (!this.#wasAdmitted && !isTransient(outcome.problem)) return outcome.problem
       if (++this.#failures === LOGGED_FAILURES)
         log.warn({ queue, reason: outcome.problem.text }, 'cannot poll queue; retrying')
-      return this.#pause(backoffMs(transport.clock, this.#failures, MAX_BACKOFF_MS))
+      return this.#pause(jitteredBackoffMs(transport.clock, this.#failures, MAX_BACKOFF_MS))
     }
     if (!this.#wasAdmitted || this.#failures >= LOGGED_FAILURES)
       log.info({ queue }, 'serving queue')

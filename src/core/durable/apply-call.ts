@@ -1,27 +1,28 @@
 /** Applies a client's call to an actor's record: once, and in its turn. */
 
-import { deleteState, endLife } from './deletion.ts'
-import type { Authorizer } from './end-users.ts'
-import { checkUser, denied, durableCallerOf, RESULT_NOT_KEPT } from './end-users.ts'
+import { deleteState, endLife, nextEvictMs } from './deletion.ts'
+import { denied, durableCallerOf, RESULT_NOT_KEPT } from './end-users.ts'
 import { eraseHistory, hasEntries } from './history.ts'
+import type { ActorHost } from './host.ts'
 import type { RoutedCall } from './iam.ts'
 import { isRepair } from './iam.ts'
+import { inlineBytes, isLarge } from './inline.ts'
+import type { Invocation } from './invocation.ts'
 import { hashOfCall, keyRow } from './keys.ts'
-import { isLarge, LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
+import { LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
 import { EARLY, takeTurn, turnOf } from './order.ts'
-import type { Rejected } from './outcomes.ts'
-import { MISSED } from './outcomes.ts'
+import type { CallOutcome, Rejected } from './outcomes.ts'
 import { generationOf, stillMatches } from './preconditions.ts'
-import type { ActorRecord, SessionTable } from './record.ts'
+import type { SessionTable } from './record.ts'
 import { exists } from './record.ts'
 import { DELETE, DISCARD } from './reserved-names.ts'
-import { IN_ROW, readResult, writeResult } from './result-rows.ts'
-import type { Applied, Environment, Invocation } from './run.ts'
-import { nextEvictMs, outcomeFor, run } from './run.ts'
+import { IN_ROW, mayStore, readResult, writeResult } from './result-rows.ts'
+import { outcomeFor, runHandler } from './run.ts'
 import { forgetLater } from './saved.ts'
-import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
+import { storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
-import { addTask, takeDeadLetter } from './tasks.ts'
+import { addTask, readTask, takeDeadLetter } from './tasks.ts'
+import type { ActorTransaction } from './transaction.ts'
 import type { CallAnswer } from './types.ts'
 import { outcomeOfWait, ownerOf, restoreWaiter, WAIT_WITHDRAWN } from './waits.ts'
 import { withdrawWait } from './withdrawals.ts'
@@ -36,6 +37,12 @@ const KEY_REUSED: Rejected = {
   type: 'rejected',
   code: 'key-reused',
   text: 'this idempotency key was used for another handler or input; use a new key for each operation',
+}
+
+const ALREADY_REPEATED: Rejected = {
+  type: 'rejected',
+  code: 'invalid',
+  text: "the actor has started this dead letter's work again; discard the dead letter, or replay it when that work has ended",
 }
 
 const NO_ID: Rejected = {
@@ -53,8 +60,6 @@ const PASSED: Rejected = {
 
 const NOTHING_TO_DO: CallAnswer = { type: 'returned', reply: 'false' }
 
-type CallEnvironment = Environment & Authorizer
-
 /** A query that passes a call is recorded, so that the call has no effect after it. */
 export const onlyReads = ({ place, withdraws }: RoutedCall, isQuery: boolean): boolean =>
   isQuery && !place?.passes && withdraws === undefined
@@ -63,67 +68,55 @@ export const onlyReads = ({ place, withdraws }: RoutedCall, isQuery: boolean): b
  * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
  * after the caller was told that the call had none. A query cannot take effect, and is not recorded.
  */
-export function applyCall(
-  before: ActorRecord,
-  call: RoutedCall,
-  isQuery: boolean,
-  environment: CallEnvironment,
-): Applied {
+export function applyCall(tx: ActorTransaction, call: RoutedCall, isQuery: boolean): CallOutcome {
   const { id, place, withdraws } = call
-  if (withdraws !== undefined) return withdraw(before, call, withdraws, environment)
-  if (isQuery) return applyQuery(before, call, environment)
-  const table = tableWith(place ? [id.session, place.session] : [id.session], before, environment)
-  if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
+  const { limits } = tx.host
+  if (withdraws !== undefined) return withdraw(tx, call, withdraws)
+  if (isQuery) return applyQuery(tx, call)
+  const table = tableWith(tx, place ? [id.session, place.session] : [id.session])
   const turn = place && turnOf(table, place)
-  if (turn === 'early') return { record: before, outcome: EARLY }
+  if (turn === 'early') return EARLY
   const ordered = place && turn === 'due' ? takeTurn(table, place) : table
-  const earlier = lookUpEarlier(table, call, environment)
+
+  const earlier = lookUpEarlier(tx, table, call)
   if (earlier !== undefined) {
-    const isTurn = ordered !== table && hasRun(earlier)
-    const record =
-      earlier.type === 'deferred' ? restoreWaiter(before, earlier.wait, environment) : before
-    if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
-    return { record: isTurn ? storeTable(ordered, record, environment) : record, outcome: earlier }
+    if (earlier.type === 'deferred') restoreWaiter(tx, earlier.wait)
+    if (ordered !== table && earlier.type !== 'rejected') storeTable(tx, ordered)
+    return earlier
   }
-  if (turn === 'over') environment.mark('durable.call-passed')
-  if (turn === 'over') return { record: before, outcome: PASSED }
-  // Only now, because a retry must get its result even if the call itself has removed its user.
-  const refusal = turn === 'expired' ? SESSION_EXPIRED : checkCaller(before, call, environment)
-  if (refusal !== undefined) return { record: before, outcome: refusal }
-  const apply = isRepair(call.handler) ? repair : run
-  const applied = meetsPrecondition(before, call, environment)
-    ? apply(before, invocationOf(call, environment), environment)
-    : { record: before, outcome: NOTHING_TO_DO }
-  const { record, outcome } = applied
-  if (!hasRun(outcome)) return applied
-  const result = storeResult(call, outcome, environment)
-  const added = addResult(ordered, id, result, environment.limits, inlineBytes(environment))
-  const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
-  return { record: { ...storeTable(added, record, environment), evictMs }, outcome }
+  if (turn === 'over') tx.host.mark('durable.call-passed')
+  if (turn === 'over') return PASSED
+  // The caller is checked only now, because a retry must get its result even if the call itself has removed its user.
+  const refusal = turn === 'expired' ? SESSION_EXPIRED : checkCaller(tx, call)
+  if (refusal !== undefined) return refusal
+
+  const apply = isRepair(call.handler) ? repair : runHandler
+  const outcome = meetsPrecondition(tx, call)
+    ? apply(tx, invocationOf(call, tx.host))
+    : NOTHING_TO_DO
+  if (outcome.type === 'rejected') return outcome
+  const result = storeResult(tx, call, outcome)
+  storeTable(tx, addResult(ordered, id, result, limits, inlineBytes(limits)))
+  if (tx.record.evictMs !== undefined) tx.update({ evictMs: nextEvictMs(tx) })
+  return outcome
 }
 
-/** Runs a call before its turn and discards that, so that its rows are loaded together with those of the calls before it. */
-export function rehearseCall(
-  record: ActorRecord,
-  call: RoutedCall,
-  environment: CallEnvironment,
-): void {
-  if (isRepair(call.handler) || environment.checkTime(call) !== undefined) return
-  if (checkCaller(record, call, environment) !== undefined) return
-  if (call.once !== undefined) environment.rows.get(keyRowOf(call, environment))
-  environment.rows.forceMiss()
-  runQuery(record, invocationOf(call, environment), environment)
+/** Runs a call that has come early and discards that, so that its rows are loaded together with those of the calls before it. */
+export function rehearseCall(tx: ActorTransaction, call: RoutedCall): void {
+  if (isRepair(call.handler) || tx.host.usage.checkTime(call) !== undefined) return
+  if (checkCaller(tx, call) !== undefined) return
+  tx.rehearse((rows) => {
+    if (call.once !== undefined) rows.get(keyRowOf(tx, call))
+    runQuery(tx, invocationOf(call, tx.host))
+  })
 }
 
-const hasRun = (outcome: Applied['outcome']): outcome is CallAnswer =>
-  outcome.type !== 'rejected' && outcome.type !== 'missed'
-
-function invocationOf(call: RoutedCall, environment: CallEnvironment): Invocation {
+function invocationOf(call: RoutedCall, host: ActorHost): Invocation {
   const { actor, handler, input, id, access, trace, once, user } = call
   const { kind, key } = actor
   const caller = durableCallerOf(call)
-  const waiterOf = () => ({ owner: ownerOf(call, environment), user: user?.id, hasKey: !!once })
-  const digestOf = once && !user ? () => once.hash + environment.checksumOf(call) : undefined
+  const waiterOf = () => ({ owner: ownerOf(call, host), user: user?.id, hasKey: !!once })
+  const digestOf = once && !user ? () => once.hash + host.checksumOf(call) : undefined
   return {
     kind,
     key,
@@ -139,82 +132,71 @@ function invocationOf(call: RoutedCall, environment: CallEnvironment): Invocatio
   }
 }
 
-function applyQuery(record: ActorRecord, call: RoutedCall, environment: CallEnvironment): Applied {
+function applyQuery(tx: ActorTransaction, call: RoutedCall): CallOutcome {
   const place = call.place?.after || call.place?.passes ? call.place : undefined
-  const table = tableWith(place ? [place.session] : [], record, environment)
-  if (environment.rows.hasMissed) return { record, outcome: MISSED }
+  const table = tableWith(tx, place ? [place.session] : [])
   const turn = place && turnOf(table, place)
-  if (turn === 'early') return { record, outcome: EARLY }
-  if (turn === 'expired') return { record, outcome: SESSION_EXPIRED }
+  if (turn === 'early') return EARLY
+  if (turn === 'expired') return SESSION_EXPIRED
   const outcome =
-    environment.checkTime(call) ??
-    checkCaller(record, call, environment) ??
-    runQuery(record, invocationOf(call, environment), environment)
-  if (!place?.passes || !hasRun(outcome)) return { record, outcome }
-  // Also for a retry, because only the commit makes it linearizable.
-  return { record: storeTable(takeTurn(table, place), record, environment), outcome }
+    tx.host.usage.checkTime(call) ??
+    checkCaller(tx, call) ??
+    runQuery(tx, invocationOf(call, tx.host))
+  // A retry stores the table too, because only the commit makes such a query linearizable.
+  if (place?.passes && outcome.type !== 'rejected') storeTable(tx, takeTurn(table, place))
+  return outcome
 }
 
-/** The reply may have come just before. */
-function withdraw(
-  before: ActorRecord,
-  call: RoutedCall,
-  wait: string,
-  environment: CallEnvironment,
-): Applied {
-  const outOfTime = environment.checkTime(call)
-  if (outOfTime !== undefined) return { record: before, outcome: outOfTime }
-  const outcome = outcomeOfWait(before, wait, ownerOf(call, environment), environment)
-  if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
-  if (outcome.type === 'deferred')
-    return { record: withdrawWait(before, wait, environment), outcome: WAIT_WITHDRAWN }
-  return { record: before, outcome: checkCaller(before, call, environment) ?? outcome }
+/** Ends a wait that its client has given up. If the reply has come just before, the client gets it after all. */
+function withdraw(tx: ActorTransaction, call: RoutedCall, wait: string): CallOutcome {
+  const outOfTime = tx.host.usage.checkTime(call)
+  if (outOfTime !== undefined) return outOfTime
+  const outcome = outcomeOfWait(tx, wait, ownerOf(call, tx.host))
+  if (outcome.type !== 'deferred') return checkCaller(tx, call) ?? outcome
+  withdrawWait(tx, wait)
+  return WAIT_WITHDRAWN
 }
 
-function meetsPrecondition(
-  record: ActorRecord,
-  { actor, onlyIf }: RoutedCall,
-  environment: Environment,
-): boolean {
+function meetsPrecondition(tx: ActorTransaction, { actor, onlyIf }: RoutedCall): boolean {
   if (onlyIf === undefined) return true
-  const isSame =
-    generationOf(record, environment.runStateOf(actor.kind, record)) === onlyIf.generation
+  const { record, host } = tx
+  const run = host.kinds.isWorkflow(actor.kind) ? host.handlers.runStateOf(tx) : undefined
+  const isSame = generationOf(record, run) === onlyIf.generation
   return isSame && stillMatches(actor.kind, record, JSON.parse(onlyIf.where))
 }
 
-function checkCaller(record: ActorRecord, call: RoutedCall, authorizer: Authorizer) {
+/** Returns why an end user may not make this call. IAM has already decided about the calls of principals. */
+function checkCaller(tx: ActorTransaction, call: RoutedCall): Rejected | undefined {
   const { actor, handler: name, input, user } = call
   if (user === undefined) return undefined
   if (isRepair(name)) return denied(`only an operator may call ${name}`)
-  return checkUser({ actor, type: 'call', name, input }, call, record, authorizer)
+  return tx.host.handlers.authorize(tx, { actor, type: 'call', name, input, user }).denial
 }
 
-export function runQuery(
-  record: ActorRecord,
-  invocation: Invocation,
-  environment: Environment,
-): Applied['outcome'] {
-  const result = environment.invoke(invocation, record)
-  environment.settle('undone')
+/** Runs a handler for its reply, and leaves the transaction unchanged. */
+export function runQuery(tx: ActorTransaction, invocation: Invocation): CallOutcome {
+  const savepoint = tx.savepoint()
+  const { result } = tx.host.handlers.invoke(tx, invocation)
+  tx.rollBackTo(savepoint)
   return outcomeFor(result, invocation)
 }
 
 /** Returns the result of an earlier attempt or of a call with the same key, or why the call cannot run now. */
 function lookUpEarlier(
+  tx: ActorTransaction,
   table: SessionTable,
   call: RoutedCall,
-  environment: CallEnvironment,
-): Applied['outcome'] | undefined {
+): CallOutcome | undefined {
   const known = lookUpResult(table, call.id)
   if (known !== 'new' && !isInRow(known)) {
-    environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
+    tx.host.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return known === 'expired' ? SESSION_EXPIRED : known
   }
-  // Only now, because a slow call is sent again while it runs, and may itself use up its user's time.
-  const outOfTime = environment.checkTime(call)
+  // The time is checked only now, because a slow call is sent again while it runs, and may itself use up its user's time.
+  const outOfTime = tx.host.usage.checkTime(call)
   if (outOfTime !== undefined) return outOfTime
-  if (known === 'new') return call.once && lookUpKey(call, environment)
-  const found = lookUpKey(call, environment)
+  if (known === 'new') return call.once && lookUpKey(tx, call)
+  const found = lookUpKey(tx, call)
   // The call was applied, so no other error may suggest that it was not.
   return found === undefined || found === KEY_REUSED ? SESSION_EXPIRED : found
 }
@@ -222,68 +204,61 @@ function lookUpEarlier(
 const isInRow = (known: ReturnType<typeof lookUpResult>): boolean =>
   typeof known === 'object' && known.type === 'returned' && known.reply === IN_ROW.reply
 
-const keyRowOf = ({ once, id }: RoutedCall, { rows }: Environment) =>
+const keyRowOf = ({ rows }: ActorTransaction, { once, id }: RoutedCall) =>
   keyRow(rows.actor, once?.hash ?? hashOfCall(id))
 
-const checksumOf = (call: RoutedCall, environment: Authorizer): string =>
-  call.once === undefined ? '' : environment.checksumOf(call)
+const storedChecksumOf = ({ host }: ActorTransaction, call: RoutedCall): string =>
+  call.once === undefined ? '' : host.checksumOf(call)
 
-function lookUpKey(call: RoutedCall, environment: CallEnvironment) {
-  const { rows, nowMs } = environment
-  const stored = readResult(rows, keyRowOf(call, environment), nowMs)
-  if (rows.hasMissed) return MISSED
+function lookUpKey(tx: ActorTransaction, call: RoutedCall) {
+  const stored = readResult(tx.rows, keyRowOf(tx, call), tx.nowMs)
   if (stored === undefined) return undefined
-  environment.mark('durable.duplicate-key')
-  if (stored.checksum !== checksumOf(call, environment)) return KEY_REUSED
+  tx.host.mark('durable.duplicate-key')
+  if (stored.checksum !== storedChecksumOf(tx, call)) return KEY_REUSED
   return stored.isDropped ? RESULT_NOT_KEPT : stored.result
 }
 
 /** Writes the row of a call that needs one, and returns what its session keeps. */
 function storeResult(
+  tx: ActorTransaction,
   call: RoutedCall,
   result: CallAnswer,
-  environment: CallEnvironment,
 ): CallAnswer | undefined {
   const { once, user } = call
-  const isKept = environment.mayStore(user?.id, result, once ? RETENTION_MS : LARGE_REPLY_MS)
+  const isKept = mayStore(tx, user?.id, result, once ? RETENTION_MS : LARGE_REPLY_MS)
   const needsRow = isKept && result.type === 'returned' && isLarge(result.reply)
   // A webhook that has met a bug is sent again, and should work once that is fixed.
   const isBug = result.type === 'threw' && result.code === undefined
-  if (needsRow || (once !== undefined && !isBug)) {
-    const [row, checksum] = [keyRowOf(call, environment), checksumOf(call, environment)]
-    writeResult(environment, row, checksum, isKept ? result : undefined)
-    environment.keepRows()
-  }
+  if (needsRow || (once !== undefined && !isBug))
+    writeResult(tx, keyRowOf(tx, call), storedChecksumOf(tx, call), isKept ? result : undefined)
   if (!isKept) return undefined
   return needsRow ? IN_ROW : result
 }
 
-/** Replays or discards a dead letter, or deletes the actor. None of these needs its code. */
-function repair(before: ActorRecord, call: Invocation, environment: Environment): Applied {
-  const { rows, nowMs } = environment
-  if (call.handler === DELETE) {
-    if (!environment.checkAudience(before)) return { record: before, outcome: MISSED }
-    const deleted = deleteState(rows.actor, eraseHistory(before), nextEvictMs(environment))
-    environment.announce(before, deleted, [])
-    environment.settle('deleted')
-    const record = endLife(deleted, environment)
-    return {
-      record,
-      outcome: { type: 'returned', reply: `${exists(before) || hasEntries(before)}` },
-    }
+/** Replays or discards a dead letter, or deletes the actor. None of these needs the actor's code. */
+function repair(tx: ActorTransaction, { handler, input }: Invocation): CallOutcome {
+  if (handler === DELETE) return deleteActor(tx)
+  if (!/^\d{1,16}$/.test(input)) return NO_ID
+  const untouched = tx.savepoint()
+  const task = takeDeadLetter(tx, Number(input))
+  if (task === undefined) return NOTHING_TO_DO
+  if (handler !== DISCARD && readTask(tx, task.id) !== undefined) {
+    tx.rollBackTo(untouched)
+    return ALREADY_REPEATED
   }
-  if (!/^\d{1,16}$/.test(call.input)) return { record: before, outcome: NO_ID }
-  const taken = takeDeadLetter(before, rows, Number(call.input))
-  if (rows.hasMissed) return { record: before, outcome: MISSED }
-  const outcome = { type: 'returned', reply: `${taken !== undefined}` } as const
-  if (taken === undefined) return { record: before, outcome }
   // An effect has lacked code, not attempts, and their numbers order its saved values and chunks.
-  const attempts = taken.task.type === 'effect' ? taken.task.attempts : 0
-  const task = { ...taken.task, attempts, worker: undefined, dueMs: nowMs }
-  const record =
-    call.handler === DISCARD
-      ? forgetLater(taken.record, task.id, environment)
-      : addTask(taken.record, rows, task)
-  environment.keepRows()
-  return { record, outcome }
+  const attempts = task.type === 'effect' ? task.attempts : 0
+  if (handler === DISCARD) forgetLater(tx, task.id)
+  else addTask(tx, { ...task, attempts, worker: undefined, dueMs: tx.nowMs })
+  return { type: 'returned', reply: 'true' }
+}
+
+function deleteActor(tx: ActorTransaction): CallOutcome {
+  const before = tx.record
+  tx.host.audiences?.checkBeforeChange(tx)
+  tx.keepState({ before, broadcasts: [] })
+  eraseHistory(tx)
+  deleteState(tx)
+  endLife(tx)
+  return { type: 'returned', reply: `${exists(before) || hasEntries(before)}` }
 }

@@ -3,15 +3,19 @@
 import { encodeRowKey } from './collection-keys.ts'
 import { CONNECT, connectionRows, DISCONNECT, readConnection } from './connections.ts'
 import { WITHDRAW } from './deferred.ts'
-import { type Authorizer, checkUser, durableCallerOf } from './end-users.ts'
+import { durableCallerOf } from './end-users.ts'
+import { actorOfRow, cursorRow } from './keys.ts'
 import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
-import type { Rejected } from './outcomes.ts'
-import { MISSED } from './outcomes.ts'
-import type { ActorRecord, PendingTimer } from './record.ts'
-import { isFormer } from './record.ts'
-import { type Applied, type Environment, isFinal, run } from './run.ts'
-import { applyOutcome, consume, setAside } from './run-tasks.ts'
-import { addTask, NEW_TASK } from './tasks.ts'
+import type { CallOutcome, Rejected } from './outcomes.ts'
+import { addOwnTask } from './own-tasks.ts'
+import type { PendingTimer } from './record.ts'
+import { isFormer, numberRecord } from './record.ts'
+import { isFinal, runHandler } from './run.ts'
+import { applyOutcome, applyQueue, consume, setAside } from './run-tasks.ts'
+import { expireSessions } from './session-rows.ts'
+import { NEW_TASK } from './tasks.ts'
+import type { ActorTransaction } from './transaction.ts'
+import type { Transactor } from './transactor.ts'
 import type { ActorId, ClientIdentity } from './types.ts'
 import { applyWithdrawal, confirm } from './withdrawals.ts'
 
@@ -23,92 +27,84 @@ const NO_COLLECTION: Rejected = {
 
 /** Adds a connection and runs `onConnect`, unless the actor has it already. If that throws, there is no connection. */
 export function applyConnect(
-  before: ActorRecord,
+  tx: ActorTransaction,
   id: string,
   client: ClientIdentity & { readonly actor: ActorId },
-  environment: Environment & Authorizer,
-): Applied {
-  const { rows } = environment
-  const { actor } = client
-  if (readConnection(before, rows, id) !== undefined)
-    return { record: before, outcome: { type: 'returned', reply: '' } }
-  if (rows.hasMissed) return { record: before, outcome: MISSED }
+): CallOutcome {
+  const { actor, user } = client
+  if (readConnection(tx.record, tx.rows, id) !== undefined) return { type: 'returned', reply: '' }
   const request = { actor, type: 'connect', name: '', input: '' } as const
-  const denial = checkUser(request, client, before, environment)
-  if (denial !== undefined) return { record: before, outcome: denial }
-  if (!connectionRows.hasSpaceIn(before)) return { record: before, outcome: NO_COLLECTION }
+  const denial = user && tx.host.handlers.authorize(tx, { ...request, user }).denial
+  if (denial !== undefined) return denial
+  if (!connectionRows.hasSpaceIn(tx.record)) return NO_COLLECTION
+
   const caller = durableCallerOf(client)
   const input = JSON.stringify({ id, ...caller })
-  const invocation = { ...actor, handler: CONNECT, input, source: 'connect', caller } as const
-  const joined = connectionRows.add(before, rows, encodeRowKey(id), input)
-  const { record, outcome } = run(joined, invocation, environment)
-  if (outcome.type === 'returned') return { record, outcome }
-  const { failures, iamVersion, history } = record
-  if (failures === before.failures && history === before.history) return { record: before, outcome }
-  return { record: { ...before, failures, iamVersion, history }, outcome }
+  const unconnected = tx.savepoint()
+  tx.record = connectionRows.add(tx.record, tx.rows, encodeRowKey(id), input)
+  return runHandler(
+    tx,
+    { ...actor, handler: CONNECT, input, source: 'connect', caller },
+    unconnected,
+  )
 }
 
 /** Removes a connection if the actor has it, and adds a task for `onDisconnect`. */
-export function applyDisconnect(
-  before: ActorRecord,
-  id: string,
-  environment: Environment,
-): ActorRecord {
-  const { rows, nowMs: dueMs } = environment
-  const input = readConnection(before, rows, id)
-  if (input === undefined) return before
-  const task = { ...newTask(before, environment), handler: DISCONNECT, input, dueMs }
-  const left = connectionRows.remove(before, rows, encodeRowKey(id))
-  const record = addTask(left, rows, { ...task, type: 'message' })
-  environment.keepRows()
-  return record
+export function applyDisconnect(tx: ActorTransaction, id: string): void {
+  const input = readConnection(tx.record, tx.rows, id)
+  if (input === undefined) return
+  tx.record = connectionRows.remove(tx.record, tx.rows, encodeRowKey(id))
+  addOwnTask(tx, { handler: DISCONNECT, input })
 }
 
 /**
- * Applies the messages above `cursor`, up to the first that must wait or that needs an overflow row.
- * Returns the new cursor.
+ * Applies the new messages of a delivery, each in a transaction that also moves the sender's cursor. It stops at the first
+ * message that must wait. Returns the cursor, which is the sequence number of the sender's last applied message.
  */
-export function applyMessages(
-  before: ActorRecord,
-  cursor: number,
-  delivery: Delivery,
-  environment: Environment,
-): Omit<Applied, 'outcome'> & { readonly cursor: number } {
-  let record = before
-  let applied = cursor
+export function applyDelivery(actor: Transactor, delivery: Delivery): number {
+  const { host } = actor
+  const { overflowTo } = actor.record
+  const row = cursorRow(actor.row, delivery.from)
+  const stored = actor.transact((tx) => tx.rows.get(row))
+  let applied = Math.max(stored ? numberRecord.decode(stored) : 0, host.floors.lastMessage)
   for (const message of delivery.messages) {
     if (message.sequence <= applied) {
-      environment.mark('durable.duplicate-message')
+      host.mark('durable.duplicate-message')
       continue
     }
-    const next = applyMessage(record, delivery, message, environment)
-    if (next === undefined) break
-    record = next.record
+    const isApplied = actor.transact((tx) => {
+      if (!applyMessage(tx, delivery, message)) return false
+      tx.rows.set(row, numberRecord.encode(message.sequence))
+      return true
+    })
+    if (!isApplied) break
     applied = message.sequence
-    if (next.overflow !== undefined) return { record, cursor: applied, overflow: next.overflow }
-    if (!environment.hasBudget) break
+    // Overflow rows are a last resort, so a delivery adds at most one.
+    if (actor.record.overflowTo !== overflowTo || !actor.hasBudget) break
   }
-  return { record, cursor: applied }
+  return applied
 }
 
-/** Returns undefined if the message must be delivered again. */
+/** Returns false if the message must be delivered again. */
 function applyMessage(
-  before: ActorRecord,
+  tx: ActorTransaction,
   { from, to }: Delivery,
   { handler, input, task, sequence, trace }: Delivery['messages'][number],
-  environment: Environment,
-): Omit<Applied, 'outcome'> | undefined {
+): boolean {
+  const before = tx.record
   if (handler === WITHDRAW) {
-    const record = applyWithdrawal(before, { ...from, id: Number(input) }, environment)
-    return record && { record: task === 0 ? record : confirm(record, from, task, environment) }
+    applyWithdrawal(tx, { ...from, id: Number(input) })
+    if (task !== 0) confirm(tx, from, task)
+    return true
   }
   const isFromFormerLife =
     isFormer(before, sequence) && from.kind === to.kind && from.key === to.key
-  // A request among those ends like a reply, which only removes its task.
+  // What an actor has sent to itself before its deletion is treated like a reply, which only removes a request's task.
   if (handler === '' || isFromFormerLife) {
-    const record = applyOutcome(before, to, task, input, environment)
-    return record && { record }
+    applyOutcome(tx, to, task, input)
+    return true
   }
+
   const kind =
     task === 0 ? ({ source: 'message' } as const) : ({ source: 'request', task } as const)
   const invocation = {
@@ -120,74 +116,90 @@ function applyMessage(
     trace,
     ...kind,
   }
-  const applied = consume(before, invocation, environment)
-  const { record, outcome } = applied
-  if (outcome.type === 'rejected' || outcome.type === 'missed') return undefined
+  const outcome = consume(tx, invocation)
+  if (outcome.type === 'rejected') return false
   // The exception of a request is its reply.
-  if (outcome.type !== 'threw' || task !== 0) return applied
-  if (record.taskBytes >= environment.limits.taskBytes) return undefined
-  const failed = {
-    ...newTask(record, environment),
-    type: 'message',
-    handler,
-    input,
-    peer: from,
-  } as const
-  return { record: setAside(record, invocation, failed, outcome, environment) }
+  if (outcome.type !== 'threw' || task !== 0) return true
+  if (!hasSpaceForTask(tx)) {
+    tx.record = before
+    return false
+  }
+  setAside(tx, invocation, { ...newTask(tx), type: 'message', handler, input, peer: from }, outcome)
+  return true
 }
 
-const newTask = (record: ActorRecord, { nowMs }: Environment) => ({
+const hasSpaceForTask = ({ record, host }: ActorTransaction): boolean =>
+  record.taskBytes < host.limits.taskBytes
+
+const newTask = ({ record, nowMs }: ActorTransaction) => ({
   ...NEW_TASK,
   id: nextSequence(record, nowMs),
   createdMs: nowMs,
   dueMs: undefined,
 })
 
-/** Runs the timers that are due, earliest first. Returns `before` itself if none could run. */
-export function applyTimers(
-  before: ActorRecord,
-  actor: ActorId,
-  environment: Environment,
-): ActorRecord {
-  const due = before.timers.filter(({ dueMs }) => dueMs <= environment.nowMs)
-  let record = before
-  for (const timer of due.sort((a, b) => a.dueMs - b.dueMs)) {
-    // An earlier timer has cancelled or replaced it.
-    if (!record.timers.includes(timer)) continue
-    const next = applyTimer(record, actor, timer, environment)
-    if (next === 'overloaded' || next === 'missed') break
-    if (typeof next === 'string') continue
-    record = next
-    if (!environment.hasBudget) break
-  }
-  return record
+/** Runs the timers and tasks that are due, and expires old sessions. `dueMs` is the time of the actor's entry in the wake-up index. */
+export function applyWakeUp(actor: Transactor, dueMs: number): void {
+  const before = actor.record
+  applyTimers(actor)
+  const isStalled = actor.record === before
+  const due = actor.record.queues.filter(({ wakeMs }) => wakeMs <= actor.host.nowMs)
+  for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs))
+    if (actor.flush()) applyQueue(actor, name)
+  if (actor.flush()) actor.transact(expireSessions)
+  actor.endWakeUp(dueMs, isStalled)
 }
 
-/** Returns a reason if the timer must wait. Until its last attempt it stays a timer, so it can be cancelled. */
+/** Runs the timers that are due, earliest first, each in its own transaction. */
+export function applyTimers(actor: Transactor): void {
+  const due = actor.record.timers.filter(({ dueMs }) => dueMs <= actor.host.nowMs)
+  for (const timer of due.sort((a, b) => a.dueMs - b.dueMs)) {
+    // An earlier timer may have cancelled or replaced this one.
+    if (!actor.record.timers.includes(timer)) continue
+    const result = actor.transact((tx) => applyTimer(tx, timer))
+    if (result === 'outbox-full' || (result === 'ran' && !actor.hasBudget)) break
+  }
+}
+
+/** Runs one timer. One that throws stays a timer until its last attempt, so that it can still be cancelled. */
 function applyTimer(
-  before: ActorRecord,
-  actor: ActorId,
+  tx: ActorTransaction,
   timer: PendingTimer,
-  environment: Environment,
-): ActorRecord | Rejected['code'] | 'missed' {
+): 'ran' | 'postponed' | 'outbox-full' {
   const { name: handler, id: input, dueMs } = timer
+  const { kinds } = tx.host
+  const actor = actorOfRow(tx.rows.actor)
+  const before = tx.record
   const others = before.timers.filter((other) => other !== timer)
-  const nextMs = timer.repeat === '' ? undefined : environment.nextDueMs(timer)
+  const nextMs = timer.repeat === '' ? undefined : kinds.nextDueMs(timer)
   const timers =
     nextMs === undefined ? others : [...others, { ...timer, dueMs: nextMs, attempts: 0 }]
+  tx.update({ timers })
+
   const cause = { dueMs, trace: timer.trace, isRepeating: timer.repeat !== '' }
   const invocation = { ...actor, handler, input, source: 'timer', caller: {}, ...cause } as const
-  const { record, outcome } = consume({ ...before, timers }, invocation, environment)
-  if (outcome.type === 'rejected') return outcome.code
-  if (outcome.type === 'missed') return 'missed'
-  if (outcome.type !== 'threw') return record
-  const attempts = timer.attempts + 1
-  const delayMs = isFinal(outcome) ? undefined : environment.retryDelayMs(actor.kind, attempts)
-  if (delayMs !== undefined) {
-    const retry = { ...timer, attempts, dueMs: environment.nowMs + delayMs }
-    return { ...record, timers: [...others, retry] }
+  const outcome = consume(tx, invocation)
+  if (outcome.type === 'rejected') {
+    tx.record = before
+    return outcome.code === 'overloaded' ? 'outbox-full' : 'postponed'
   }
-  if (record.taskBytes >= environment.limits.taskBytes) return 'no-space'
-  const failed = { ...newTask(record, environment), type: 'timer', handler, input } as const
-  return setAside(record, invocation, { ...failed, attempts: timer.attempts }, outcome, environment)
+  if (outcome.type !== 'threw') return 'ran'
+
+  const attempts = timer.attempts + 1
+  const delayMs = isFinal(outcome) ? undefined : kinds.retryDelayMs(actor.kind, attempts)
+  if (delayMs !== undefined) {
+    tx.update({ timers: [...others, { ...timer, attempts, dueMs: tx.nowMs + delayMs }] })
+    return 'ran'
+  }
+  if (!hasSpaceForTask(tx)) {
+    tx.record = before
+    return 'postponed'
+  }
+  setAside(
+    tx,
+    invocation,
+    { ...newTask(tx), type: 'timer', handler, input, attempts: timer.attempts },
+    outcome,
+  )
+  return 'ran'
 }

@@ -35,7 +35,13 @@ export interface LoadedActor {
   readonly state: ParsedState | undefined
 }
 
-interface ParsedState {
+/** Something that happens outside the actor's rows, and so must wait until the change that causes it is durable. */
+export interface SideEffect {
+  onCommit(): void
+  readonly onAbort?: (() => void) | undefined
+}
+
+export interface ParsedState {
   /** An upper bound on the size of its JSON text. */
   readonly bytes: number
   /** Returns that text, unless the record has it already. */
@@ -64,6 +70,8 @@ export class Batch {
   readonly ttlsMs = new Map<KeyText, number>()
   /** The region's, once it is committed. Without them it deletes no record. */
   floors: Floors | undefined
+  /** The side effects of its transactions, in order. `end` carries them out. */
+  readonly sideEffects: SideEffect[] = []
   readonly #start: KeyText
   readonly #entryRows: EntryRows
   readonly #writes: RowWrites = new Map()
@@ -112,7 +120,7 @@ export class Batch {
   }
 
   /** For an index that is being built, which may lack the entries that have not changed. */
-  writeAllEntries({ row, record }: LoadedActor): void {
+  writeAllEntries({ row, record }: Pick<LoadedActor, 'row' | 'record'>): void {
     writeEntries(this.#entryRows, row, [undefined, record.indexed], this.write)
   }
 
@@ -163,6 +171,14 @@ export class Batch {
       else this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes
+  }
+
+  /** Carries out the side effects if the region has committed the batch, and otherwise aborts them. */
+  end(isCommitted: boolean): void {
+    for (const { onCommit, onAbort } of this.sideEffects.splice(0)) {
+      if (isCommitted) onCommit()
+      else onAbort?.()
+    }
   }
 
   #count(actor: LoadedActor): void {

@@ -6,7 +6,7 @@
 import type { KeyText } from '../../base/bytes.ts'
 import { collectionRange, deadLetterRow } from './keys.ts'
 import type { ActorRecord } from './record.ts'
-import type { RowCache } from './row-cache.ts'
+import type { ActorTransaction } from './transaction.ts'
 
 export type CollectionTable = Pick<ActorRecord, 'collections' | 'lastCollectionId' | 'sweepFrom'>
 
@@ -26,23 +26,16 @@ export function dropCollections(
   return { collections, lastCollectionId: table.lastCollectionId, sweepFrom }
 }
 
-/** Deletes up to `limit` dead letters of a former life, or rows of dropped collections. Returns the new `sweepFrom`. */
-export function sweep(
-  actor: KeyText,
-  record: ActorRecord,
-  rows: RowCache,
-  limit: number,
-): KeyText | undefined {
+/** Deletes up to `limit` dead letters of a former life, or rows of dropped collections. Returns the deleted rows. */
+export function sweep(tx: ActorTransaction, limit: number) {
+  const { record, rows } = tx
   const { sweepFrom } = record
-  if (sweepFrom === undefined) return undefined
-  const { to, next } = nextGarbage(actor, record, sweepFrom)
-  const keys: KeyText[] = []
-  rows.scan({ from: sweepFrom, to, reverse: false, limit }, (key) => keys.push(key))
-  // A page of large rows is shorter than the limit, and the next one is not needed yet.
-  if (keys.length === 0) return rows.hasMissed ? sweepFrom : next
-  rows.takeMisses()
-  for (const key of keys) rows.set(key, undefined)
-  return keys.at(-1)
+  if (sweepFrom === undefined) return []
+  const { to, next } = nextGarbage(rows.actor, record, sweepFrom)
+  const page = rows.firstPage({ from: sweepFrom, to, reverse: false, limit })
+  for (const { key } of page) rows.set(key, undefined)
+  tx.update({ sweepFrom: page.at(-1)?.key ?? next })
+  return page
 }
 
 /** The rows from `from` up to `to` are garbage, and more may be from `next` on. */

@@ -1,15 +1,7 @@
 /** End users, whom a kind's `authorize` function admits instead of IAM. */
 
-import type { Missed, Rejected } from './outcomes.ts'
-import type { ActorRecord } from './record.ts'
-import type {
-  ActorCall,
-  ActorId,
-  ClientIdentity,
-  DurableCaller,
-  EndUser,
-  VerifiedUser,
-} from './types.ts'
+import type { Rejected } from './outcomes.ts'
+import type { ActorId, ClientIdentity, DurableCaller, EndUser, VerifiedUser } from './types.ts'
 
 /** An `Operation` whose input is still text. `name` and `input` are empty if it has none. */
 export interface AccessRequest {
@@ -21,7 +13,6 @@ export interface AccessRequest {
 }
 
 export interface Decision {
-  readonly type: 'decided'
   /** Undefined if the request is allowed. */
   readonly denial: Rejected | undefined
   /** The parts of the actor that it has read. It holds until one of those changes. */
@@ -32,28 +23,6 @@ export interface Decision {
 export const WHOLE_STATE = 'state'
 export const stateMember = (name: string): string => `state.${name}`
 export const wholeCollection = (name: string): string => `collections.${name}`
-
-/** What a host does for the calls of clients, and not for those of actors. */
-export interface Authorizer {
-  /** Changes nothing. */
-  authorize(request: AccessRequest, record: ActorRecord): Decision | Missed
-  /** Refuses the call of a user who has no time left. */
-  checkTime(call: Pick<ActorCall, 'input'> & ClientIdentity): Rejected | undefined
-  /** A hash of a call's handler and input. */
-  checksumOf(call: Pick<ActorCall, 'handler' | 'input'>): string
-}
-
-/** Returns why a client's request cannot run now. IAM has already decided for those of principals. */
-export function checkUser(
-  request: Omit<AccessRequest, 'user'>,
-  { user }: ClientIdentity,
-  record: ActorRecord,
-  authorizer: Authorizer,
-): Rejected | Missed | undefined {
-  if (user === undefined) return undefined
-  const decision = authorizer.authorize({ ...request, user }, record)
-  return decision.type === 'missed' ? decision : decision.denial
-}
 
 export const denied = (text: string): Rejected => ({ type: 'rejected', code: 'denied', text })
 

@@ -7,9 +7,9 @@
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { MAX_PUSHED_EVENTS } from './attachments.ts'
 import { eventRow } from './keys.ts'
-import type { DurableLimits } from './limits.ts'
 import { SEQUENCES_PER_MS } from './outbox.ts'
 import { type ActorRecord, eventRecord } from './record.ts'
+import type { ActorTransaction } from './transaction.ts'
 import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './types.ts'
 
 /** No event has this name. Its row follows the last event before a jump, and has the position after the jump. */
@@ -27,35 +27,25 @@ export const lastEventAfter = (
 ): number =>
   count === 0 ? record.lastEvent : Math.max(record.lastEvent, floorOf(record, recoveredMs)) + count
 
-interface EventEnvironment {
-  readonly limits: DurableLimits
-  readonly recoveredMs?: number | undefined
-  readonly rows: { readonly actor: KeyText }
-  write(row: KeyText, value: Bytes | undefined): void
-}
-
-/** Writes a handler's events, and deletes those that are no longer kept. Returns the number of the last one. */
-export function writeEvents(
-  record: ActorRecord,
-  events: readonly Bytes[],
-  environment: EventEnvironment,
-): number {
-  if (events.length === 0) return record.lastEvent
-  const { actor } = environment.rows
-  const floor = floorOf(record, environment.recoveredMs)
+/** Writes a handler's events, and deletes those that are no longer kept. */
+export function writeEvents(tx: ActorTransaction, events: readonly Bytes[]): void {
+  if (events.length === 0) return
+  const { record, host } = tx
+  const { actor } = tx.rows
+  const floor = floorOf(record, host.recoveredMs)
   let lastEvent = Math.max(record.lastEvent, floor)
   const beforeJump = record.lastEvent || (record.eventFloor ?? 0)
   if (lastEvent > beforeJump) {
     const jump = eventRecord.encode({ name: JUMP, data: `${lastEvent}` })
-    environment.write(eventRow(actor, beforeJump + 1), jump)
+    tx.writeBlind(eventRow(actor, beforeJump + 1), jump)
   }
   for (const event of events) {
-    const oldest = ++lastEvent - environment.limits.keptEvents
-    environment.write(eventRow(actor, lastEvent), event)
+    const oldest = ++lastEvent - host.limits.keptEvents
+    tx.writeBlind(eventRow(actor, lastEvent), event)
     // Those before a jump only expire.
-    if (oldest > floor) environment.write(eventRow(actor, oldest), undefined)
+    if (oldest > floor) tx.writeBlind(eventRow(actor, oldest), undefined)
   }
-  return lastEvent
+  tx.update({ lastEvent })
 }
 
 /** The position at which a subscriber continues, if this row marks a jump instead of an event. */

@@ -16,6 +16,7 @@
  * Clocks decide only how soon that happens.
  */
 
+import { assert } from '../../base/assert.ts'
 import { composeTs, laterTs, NO_TS, physicalMs } from '../flaredb/region/timestamps.ts'
 import type { Timestamp } from '../flaredb/region/types.ts'
 import { type LowWatermark, NO_WATERMARKS, type Watermarks } from '../flaredb/region/watermarks.ts'
@@ -81,7 +82,10 @@ export class Floors {
   /** The floors under which this record may be deleted. */
   covering({ evicted, lastSequence, eventFloor = 0 }: ActorRecord): Floors {
     const sessionMs = evicted > this.absent.evicted ? physicalMs(evicted) + 1 : 0
-    return this.raise({ sessionMs, sequence: lastSequence, event: eventFloor })
+    const raised = this.raise({ sessionMs, sequence: lastSequence, event: eventFloor })
+    assert(raised.absent.evicted >= evicted, "a deleted record's sessions stay evicted")
+    assert(raised.absent.lastSequence >= lastSequence, "a deleted record's numbers stay used")
+    return raised
   }
 }
 

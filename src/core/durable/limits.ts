@@ -13,7 +13,7 @@ export const MAX_ACTOR_KEY_BYTES = 512
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
 /** A larger value never enters a record. */
-const SMALL_VALUE_BYTES = 64 * KIB
+export const SMALL_VALUE_BYTES = 64 * KIB
 /** The input of a larger message has a row of its own, because every commit rewrites its sender's record. */
 export const INLINE_MESSAGE_BYTES = 4 * KIB
 /** Those rows, for the messages in half of an outbox. */
@@ -209,9 +209,6 @@ export function checkSize(what: string, text: string, maxBytes: number): string 
   const bytes = utf8Length(text)
   return bytes > maxBytes ? `${what} has ${bytes} bytes; the limit is ${maxBytes}` : undefined
 }
-
-export const isLarge = (text: string): boolean =>
-  3 * text.length > SMALL_VALUE_BYTES && utf8Length(text) > SMALL_VALUE_BYTES
 
 /** Shortens a text to `MAX_ERROR_LENGTH` characters. */
 export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>

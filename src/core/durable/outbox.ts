@@ -2,10 +2,14 @@
  * An actor's outbox. A delivery always begins with the oldest message that its receiver has not
  * acknowledged, and skips none. A receiver that ignores the sequence numbers it has passed therefore
  * applies each message once and in order, however deliveries are repeated or reordered.
+ *
+ * Invariants: sequence numbers increase along the outbox, and are above the region's GC watermark when they are issued. While
+ * there are overflow rows, messages enter the outbox only from the first of those, so that none overtakes another.
  */
 
+import { assert } from '../../base/assert.ts'
 import type { KeyText } from '../../base/bytes.ts'
-import { actorRow, messageRow } from './keys.ts'
+import { actorRow, messageRow, overflowRow } from './keys.ts'
 import { sumStoredBytes } from './large-messages.ts'
 import {
   type DurableLimits,
@@ -15,9 +19,14 @@ import {
   REQUEST_BYTES,
   utf8Length,
 } from './limits.ts'
-import { type ActorRecord, type OutboxMessage, type Send, sumBytes } from './record.ts'
-import type { RowEnvironment } from './row-environment.ts'
-import type { TaskRows } from './tasks.ts'
+import {
+  type ActorRecord,
+  type OutboxMessage,
+  overflowRecord,
+  type Send,
+  sumBytes,
+} from './record.ts'
+import type { ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
 
 /** Consecutive messages from one actor to another. */
@@ -29,8 +38,6 @@ export interface Delivery {
     'sequence' | 'handler' | 'input' | 'task' | 'trace'
   >[]
 }
-
-type SendClock = Pick<RowEnvironment, 'nowMs' | 'promiseMs'>
 
 const MESSAGE_OVERHEAD_BYTES = 56
 /** More than one actor can send for long. The numbers stay below 2^53 for two thousand years. */
@@ -82,12 +89,13 @@ export const canRefuseRequest = (record: ActorRecord, limits: DurableLimits): bo
 const overflowRowBytes = (sends: readonly Send[]): number =>
   OVERFLOW_KEY_BYTES + sumBytes(sends) + sumStoredBytes(sends)
 
-/** Accounts for a new overflow row. */
-export const addOverflow = (record: ActorRecord, sends: readonly Send[]): ActorRecord => ({
-  ...record,
-  overflowTo: record.overflowTo + 1,
-  overflowBytes: record.overflowBytes + overflowRowBytes(sends),
-})
+/** Stores the messages of one handler in a new overflow row. */
+export function addOverflow(tx: ActorTransaction, sends: readonly Send[]): void {
+  const { overflowTo, overflowBytes } = tx.record
+  tx.host.mark('durable.outbox-overflow')
+  tx.rows.set(overflowRow(tx.rows.actor, overflowTo), overflowRecord.encode(sends))
+  tx.update({ overflowTo: overflowTo + 1, overflowBytes: overflowBytes + overflowRowBytes(sends) })
+}
 
 const fitsHalves = (
   outbox: readonly OutboxMessage[],
@@ -114,24 +122,28 @@ export function fitsOutbox(
 export const canRefill = (record: ActorRecord, limits: DurableLimits): boolean =>
   hasOverflow(record) && fitsHalves(record.outbox, [], 1, limits)
 
-/** Adds the messages of the first overflow row. */
-export function refill(
-  actor: KeyText,
-  record: ActorRecord,
-  sends: readonly Send[],
-  clock: SendClock,
-): ActorRecord {
-  const overflowBytes = record.overflowBytes - overflowRowBytes(sends)
-  const after = { ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }
-  if (record.overflowFrom >= (record.formerLife?.overflowTo ?? 0))
-    return enqueue(after, sends, clock)
-  // They get numbers of the new life, so those to the actor itself become replies, which nothing awaits.
+/** Moves the messages of the first overflow row into the outbox. */
+export function refill(tx: ActorTransaction): void {
+  const { record, rows } = tx
+  assert(hasOverflow(record), 'only an actor with overflow rows refills its outbox')
+  const row = overflowRow(rows.actor, record.overflowFrom)
+  const value = rows.get(row)
+  // A newer host has moved the row, so this host's next commit will be fenced.
+  if (value === undefined) return
+  const sends = overflowRecord.decode(value)
+  rows.set(row, undefined)
+  tx.update({
+    overflowFrom: record.overflowFrom + 1,
+    overflowBytes: record.overflowBytes - overflowRowBytes(sends),
+  })
+  // Messages from before a deletion get new numbers here, so those to the actor itself become replies, which nothing awaits.
+  const isBeforeDeletion = record.overflowFrom < (record.formerLife?.overflowTo ?? 0)
   const harmless = sends.map((send) =>
-    actorRow(send.to) === actor
+    isBeforeDeletion && actorRow(send.to) === rows.actor
       ? { ...newSend(send.to, '', '{}', send.task), stored: send.stored }
       : send,
   )
-  return enqueue(after, harmless, clock)
+  append(tx, harmless)
 }
 
 /**
@@ -144,32 +156,46 @@ export const nextSequence = ({ lastSequence }: ActorRecord, nowMs: number): numb
 /** About when the message with this number entered its outbox. */
 export const sentMsOf = (sequence: number): number => Math.floor(sequence / SEQUENCES_PER_MS)
 
-export function enqueue(
-  record: ActorRecord,
-  sends: readonly Send[],
-  { nowMs: sentMs, promiseMs }: SendClock,
-): ActorRecord {
-  if (sends.length === 0) return record
-  let lastSequence = nextSequence(record, Math.max(sentMs, promiseMs)) - 1
+/** Adds new messages to the outbox. `placeSends` must have chosen it for them. */
+export function enqueue(tx: ActorTransaction, sends: readonly Send[]): void {
+  if (sends.length === 0) return
+  assert(!hasOverflow(tx.record), 'no message overtakes those in overflow rows')
+  append(tx, sends)
+}
+
+function append(tx: ActorTransaction, sends: readonly Send[]): void {
+  const { record, nowMs: sentMs } = tx
+  const { promiseMs, messagesMs } = tx.host.floors.counters
+  let lastSequence = nextSequence(record, Math.max(sentMs, promiseMs, messagesMs)) - 1
   const added = sends.map((send) => ({ ...send, sequence: ++lastSequence, sentMs }))
-  return { ...record, outbox: [...record.outbox, ...added], lastSequence }
+  tx.update({ outbox: [...record.outbox, ...added], lastSequence })
 }
 
 /** Removes the messages to one receiver up to the sequence number `applied`. */
-export function acknowledge(
+export function acknowledge(tx: ActorTransaction, receiver: ActorId, applied: number): void {
+  const { record, rows } = tx
+  for (const message of record.outbox)
+    if (message.stored !== undefined && !isUnacknowledged(message, receiver, applied))
+      rows.set(messageRow(rows.actor, message.stored.id), undefined)
+  tx.record = withoutAcknowledged(record, receiver, applied)
+}
+
+/** Returns the record without those messages. It does not delete the rows of large ones. */
+export function withoutAcknowledged(
   record: ActorRecord,
   receiver: ActorId,
   applied: number,
-  rows: Pick<TaskRows, 'actor' | 'set'>,
 ): ActorRecord {
-  const outbox: OutboxMessage[] = []
-  for (const message of record.outbox) {
-    const { to, sequence, stored } = message
-    if (sequence > applied || to.key !== receiver.key || to.kind !== receiver.kind)
-      outbox.push(message)
-    else if (stored !== undefined) rows.set(messageRow(rows.actor, stored.id), undefined)
-  }
+  const outbox = record.outbox.filter((message) => isUnacknowledged(message, receiver, applied))
   return outbox.length === record.outbox.length ? record : { ...record, outbox }
+}
+
+function isUnacknowledged(
+  { to, sequence }: OutboxMessage,
+  receiver: ActorId,
+  applied: number,
+): boolean {
+  return sequence > applied || to.key !== receiver.key || to.kind !== receiver.kind
 }
 
 /** Returns the next messages for each receiver, by the receiver's row. */

@@ -8,8 +8,6 @@ export type Rejected = { readonly type: 'rejected' } & ActorProblem
 /** The code needs rows that are not in memory, and must be run again once they are. */
 export type Missed = { readonly type: 'missed' }
 
-export const MISSED: Missed = { type: 'missed' }
-
 export type CallOutcome = CallAnswer | Rejected
 
 export interface Waiter {

@@ -1,21 +1,16 @@
 /** Adds the tasks that the runtime leaves for itself. */
 
 import { nextSequence } from './outbox.ts'
-import type { ActorRecord, Task } from './record.ts'
-import { addTask, NEW_TASK, type TaskRows } from './tasks.ts'
+import type { Task } from './record.ts'
+import type { TaskStore } from './tasks.ts'
+import { addTask, NEW_TASK } from './tasks.ts'
 
-export interface TaskPlace {
-  readonly nowMs: number
-  readonly rows: TaskRows
-}
+export type TimedTaskStore = TaskStore & { readonly nowMs: number }
 
-/** It is due now. */
-export function addOwnTask(
-  record: ActorRecord,
-  task: Partial<Task> & { handler: string },
-  { rows, nowMs }: TaskPlace,
-): ActorRecord {
+/** Adds a task that is due at once. */
+export function addOwnTask(store: TimedTaskStore, task: Partial<Task> & { handler: string }): void {
+  const { record, nowMs } = store
   const times = { createdMs: nowMs, dueMs: nowMs }
   const id = nextSequence(record, nowMs)
-  return addTask(record, rows, { ...NEW_TASK, type: 'message', id, ...times, ...task })
+  addTask(store, { ...NEW_TASK, type: 'message', id, ...times, ...task })
 }

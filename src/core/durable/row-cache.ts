@@ -36,13 +36,18 @@ export class RowCache {
   /** Every row in these ranges has an entry. They are sorted, and do not touch. */
   readonly #complete: RowRange[] = []
   /** The entries that `set` has replaced since the last `commit` or `rollback`. */
-  readonly #undo = new Map<KeyText, Entry | undefined>()
+  readonly #undo: { readonly key: KeyText; readonly old: Entry | undefined }[] = []
   /** The same since the last `endBatch`. */
   readonly #batchUndo = new Map<KeyText, Entry | undefined>()
   #misses: Misses | undefined
 
   get hasMissed(): boolean {
     return this.#misses !== undefined
+  }
+
+  /** The number of uncommitted calls of `set`, which is a position to which `rollback` can return. */
+  get changeCount(): number {
+    return this.#undo.length
   }
 
   takeMisses(): Misses | undefined {
@@ -101,25 +106,26 @@ export class RowCache {
 
   /** Undefined deletes the row. */
   set(key: KeyText, value: Bytes | undefined): void {
-    if (!this.#undo.has(key)) this.#undo.set(key, this.#entries.get(key))
+    this.#undo.push({ key, old: this.#entries.get(key) })
     this.#store(key, value ?? null)
   }
 
   /** Yields each row that `set` has changed, with its old and its new value. */
-  *changes(): Generator<readonly [KeyText, Bytes | undefined, Bytes | undefined]> {
-    for (const [key, old] of this.#undo)
-      yield [key, old ?? undefined, this.#entries.get(key) ?? undefined]
+  *changes(): Generator<{ key: KeyText; before: Bytes | undefined; after: Bytes | undefined }> {
+    for (const [key, old] of this.#originals())
+      yield { key, before: old ?? undefined, after: this.#entries.get(key) ?? undefined }
   }
 
   /** Keeps the changes of `set`, and passes on each row's new value, unless it stays absent. */
   commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
-    for (const [key, old] of this.#undo) {
+    if (this.#undo.length === 0) return
+    for (const [key, old] of this.#originals()) {
       if (!this.#batchUndo.has(key)) this.#batchUndo.set(key, old)
       const value = this.#entries.get(key) ?? undefined
       const wasAbsent = old === null || (old === undefined && this.#completeAt(key) !== undefined)
       if (value !== undefined || !wasAbsent) write(key, value)
     }
-    this.#undo.clear()
+    this.#undo.length = 0
   }
 
   /** By how many bytes the values that `commit` has passed on have grown, among the rows that `counts` selects. */
@@ -137,9 +143,9 @@ export class RowCache {
     this.#batchUndo.clear()
   }
 
-  rollback(): void {
-    for (const [key, entry] of this.#undo) this.#store(key, entry)
-    this.#undo.clear()
+  /** Undoes the calls of `set` since `changeCount` had this value. */
+  rollback(changeCount = 0): void {
+    for (const { key, old } of this.#undo.splice(changeCount).reverse()) this.#store(key, old)
   }
 
   /** Adds a stored row, or its absence. */
@@ -159,6 +165,13 @@ export class RowCache {
     const [first = from, ...others] = [from, to, ...ends].sort()
     ranges.splice(start, end - start, { from: first, to: others.at(-1) ?? to })
     this.bytes += (1 + start - end) * (ENTRY_BYTES + from.length + to.length)
+  }
+
+  /** Returns what each changed row was before its first uncommitted `set`. */
+  #originals(): Map<KeyText, Entry | undefined> {
+    const originals = new Map<KeyText, Entry | undefined>()
+    for (const { key, old } of this.#undo) if (!originals.has(key)) originals.set(key, old)
+    return originals
   }
 
   #miss(): Misses {

@@ -1,25 +1,19 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
+import { assert } from '../../base/assert.ts'
 import type { ChunkRange } from './chunk-log.ts'
-import type { MissingEffect, Taker } from './effects.ts'
-import { block, leased } from './effects.ts'
+import { block } from './effects.ts'
 import { addAttempt } from './history.ts'
-import { parseQueueRow, queueRow } from './keys.ts'
+import type { ActorHost, Reserve } from './host.ts'
+import type { Invocation, Observed } from './invocation.ts'
+import { actorOfRow, parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import { isLost, lossOf, lostAttempts, MAX_LOST_WORKERS } from './lost-attempts.ts'
-import type { Threw } from './outcomes.ts'
+import type { CallOutcome, Threw } from './outcomes.ts'
 import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { isFormer } from './record.ts'
-import {
-  type Applied,
-  type Environment,
-  HANDLER_UNAVAILABLE,
-  hasWaitedForCode,
-  type Invocation,
-  isFinal,
-  run,
-} from './run.ts'
+import { HANDLER_UNAVAILABLE, hasWaitedForCode, isFinal, runHandler } from './run.ts'
 import { addSaved, readSaved, type SavedValue } from './saved.ts'
 import {
   addDeadLetter,
@@ -35,6 +29,8 @@ import {
   setQueue,
   waitUntilMs,
 } from './tasks.ts'
+import type { ActorRows, ActorTransaction } from './transaction.ts'
+import type { Transactor } from './transactor.ts'
 import type { ActorId } from './types.ts'
 import { isOwnTask, runOwnTask, withdrawRequest } from './withdrawals.ts'
 
@@ -83,279 +79,258 @@ const ATTEMPTS_LOST = lostOutcome(
 )
 
 /** Runs a handler for which no client waits. */
-export function consume(
-  before: ActorRecord,
-  invocation: Invocation,
-  environment: Environment,
-): Applied {
-  const applied = run(before, invocation, environment)
-  if (applied.outcome.type !== 'missed') environment.observe(invocation, applied.outcome)
-  return applied
+export function consume(tx: ActorTransaction, invocation: Invocation): CallOutcome {
+  const outcome = runHandler(tx, invocation)
+  observe(tx, invocation, outcome)
+  return outcome
+}
+
+function observe(tx: ActorTransaction, invocation: Invocation, outcome: Observed): void {
+  const { handlers } = tx.host
+  tx.afterCommit(() => handlers.observe(invocation, outcome))
 }
 
 /** Keeps the input of a handler that threw: as a task, or after its last attempt as a dead letter. */
 export function setAside(
-  record: ActorRecord,
+  tx: ActorTransaction,
   invocation: Invocation,
   task: Task,
   threw: Threw,
-  environment: Environment,
-): ActorRecord {
-  const { rows, nowMs } = environment
-  const { trace } = invocation
+): void {
+  const { kinds } = tx.host
+  const { kind, trace } = invocation
   const failed = { ...task, attempts: task.attempts + 1, error: threw.message, trace }
-  const delayMs = isFinal(threw)
-    ? undefined
-    : environment.retryDelayMs(invocation.kind, failed.attempts)
-  if (delayMs === undefined) environment.observe(invocation, { type: 'dead' })
-  const after =
-    delayMs === undefined
-      ? addDeadLetter(record, rows, failed)
-      : addTask(record, rows, { ...failed, dueMs: nowMs + delayMs })
-  environment.keepRows()
-  return { ...after, iamVersion: environment.iamVersion(invocation.kind) ?? after.iamVersion }
+  const delayMs = isFinal(threw) ? undefined : kinds.retryDelayMs(kind, failed.attempts)
+  if (delayMs === undefined) {
+    addDeadLetter(tx, failed)
+    observe(tx, invocation, { type: 'dead' })
+  } else addTask(tx, { ...failed, dueMs: tx.nowMs + delayMs })
+  tx.update({ iamVersion: kinds.iamVersion(kind) ?? tx.record.iamVersion })
 }
 
-/** Only the first outcome of a task counts. Returns undefined if rows were missed. */
+/** Passes the outcome of an effect or a request to its result handler. Only the first outcome of a task counts. */
 export function applyOutcome(
-  record: ActorRecord,
+  tx: ActorTransaction,
   actor: ActorId,
   id: number,
   outcome: string,
-  environment: Environment,
-): ActorRecord | undefined {
-  const task = readTask(record, environment.rows, id)
-  if (environment.rows.hasMissed) return undefined
-  if (awaitsOutcome(task)) return runTask(record, actor, task, outcome, environment)
-  environment.mark('durable.late-outcome')
-  return record
+): void {
+  const task = readTask(tx, id)
+  if (awaitsOutcome(task)) runTask(tx, actor, task, outcome)
+  else tx.host.mark('durable.late-outcome')
 }
 
-/** `isWanted`: the effect had no outcome yet. Returns undefined if rows were missed. */
-export function applyReport(
-  stored: ActorRecord,
-  report: AttemptReport,
-  environment: Environment,
-): { readonly record: ActorRecord; readonly isWanted: boolean } | undefined {
-  if (report.saved !== undefined) return applySave(stored, report, report.saved, environment)
-  const { rows, nowMs } = environment
+/** Applies what an attempt has reported. Returns whether its effect was still waiting for an outcome. */
+export function applyReport(tx: ActorTransaction, report: AttemptReport): boolean {
+  if (report.saved !== undefined) return applySave(tx, report, report.saved)
   const { actor, task: id, attempt, afterMs, text } = report
-  const task = readTask(stored, rows, id)
+  const task = readTask(tx, id)
   const isWanted = awaitsOutcome(task)
-  const before = isWanted ? withAttempt(stored, task, report, environment) : stored
-  if (afterMs === undefined || rows.hasMissed) {
-    const record = applyOutcome(before, actor, id, text, environment)
-    return record && { record, isWanted }
+  if (isWanted) recordAttempt(tx, task, report)
+  if (afterMs === undefined) applyOutcome(tx, actor, id, text)
+  else if (isWanted && task.attempts === attempt) {
+    const isNewFailure = text !== '' && task.failed !== undefined && task.failed.last < attempt
+    const failed = isNewFailure ? { count: task.failed.count + 1, last: attempt } : task.failed
+    replaceTask(tx, task, {
+      ...task,
+      dueMs: tx.nowMs + afterMs,
+      error: text || task.error,
+      failed,
+      worker: undefined,
+      // The worker has survived this attempt.
+      lost: undefined,
+    })
   }
-  if (!isWanted || task.attempts !== attempt) return { record: before, isWanted }
-  const isNewFailure = text !== '' && task.failed !== undefined && task.failed.last < attempt
-  const failed = isNewFailure ? { count: task.failed.count + 1, last: attempt } : task.failed
-  const next = {
-    ...task,
-    dueMs: nowMs + afterMs,
-    error: text || task.error,
-    failed,
-    worker: undefined,
-    // The worker has survived this attempt.
-    lost: undefined,
-  }
-  const record = replaceTask(before, rows, task, next)
-  environment.keepRows()
-  return { record, isWanted }
+  return isWanted
 }
 
-/** `isWanted`: the attempt has neither ended nor been replaced, so its value counts. */
+/** Stores a value that an attempt has saved. Returns false if the attempt has ended or been replaced, or the value is invalid. */
 function applySave(
-  before: ActorRecord,
+  tx: ActorTransaction,
   { actor, task: id, attempt }: AttemptReport,
   value: SavedValue,
-  environment: Environment,
-) {
-  const task = readTask(before, environment.rows, id)
-  if (environment.rows.hasMissed) return undefined
+): boolean {
+  const task = readTask(tx, id)
+  tx.needsSpace = true
   if (task?.type !== 'effect' || task.attempts !== attempt || task.failed?.last === attempt)
-    return { record: before, isWanted: false }
-  const added = addSaved(before, task, value, environment)
-  if (typeof added !== 'string') return added && { record: added, isWanted: true }
-  const outcome = failedOutcome({ reason: 'invalid-output', message: added, isUndetermined: true })
-  const record = applyOutcome(before, actor, id, outcome, environment)
-  return record && { record, isWanted: false }
-}
-
-/** Adds an attempt that has ended to the history. Its report may arrive twice. */
-function withAttempt(
-  record: ActorRecord,
-  task: Task,
-  { actor, attempt, afterMs, text, durationMs, endedMs = Infinity, causes }: AttemptReport,
-  environment: Environment,
-): ActorRecord {
-  const isOutcome = afterMs === undefined
-  const isNew = isOutcome || (task.attempts === attempt && (task.failed?.last ?? 0) < attempt)
-  if (durationMs === undefined || !isNew || isFormer(record, task.id)) return record
-  const error = isOutcome ? errorOf(text) : { message: text, causes: causes && JSON.parse(causes) }
-  // The report may have waited for rows or a commit. Or its node's clock may be ahead.
-  const atMs = Math.min(endedMs, environment.nowMs)
-  const entry = { attempt, atMs, durationMs, error: error?.message, causes: error?.causes }
-  return addAttempt(record, actor.kind, task, entry, environment)
-}
-
-/** Handles the first tasks of a queue that are due. Those for workers can start only with a `taker`. */
-export function applyQueue(
-  before: ActorRecord,
-  actor: ActorId,
-  name: string,
-  environment: Environment,
-  taker?: Taker,
-): ActorRecord {
-  const { rows, nowMs } = environment
-  const first = (record: ActorRecord, limit: number) => {
-    const entries: ReturnType<typeof parseQueueRow>[] = []
-    const queue = findQueue(record, name)
-    if (queue === undefined) return entries
-    const { firstMs: dueMs, firstId: id, count } = queue
-    if (id !== 0 && Math.min(limit, count) === 1) return [{ dueMs, id }]
-    const from = queueRow(rows.actor, name, dueMs, 0)
-    const to = queueRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
-    const scan = { from, to, limit: Math.min(limit, count), reverse: false }
-    rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
-    return entries
-  }
-  // Also if the rows lack a task that the record counts, or the actor would be woken without pause.
-  const postpone = (record: ActorRecord, sinceMs: number) =>
-    setQueue(record, name, { wakeMs: waitUntilMs(sinceMs, environment) })
-  // What is missed here is loaded together.
-  for (const { id, dueMs } of first(before, QUEUE_STEPS + 1))
-    if (dueMs <= nowMs) readTask(before, rows, id)
-  let record = before
-  for (let steps = 0; ; steps++) {
-    const [entry] = first(record, 1)
-    if (rows.hasMissed || findQueue(record, name) === undefined) return record
-    if (entry === undefined) return postpone(record, nowMs)
-    const { id, dueMs } = entry
-    record = setQueue(record, name, { firstMs: dueMs, firstId: id, wakeMs: dueMs })
-    if (dueMs > nowMs || steps === QUEUE_STEPS || (steps > 0 && !environment.hasBudget))
-      return record
-    const task = readTask(record, rows, id)
-    if (rows.hasMissed) return record
-    const next = task ? applyDue(record, actor, task, environment, taker) : 'postponed'
-    if (next === undefined) return record
-    if (next === 'postponed') return postpone(record, dueMs)
-    if (next === 'blocked') return block(record, name)
-    record = next
-  }
-}
-
-function applyDue(
-  record: ActorRecord,
-  actor: ActorId,
-  task: Task,
-  environment: Environment,
-  taker: Taker | undefined,
-): ActorRecord | 'blocked' | 'postponed' | undefined {
-  if (isOwnTask(task)) return runOwnTask(record, task, environment)
-  if (task.type === 'request') return timeOut(record, actor, task, environment)
-  if (task.type !== 'effect') return runTask(record, actor, task, undefined, environment)
-  const extended = task.worker && extendLease(record, task as LeasedTask, environment)
-  if (extended !== undefined) return extended
-  const { nowMs } = environment
-  if (isLost(task, nowMs) && lostAttempts(task, nowMs) >= MAX_LOST_WORKERS)
-    return giveUpSuspect(record, actor, task, environment)
-  const saved = readSaved(record, environment.rows, task)
-  if (environment.rows.hasMissed) return undefined
-  const claimed = leased(task, environment, taker)
-  const claim = environment.claim(actor, claimed, saved)
-  if (typeof claim === 'object') return giveUpEffect(record, actor, task, claim, environment)
-  if (claim === 'blocked') return claim
-  if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
-  const next = claim === 'running' ? { ...task, dueMs: claimed.dueMs } : claimed
-  const after = replaceTask(record, environment.rows, task, next)
-  environment.keepRows()
-  if (claim === 'running') return after
-  if (isLost(task, nowMs)) environment.onWorkerLost(actor, task)
-  return withLoss(after, actor, task, environment)
-}
-
-/** Adds the task's latest attempt to the history, if that has never reported its end. */
-function withLoss(record: ActorRecord, { kind }: ActorId, task: Task, environment: Environment) {
-  if ((task.failed?.last ?? Infinity) >= task.attempts || isFormer(record, task.id)) return record
-  const entry = { attempt: task.attempts, error: lossOf(task), atMs: environment.nowMs }
-  return addAttempt(record, kind, task, entry, environment)
-}
-
-/** Fails an effect that keeps ending its workers. Returns undefined if rows were missed. */
-function giveUpSuspect(
-  before: ActorRecord,
-  actor: ActorId,
-  task: LeasedTask,
-  environment: Environment,
-) {
-  const outcome = lostOutcome(
-    `at least ${MAX_LOST_WORKERS} attempts in a row were lost with their workers, most recently ${task.worker.name}; check whether this input makes a worker crash or run out of memory`,
-    // The workflow library of 0.4.0 parks a run on this first cause. Otherwise it would count the losses as failures.
-    environment.runStateOf(actor.kind, before) ? ['HandlerUnavailable', 'AttemptsLost'] : undefined,
-  )
-  const withFailures = `${outcome.slice(0, -1)},"failures":${task.failed?.count ?? 0}}`
-  const record = runTask(
-    withLoss(before, actor, task, environment),
+    return false
+  const message = addSaved(tx, task, value)
+  if (message === undefined) return true
+  runTask(
+    tx,
     actor,
     task,
-    withFailures,
-    environment,
+    failedOutcome({ reason: 'invalid-output', message, isUndetermined: true }),
   )
-  if (record !== undefined) environment.onWorkerLost(actor, task)
-  return record
+  return false
+}
+
+/** Adds an attempt that has ended to the history, once, although its report may arrive twice. */
+function recordAttempt(
+  tx: ActorTransaction,
+  task: Task,
+  { actor, attempt, afterMs, text, durationMs, endedMs = Infinity, causes }: AttemptReport,
+): void {
+  const isOutcome = afterMs === undefined
+  const isNew = isOutcome || (task.attempts === attempt && (task.failed?.last ?? 0) < attempt)
+  if (durationMs === undefined || !isNew || isFormer(tx.record, task.id)) return
+  const error = isOutcome ? errorOf(text) : { message: text, causes: causes && JSON.parse(causes) }
+  // The report may have waited for rows or a commit. Or its node's clock may be ahead.
+  const atMs = Math.min(endedMs, tx.nowMs)
+  const entry = { attempt, atMs, durationMs, error: error?.message, causes: error?.causes }
+  addAttempt(tx, actor.kind, task, entry)
 }
 
 /**
- * A worker could not renew while the actor had no host, so a lease also runs from the start of this one. That happens only
- * once, or new hosts would keep it forever. Returns undefined if the lease is over.
+ * Handles the first due tasks of one task index, each in its own transaction. When the backlog dispatches the actor, it
+ * passes a `reserve` that has the permit or the worker which has become free.
  */
-function extendLease(
-  record: ActorRecord,
-  task: LeasedTask,
-  environment: Environment,
-): ActorRecord | undefined {
-  const { nowMs, openedMs, limits, rows } = environment
-  const { dueMs = 0, worker } = task
-  const wasExtended = dueMs > worker.renewedMs + limits.leaseMs
-  const graceMs = openedMs + limits.leaseMs
-  if (worker.renewedMs < openedMs && !wasExtended && nowMs < graceMs) {
-    const after = replaceTask(record, rows, task, { ...task, dueMs: graceMs })
-    environment.mark('durable.lease-extended')
-    environment.keepRows()
-    return after
+export function applyQueue(
+  actor: Transactor,
+  name: string,
+  reserve = actor.host.attempts.reserve,
+): void {
+  actor.transact((tx) => loadDueTasks(tx, name))
+  for (let steps = 0; findQueue(actor.record, name) !== undefined; steps++) {
+    const first = actor.transact((tx) => findFirstDue(tx, name))
+    if (first === undefined || steps === QUEUE_STEPS || (steps > 0 && !actor.hasBudget)) return
+    const progress = actor.transact((tx) => {
+      const task = readTask(tx, first.id)
+      const progress = task ? applyDue(tx, actorOfRow(actor.row), task, reserve) : 'postponed'
+      if (progress === 'postponed') postpone(tx, name, first.dueMs)
+      if (progress === 'blocked') block(tx, name)
+      return progress
+    })
+    if (progress !== 'advanced') return
   }
-  return undefined
 }
 
-function timeOut(before: ActorRecord, actor: ActorId, request: Task, environment: Environment) {
-  environment.mark('durable.request-timeout')
-  const timedOut = runTask(before, actor, request, REQUEST_TIMEOUT, environment)
-  if (timedOut === undefined) return undefined
-  const record = withdrawRequest(timedOut, request, environment)
-  environment.keepRows()
-  return record
+/** Reads all the tasks that one work item may handle, so that they take one load instead of one each. */
+function loadDueTasks(tx: ActorTransaction, name: string): void {
+  const { record, nowMs } = tx
+  tx.readTogether((rows) => {
+    for (const { id, dueMs } of firstEntries(record, rows, name, QUEUE_STEPS + 1))
+      if (dueMs <= nowMs) readTask({ record, rows }, id)
+  })
 }
 
-/** Makes a dead letter or a failure of an effect that the code has long been unable to start. */
-function giveUpEffect(
-  before: ActorRecord,
+/** Notes the first entry of a task index in the record, and returns that entry if it is due. */
+function findFirstDue(tx: ActorTransaction, name: string) {
+  const [entry] = firstEntries(tx.record, tx.rows, name, 1)
+  // If the rows lack a task that the record counts, the actor must not be woken without pause.
+  if (entry === undefined) postpone(tx, name, tx.nowMs)
+  else setQueue(tx, name, { firstMs: entry.dueMs, firstId: entry.id, wakeMs: entry.dueMs })
+  return entry !== undefined && entry.dueMs <= tx.nowMs ? entry : undefined
+}
+
+function firstEntries(record: ActorRecord, rows: ActorRows, name: string, limit: number) {
+  const entries: ReturnType<typeof parseQueueRow>[] = []
+  const index = findQueue(record, name)
+  if (index === undefined) return entries
+  const { firstMs: dueMs, firstId: id, count } = index
+  if (id !== 0 && Math.min(limit, count) === 1) return [{ dueMs, id }]
+  const from = queueRow(rows.actor, name, dueMs, 0)
+  const to = queueRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
+  const scan = { from, to, limit: Math.min(limit, count), reverse: false }
+  rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
+  return entries
+}
+
+const postpone = (tx: ActorTransaction, name: string, sinceMs: number): void =>
+  setQueue(tx, name, { wakeMs: waitUntilMs(sinceMs, tx.host) })
+
+/** What has become of a due task. A `blocked` one waits for a permit or a worker, and a `postponed` one for a later wake-up. */
+type Progress = 'advanced' | 'blocked' | 'postponed'
+
+function applyDue(tx: ActorTransaction, actor: ActorId, task: Task, reserve: Reserve): Progress {
+  const { nowMs } = tx
+  if (isOwnTask(task)) runOwnTask(tx, task)
+  else if (task.type === 'request') timeOut(tx, actor, task)
+  else if (task.type !== 'effect') runTask(tx, actor, task, undefined)
+  else if (deservesGrace(task, tx.host)) extendLease(tx, task)
+  else if (isLost(task, nowMs) && lostAttempts(task, nowMs) >= MAX_LOST_WORKERS)
+    giveUpSuspect(tx, actor, task)
+  else return beginAttempt(tx, actor, task, reserve)
+  return 'advanced'
+}
+
+function beginAttempt(
+  tx: ActorTransaction,
   actor: ActorId,
   task: Task,
-  { missing: error, isFailure }: MissingEffect,
-  environment: Environment,
-): ActorRecord | 'postponed' | undefined {
-  const { rows } = environment
-  const { handler, input, dueMs = 0 } = task
-  if (!hasWaitedForCode(dueMs, environment)) return 'postponed'
-  if (isFailure) return runTask(before, actor, task, unavailableOutcome(error), environment)
-  let record = removeTask(before, rows, task)
+  reserve: Reserve,
+): Progress {
+  const reservation = reserve(tx, actor, task, readSaved(tx, task))
+  switch (reservation.type) {
+    case 'blocked':
+      return 'blocked'
+    case 'no-code':
+      if (!hasWaitedForCode(task.dueMs ?? 0, tx.host)) return 'postponed'
+      if (reservation.failsEffect) runTask(tx, actor, task, unavailableOutcome(reservation.reason))
+      else giveUpEffect(tx, actor, task, reservation.reason)
+      return 'advanced'
+    case 'exhausted':
+      runTask(tx, actor, task, ATTEMPTS_LOST)
+      return 'advanced'
+    default:
+      replaceTask(tx, task, reservation.task)
+      if (reservation.type === 'reserved') recordLoss(tx, actor, task)
+      return 'advanced'
+  }
+}
+
+/** Adds the task's latest attempt to the metrics and the history, if that attempt has never reported its end. */
+function recordLoss(tx: ActorTransaction, actor: ActorId, task: Task): void {
+  if (isLost(task, tx.nowMs))
+    tx.host.attempts.onInterrupted(tx, actor, task, { type: 'lost', message: lossOf(task) })
+  if ((task.failed?.last ?? Infinity) >= task.attempts || isFormer(tx.record, task.id)) return
+  addAttempt(tx, actor.kind, task, { attempt: task.attempts, error: lossOf(task), atMs: tx.nowMs })
+}
+
+/** Fails an effect that keeps ending its workers. */
+function giveUpSuspect(tx: ActorTransaction, actor: ActorId, task: LeasedTask): void {
+  const outcome = lostOutcome(
+    `at least ${MAX_LOST_WORKERS} attempts in a row were lost with their workers, most recently ${task.worker.name}; check whether this input makes a worker crash or run out of memory`,
+    // The workflow library of 0.4.0 parks a run on this first cause. Otherwise it would count the losses as failures.
+    tx.host.kinds.isWorkflow(actor.kind) ? ['HandlerUnavailable', 'AttemptsLost'] : undefined,
+  )
+  recordLoss(tx, actor, task)
+  runTask(tx, actor, task, `${outcome.slice(0, -1)},"failures":${task.failed?.count ?? 0}}`)
+}
+
+/**
+ * Tells whether a worker's lease should start again with this host, because the worker could not renew it while the actor
+ * had no host. That happens only once, or a series of new hosts would keep the lease forever.
+ */
+function deservesGrace(
+  { dueMs = 0, worker }: Task,
+  { nowMs, openedMs, limits }: ActorHost,
+): boolean {
+  if (worker === undefined) return false
+  const wasExtended = dueMs > worker.renewedMs + limits.leaseMs
+  return worker.renewedMs < openedMs && !wasExtended && nowMs < openedMs + limits.leaseMs
+}
+
+function extendLease(tx: ActorTransaction, task: Task): void {
+  const { host } = tx
+  host.mark('durable.lease-extended')
+  replaceTask(tx, task, { ...task, dueMs: host.openedMs + host.limits.leaseMs })
+}
+
+function timeOut(tx: ActorTransaction, actor: ActorId, request: Task): void {
+  tx.host.mark('durable.request-timeout')
+  runTask(tx, actor, request, REQUEST_TIMEOUT)
+  withdrawRequest(tx, request)
+}
+
+/** Makes a dead letter of an effect that the code has long been unable to start. */
+function giveUpEffect(tx: ActorTransaction, actor: ActorId, task: Task, error: string): void {
+  const { handler, input } = task
+  removeTask(tx, task)
   // A deleted actor keeps no dead letter.
-  const type = isFormer(before, task.id) ? 'dropped' : 'dead'
-  if (type === 'dead') record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
-  environment.observe({ ...actor, handler, input, source: 'result', caller: {} }, { type })
-  environment.keepRows()
-  return record
+  const type = isFormer(tx.record, task.id) ? 'dropped' : 'dead'
+  if (type === 'dead') addDeadLetter(tx, { ...task, error: abbreviate(error) })
+  observe(tx, { ...actor, handler, input, source: 'result', caller: {} }, { type })
 }
 
 function unavailableOutcome(text: string): string {
@@ -364,18 +339,16 @@ function unavailableOutcome(text: string): string {
   return failedOutcome({ reason: 'threw', message, isUndetermined: true, causes })
 }
 
-/** Runs the handler of a task, with its outcome if it waited for one. Returns undefined if rows were missed. */
+/** Removes a task and runs its handler, with its outcome if it has waited for one. If the handler does not return, the task is stored again. */
 function runTask(
-  before: ActorRecord,
+  tx: ActorTransaction,
   actor: ActorId,
   stored: Task,
   taskOutcome: string | undefined,
-  environment: Environment,
-): ActorRecord | undefined {
-  const { rows, nowMs } = environment
-  const task = taskOutcome === undefined ? stored : resultOf(stored, taskOutcome, nowMs)
-  const { id, handler, input, peer } = task
-  const source = task.type as 'result' | 'message' | 'timer'
+): void {
+  const task = taskOutcome === undefined ? stored : resultOf(stored, taskOutcome, tx.nowMs)
+  const { id, type: source, handler, input, peer, createdMs: sinceMs, trace } = task
+  assert(source !== 'effect' && source !== 'request', 'a result handler runs only with an outcome')
   const invocation = {
     ...actor,
     handler,
@@ -383,23 +356,16 @@ function runTask(
     source,
     caller: { actor: peer },
     task: id,
-    sinceMs: task.createdMs,
-    trace: task.trace,
+    sinceMs,
+    trace,
   }
+  removeTask(tx, stored)
   // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
-  if (isFormer(before, id) || (task.type === 'result' && before.stateVersion === 0)) {
-    const record = removeTask(before, rows, stored)
-    environment.keepRows()
-    environment.observe(invocation, { type: 'dropped' })
-    return record
+  if (isFormer(tx.record, id) || (source === 'result' && tx.record.stateVersion === 0)) {
+    observe(tx, invocation, { type: 'dropped' })
+    return
   }
-  const { record, outcome } = consume(removeTask(before, rows, stored), invocation, environment)
-  if (outcome.type === 'returned') return record
-  if (outcome.type === 'missed') return undefined
-  // The removal was undone with the handler's changes, but only in the rows.
-  removeTask(before, rows, stored)
-  if (outcome.type === 'threw') return setAside(record, invocation, task, outcome, environment)
-  const after = addTask(record, rows, { ...task, dueMs: waitUntilMs(task.createdMs, environment) })
-  environment.keepRows()
-  return after
+  const outcome = consume(tx, invocation)
+  if (outcome.type === 'threw') setAside(tx, invocation, task, outcome)
+  if (outcome.type === 'rejected') addTask(tx, { ...task, dueMs: waitUntilMs(sinceMs, tx.host) })
 }

@@ -13,10 +13,11 @@ import {
   utf8Length,
 } from './limits.ts'
 import { OwnCollection } from './own-collections.ts'
-import { addOwnTask, type TaskPlace } from './own-tasks.ts'
+import type { TimedTaskStore } from './own-tasks.ts'
+import { addOwnTask } from './own-tasks.ts'
 import { type ActorRecord, isFormer, rowRecord, type Task } from './record.ts'
-import type { RowEnvironment } from './row-environment.ts'
 import { readTask, removeTask } from './tasks.ts'
+import type { ActorRows, ActorTransaction } from './transaction.ts'
 
 /** The task that deletes the values of the effect in its input. */
 export const FORGET = '$forget'
@@ -38,8 +39,6 @@ export interface SavedValue {
 
 const ROW = /^\{"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
 
-type Rows = RowEnvironment['rows']
-
 /** Returns an error message if the value cannot be saved beside those. */
 export function checkSaved(saved: SavedValues, name: unknown, json: string): string | undefined {
   if (typeof name !== 'string' || !/^[^\0]+$/.test(name) || !name.isWellFormed())
@@ -54,7 +53,7 @@ export function checkSaved(saved: SavedValues, name: unknown, json: string): str
   return checkSize('the name of a saved value', name, MAX_SAVED_NAME_BYTES)
 }
 
-function readRows(record: ActorRecord, rows: Rows, task: number) {
+function readRows(record: ActorRecord, rows: ActorRows, task: number) {
   const found = new Map<string, SavedValue & { readonly attempt: number }>()
   if (savedRows.count(record) === 0) return found
   const { from: start } = savedRows.range(rows.actor, record)
@@ -75,48 +74,45 @@ const valuesOf = (found: ReturnType<typeof readRows>): SavedValues =>
 export const mayHaveSaved = (record: ActorRecord, task: Task): boolean =>
   task.attempts > 0 && savedRows.count(record) > 0
 
-export const readSaved = (record: ActorRecord, rows: Rows, task: Task): SavedValues =>
+export const readSaved = ({ record, rows }: ActorTransaction, task: Task): SavedValues =>
   mayHaveSaved(record, task) ? valuesOf(readRows(record, rows, task.id)) : NOTHING_SAVED
 
-/** For the task's present attempt. Returns an error message instead, or undefined if rows were missed. */
+/** Stores a value for the task's present attempt. Returns an error message if the value cannot be saved. */
 export function addSaved(
-  before: ActorRecord,
+  tx: ActorTransaction,
   task: Task,
   { name, json, number }: SavedValue,
-  environment: RowEnvironment,
-): ActorRecord | string | undefined {
-  const { rows } = environment
+): string | undefined {
+  const { record: before, rows } = tx
   // A deleted actor keeps no data.
-  if (isFormer(before, task.id)) return before
+  if (isFormer(before, task.id)) return undefined
   const found = readRows(before, rows, task.id)
-  if (rows.hasMissed) return undefined
   const old = found.get(name)
-  if (old?.attempt === task.attempts && old.number > number) return before
+  if (old?.attempt === task.attempts && old.number > number) return undefined
   const error = checkSaved(valuesOf(found), name, json)
   if (error !== undefined) return error
   if (!savedRows.hasSpaceIn(before))
     return `saved values need a collection, and the actor has ${MAX_COLLECTIONS} already`
   const key = encodeRowKey([task.id, name])
   const row = `{"attempt":${task.attempts},"number":${number}${json && `,"value":${json}`}}`
-  const record = savedRows.add(old ? savedRows.remove(before, rows, key) : before, rows, key, row)
-  environment.keepRows()
-  return record
+  tx.record = savedRows.add(old ? savedRows.remove(before, rows, key) : before, rows, key, row)
+  return undefined
 }
 
-/** Call it for an effect that will have no more attempts. */
-export const forgetLater = (record: ActorRecord, effect: number, place: TaskPlace): ActorRecord =>
-  savedRows.count(record) === 0
-    ? record
-    : addOwnTask(record, { handler: FORGET, input: `${effect}` }, place)
+/** Leaves a task that deletes the saved values of an effect which will have no more attempts. */
+export function forgetLater(store: TimedTaskStore, effect: number): void {
+  if (savedRows.count(store.record) > 0) addOwnTask(store, { handler: FORGET, input: `${effect}` })
+}
 
-/** Runs such a task. Returns undefined if rows were missed. */
-export function forget(before: ActorRecord, task: Task, { rows }: RowEnvironment) {
+/** Runs such a task. It deletes nothing if the actor has started the same effect again meanwhile. */
+export function forget(tx: ActorTransaction, task: Task): void {
+  const { record } = tx
   const effect = Number(task.input)
-  const isRepeated = readTask(before, rows, effect) !== undefined
-  const found = readRows(before, rows, effect)
-  if (rows.hasMissed) return undefined
-  let record = removeTask(before, rows, task)
+  const { isRepeated, found } = tx.readTogether((rows) => ({
+    isRepeated: readTask({ record, rows }, effect) !== undefined,
+    found: readRows(record, rows, effect),
+  }))
+  removeTask(tx, task)
   for (const name of isRepeated ? [] : found.keys())
-    record = savedRows.remove(record, rows, encodeRowKey([effect, name]))
-  return record
+    tx.record = savedRows.remove(tx.record, tx.rows, encodeRowKey([effect, name]))
 }

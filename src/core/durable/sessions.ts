@@ -1,8 +1,12 @@
 /**
  * An actor's table of call results, by which it applies a retried call once (Raft dissertation,
  * section 6.3). Whatever is evicted to bound the table, the calls that it covered are never run again.
+ *
+ * Invariants: a call gets a result at most once, and only at or above its session's `ackedBelow`. That bound and the
+ * table's `evicted` never decrease.
  */
 
+import { assert } from '../../base/assert.ts'
 import { laterTs } from '../flaredb/region/timestamps.ts'
 import type { IdempotencyKey } from '../flaredb/region/types.ts'
 import { type DurableLimits, MAX_SESSION_RESULTS, utf8Length } from './limits.ts'
@@ -45,6 +49,11 @@ function addToSession(
   key: IdempotencyKey,
   result: CallAnswer | undefined,
 ): Session {
+  assert(key.sequence >= (known?.ackedBelow ?? 0), 'an acknowledged call does not run again')
+  assert(
+    !known?.results.some(({ sequence }) => sequence === key.sequence),
+    'a call gets one result',
+  )
   const bytes = result === undefined ? 0 : resultBytes(result)
   const all = [...(known?.results ?? []), { sequence: key.sequence, result, bytes }]
   let ackedBelow = Math.max(known?.ackedBelow ?? 0, key.ackedBelow)

@@ -4,21 +4,19 @@
  * time. The effects of each result handler have their own queue, so that one API's backlog delays nothing else.
  *
  * Most actors run one small effect at a time, so the record has space for one, which saves four rows in each step.
+ *
+ * Invariants: a task is either inline or a row; one that has a due time is counted in exactly one task index; and a task
+ * keeps its ID for its whole life, because its outcome and its idempotency key refer to that ID.
  */
 
+import { assert } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { EMPTY } from '../../base/bytes.ts'
+import { fitsInline } from './inline.ts'
 import { backlogRow, deadLetterRow, queueRow, taskRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
-import {
-  type ActorRecord,
-  INLINE_TASK_LENGTH,
-  isFormer,
-  numberRecord,
-  type Task,
-  taskRecord,
-  textLengthOf,
-} from './record.ts'
+import { type ActorRecord, isFormer, numberRecord, type Task, taskRecord } from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
@@ -26,6 +24,12 @@ export interface TaskRows {
   readonly actor: KeyText
   get(key: KeyText): Bytes | undefined
   set(key: KeyText, value: Bytes | undefined): void
+}
+
+/** Holds an actor's tasks. It is a transaction, or a handler's view of one, which also charges each row to the handler's limits. */
+export interface TaskStore {
+  record: ActorRecord
+  readonly rows: TaskRows
 }
 
 /** The queue of all tasks other than effects. */
@@ -63,20 +67,17 @@ export function parseQueueName(name: string): Pick<Task, 'handler' | 'queue'> {
 const bytesOf = ({ input, data, trace = '', key = '' }: Task): number =>
   TASK_BYTES + input.length + data.length + trace.length + key.length
 
-export function readTask(record: ActorRecord, rows: TaskRows, id: number): Task | undefined {
+export function readTask({ record, rows }: TaskStore, id: number): Task | undefined {
   if (record.inlineTask?.id === id) return record.inlineTask
   const value = rows.get(taskRow(rows.actor, id))
   return value && taskRecord.decode(value)
 }
 
 /** Stores a task. With `mayInline`, a small task may be kept in the record, which saves writing its rows. */
-export function addTask(
-  record: ActorRecord,
-  rows: TaskRows,
-  task: Task,
-  mayInline = false,
-): ActorRecord {
+export function addTask(store: TaskStore, task: Task, mayInline = false): void {
+  const { record, rows } = store
   const { id, dueMs } = task
+  assert(id !== record.inlineTask?.id, 'a task is stored once')
   const name = queueOf(task)
   const old = dueMs === undefined ? undefined : findQueue(record, name)
   let { queues, inlineTask } = record
@@ -95,11 +96,8 @@ export function addTask(
     queues = [...queues.filter((each) => each !== old), queue]
   }
   const lastSequence = Math.max(record.lastSequence, id)
-  return { ...record, ...countTask(record, task, 1), queues, inlineTask, lastSequence }
+  store.record = { ...record, ...countTask(record, task, 1), queues, inlineTask, lastSequence }
 }
-
-const fitsInline = (task: Task): boolean =>
-  task.type === 'effect' && textLengthOf(task) <= INLINE_TASK_LENGTH
 
 function writeRows(rows: TaskRows, task: Task, isPresent: boolean): void {
   const { id, dueMs } = task
@@ -108,7 +106,8 @@ function writeRows(rows: TaskRows, task: Task, isPresent: boolean): void {
     rows.set(queueRow(rows.actor, queueOf(task), dueMs, id), isPresent ? EMPTY : undefined)
 }
 
-export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+export function removeTask(store: TaskStore, task: Task): void {
+  const { record, rows } = store
   const { id, dueMs } = task
   let { queues, inlineTask } = record
   if (inlineTask?.id === id) inlineTask = undefined
@@ -120,7 +119,7 @@ export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): Act
       .map((each) => (each.firstId === id ? { ...each, firstId: 0 } : each))
       .filter(({ count }) => count > 0)
   }
-  return { ...record, ...countTask(record, task, -1), queues, inlineTask }
+  store.record = { ...record, ...countTask(record, task, -1), queues, inlineTask }
 }
 
 /** The tasks of a former life are not counted. */
@@ -129,8 +128,12 @@ function countTask(record: ActorRecord, task: Task, sign: 1 | -1) {
   return { tasks: record.tasks + sign, taskBytes: record.taskBytes + sign * bytesOf(task) }
 }
 
-export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task: Task) =>
-  addTask(removeTask(record, rows, old), rows, task, record.inlineTask?.id === old.id)
+export function replaceTask(store: TaskStore, old: Task, task: Task): void {
+  assert(task.id === old.id, 'a task keeps its ID')
+  const wasInline = store.record.inlineTask?.id === old.id
+  removeTask(store, old)
+  addTask(store, task, wasInline)
+}
 
 export const findQueue = ({ queues }: ActorRecord, name: string) =>
   queues.find((each) => each.name === name)
@@ -150,18 +153,22 @@ export const encodeBacklog = (count: number): Bytes =>
 export const decodeBacklog = (value: Bytes): number =>
   value.length === 0 ? 1 : numberRecord.decode(value)
 
-export const setQueue = (
-  record: ActorRecord,
+export function setQueue(
+  store: TaskStore,
   name: string,
   change: Partial<ActorRecord['queues'][number]>,
-) => ({
-  ...record,
-  queues: record.queues.map((each) => (each.name === name ? { ...each, ...change } : each)),
-})
+): void {
+  const queues = store.record.queues.map((each) =>
+    each.name === name ? { ...each, ...change } : each,
+  )
+  store.record = { ...store.record, queues }
+}
 
-export function addDeadLetter(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+export function addDeadLetter(store: TaskStore, task: Task): void {
+  const { record, rows } = store
+  assert(!isFormer(record, task.id), 'a deleted actor gains no dead letter')
   rows.set(deadLetterRow(rows.actor, task.id), taskRecord.encode({ ...task, dueMs: undefined }))
-  return {
+  store.record = {
     ...record,
     deadLetters: record.deadLetters + 1,
     taskBytes: record.taskBytes + bytesOf(task),
@@ -170,14 +177,16 @@ export function addDeadLetter(record: ActorRecord, rows: TaskRows, task: Task): 
 }
 
 /** Returns undefined if there is no such dead letter. */
-export function takeDeadLetter(record: ActorRecord, rows: TaskRows, id: number) {
+export function takeDeadLetter(store: TaskStore, id: number): Task | undefined {
+  const { record, rows } = store
   const row = deadLetterRow(rows.actor, id)
   const value = isFormer(record, id) ? undefined : rows.get(row)
   if (value === undefined) return undefined
   const task = taskRecord.decode(value)
   rows.set(row, undefined)
   const taskBytes = record.taskBytes - bytesOf(task)
-  return { task, record: { ...record, deadLetters: record.deadLetters - 1, taskBytes } }
+  store.record = { ...record, deadLetters: record.deadLetters - 1, taskBytes }
+  return task
 }
 
 /** The attempts before a claimed one that count towards its effect's limit. */
@@ -220,12 +229,12 @@ export function resultOf(task: Task, outcome: string, nowMs: number): Task {
 
 /** The delay after so many attempts, or undefined after the last. `random` returns an integer below its bound. */
 export function retryDelayMs(
-  { attempts, backoffMs, maxBackoffMs }: Required<RetryOptions>,
+  { attempts, backoffMs: firstMs, maxBackoffMs }: Required<RetryOptions>,
   made: number,
   random: (bound: number) => number,
 ): number | undefined {
   if (made >= attempts) return undefined
-  const delayMs = Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(made - 1, 40))
+  const delayMs = backoffMs(firstMs, maxBackoffMs, made - 1)
   return delayMs - random(Math.floor(delayMs / 2) + 1)
 }
 

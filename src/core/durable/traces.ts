@@ -3,9 +3,11 @@
  * checked, so that sampling never makes it fail.
  */
 
+import { isLarge } from './inline.ts'
 import { withoutInput } from './large-messages.ts'
-import { isLarge, MAX_SEND_BYTES } from './limits.ts'
+import { MAX_SEND_BYTES } from './limits.ts'
 import { type ActorRecord, type Send, sumBytes } from './record.ts'
+import type { TaskStore } from './tasks.ts'
 import { readTask, replaceTask, type TaskRows } from './tasks.ts'
 
 /** Of one handler's messages, and of its tasks. It bounds what tracing adds to a commit. */
@@ -42,10 +44,10 @@ export function tracedRecord(
   )
   const requests = started.sends.filter(({ handler, task }) => handler !== '' && task !== 0)
   const ids = [...started.effects, ...requests.map(({ task }) => task)]
-  let record: ActorRecord = { ...started.record, timers }
+  const store: TaskStore = { record: { ...started.record, timers }, rows }
   for (const id of ids.slice(0, MAX_TRACED)) {
-    const task = readTask(record, rows, id)
-    if (task !== undefined) record = replaceTask(record, rows, task, { ...task, trace })
+    const task = readTask(store, id)
+    if (task !== undefined) replaceTask(store, task, { ...task, trace })
   }
-  return record
+  return store.record
 }

@@ -13,16 +13,16 @@ import type { CollectionTable } from './collections.ts'
 import { connectionRows } from './connections.ts'
 import type { Requester } from './deferred.ts'
 import { DELETED_EARLY } from './deferred.ts'
-import type { Authorizer } from './end-users.ts'
 import { clientNameOf, RESULT_NOT_KEPT } from './end-users.ts'
+import type { ActorHost } from './host.ts'
 import { keyRow, ttlMsOf } from './keys.ts'
 import type { CallOutcome, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
 import { OwnCollection } from './own-collections.ts'
 import type { ActorRecord } from './record.ts'
 import { isFormer } from './record.ts'
-import { readResult, writeResult } from './result-rows.ts'
-import type { RowEnvironment } from './row-environment.ts'
+import { mayStore, readResult, writeResult } from './result-rows.ts'
 import type { TaskRows } from './tasks.ts'
+import type { ActorTransaction } from './transaction.ts'
 import type { ActorCall, ClientIdentity } from './types.ts'
 
 /** The kind of a client's `Requester`, whose key names its wait. */
@@ -55,7 +55,7 @@ export const waitOf = ({ key }: Requester): string => key.split('@', 1)[0] ?? ''
 /** An ID can be guessed, so only the same call by the same caller may follow a wait. */
 export const ownerOf = (
   call: Pick<ActorCall, 'handler' | 'input'> & ClientIdentity,
-  { checksumOf }: Pick<Authorizer, 'checksumOf'>,
+  { checksumOf }: Pick<ActorHost, 'checksumOf'>,
 ): string =>
   checksumOf({ handler: JSON.stringify([clientNameOf(call), call.handler]), input: call.input })
 
@@ -69,9 +69,9 @@ const ABSENT = '$absent'
 
 type ResultRows = { readonly rows: TaskRows; readonly nowMs: number }
 
-export function writeAbsentWaiter(id: string, waiter: Waiter, environment: RowEnvironment): void {
-  const row = keyRow(environment.rows.actor, id)
-  writeResult(environment, row, ABSENT, { type: 'returned', reply: JSON.stringify(waiter) })
+export function writeAbsentWaiter(tx: ActorTransaction, id: string, waiter: Waiter): void {
+  const row = keyRow(tx.rows.actor, id)
+  writeResult(tx, row, ABSENT, { type: 'returned', reply: JSON.stringify(waiter) })
 }
 
 export function readAbsentWaiter(
@@ -85,44 +85,39 @@ export function readAbsentWaiter(
   return checksum === ABSENT && result?.type === 'returned' ? JSON.parse(result.reply) : undefined
 }
 
-/** Makes an absent waiter wait again, so that its wait does not expire while it is there. The caller must check for missed rows. */
-export function restoreWaiter(
-  record: ActorRecord,
-  id: string,
-  environment: RowEnvironment,
-): ActorRecord {
-  const { rows } = environment
-  const waiter = !readWaiter(record, rows, id) && readAbsentWaiter(record, id, environment)
-  if (!waiter || rows.hasMissed) return record
-  const after = waitRows.add(record, rows, encodeRowKey(id), JSON.stringify(waiter))
-  environment.onWaits([{ id, hasEnded: false }])
-  environment.keepRows()
-  return after
+/** Makes an absent waiter wait again, so that its wait does not expire while it is there. */
+export function restoreWaiter(tx: ActorTransaction, id: string): void {
+  const { record, nowMs } = tx
+  const waiter = tx.readTogether(
+    (rows) => !readWaiter(record, rows, id) && readAbsentWaiter(record, id, { rows, nowMs }),
+  )
+  if (!waiter) return
+  tx.record = waitRows.add(record, tx.rows, encodeRowKey(id), JSON.stringify(waiter))
+  changeWait(tx, { id, hasEnded: false })
 }
 
 /** The actors for which a new host must ask who is still there. */
 export const isAttended = (record: ActorRecord): boolean =>
   connectionRows.count(record) + waitRows.count(record) > 0
 
-/** What has become of a wait. The result counts only if no row was missed. */
-export function outcomeOfWait(
-  record: ActorRecord,
-  id: string,
-  owner: string,
-  { rows, nowMs }: ResultRows,
-): CallOutcome {
-  const waiter = readWaiter(record, rows, id) ?? readAbsentWaiter(record, id, { rows, nowMs })
-  if (waiter?.owner === owner) return { type: 'deferred', wait: id }
-  const stored = readResult(rows, keyRow(rows.actor, id), nowMs)
-  if (stored?.checksum === owner) return stored.isDropped ? RESULT_NOT_KEPT : stored.result
-  return isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN
+/** Returns what has become of a wait, if `owner` is the caller that began it. */
+export function outcomeOfWait(tx: ActorTransaction, id: string, owner: string): CallOutcome {
+  const { record, nowMs } = tx
+  return tx.readTogether((rows) => {
+    const waiter = readWaiter(record, rows, id) ?? readAbsentWaiter(record, id, { rows, nowMs })
+    if (waiter?.owner === owner) return { type: 'deferred', wait: id }
+    const stored = readResult(rows, keyRow(rows.actor, id), nowMs)
+    if (stored?.checksum === owner) return stored.isDropped ? RESULT_NOT_KEPT : stored.result
+    return isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN
+  })
 }
 
-export function writeReplies(changes: readonly WaitChange[], environment: RowEnvironment): void {
-  for (const { id, reply } of changes) {
-    if (reply === undefined) continue
-    const row = keyRow(environment.rows.actor, id)
-    const isKept = environment.mayStore(reply.user, reply.result, ttlMsOf(row))
-    writeResult(environment, row, reply.owner, isKept ? reply.result : undefined)
-  }
+/** Stores the reply of a wait that has got one, and tells the host after the commit that the wait has begun or ended. */
+export function changeWait(tx: ActorTransaction, change: WaitChange): void {
+  const { id, reply } = change
+  tx.afterCommit(() => tx.host.audiences?.onWait(tx.rows.actor, change))
+  if (reply === undefined) return
+  const row = keyRow(tx.rows.actor, id)
+  const isKept = mayStore(tx, reply.user, reply.result, ttlMsOf(row))
+  writeResult(tx, row, reply.owner, isKept ? reply.result : undefined)
 }

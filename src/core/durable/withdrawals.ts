@@ -11,14 +11,15 @@ import type { Requester } from './deferred.ts'
 import { deferredKey, deferredRows, WITHDRAW, WITHDRAWN } from './deferred.ts'
 import { taskRow } from './keys.ts'
 import { enqueue, newSend, placeSends } from './outbox.ts'
-import { addOwnTask, type TaskPlace } from './own-tasks.ts'
-import type { ActorRecord, Task } from './record.ts'
+import type { TimedTaskStore } from './own-tasks.ts'
+import { addOwnTask } from './own-tasks.ts'
+import type { Task } from './record.ts'
 import { taskRecord } from './record.ts'
-import type { RowEnvironment } from './row-environment.ts'
 import { FORGET, forget } from './saved.ts'
 import { failedOutcome, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
+import type { ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
-import { readWaiter, requesterOf, waitRows, writeAbsentWaiter } from './waits.ts'
+import { changeWait, readWaiter, requesterOf, waitRows, writeAbsentWaiter } from './waits.ts'
 
 /** The task of a deleted actor that lets its requests time out. Its input is the first ID that it has not seen. */
 const ABANDON = '$abandon'
@@ -32,27 +33,19 @@ const WITHDRAWN_OUTCOME = failedOutcome({
 })
 
 /** Call it for a request that ends without its reply. */
-export const withdrawRequest = (record: ActorRecord, { id, peer }: Task, place: TaskPlace) =>
-  addOwnTask(record, { handler: WITHDRAW, input: `${id}`, peer }, place)
+export const withdrawRequest = (store: TimedTaskStore, { id, peer }: Task): void =>
+  addOwnTask(store, { handler: WITHDRAW, input: `${id}`, peer })
 
-/** Call it before the life of a deleted actor ends, likewise. */
-export function abandonRequests(record: ActorRecord, place: TaskPlace): ActorRecord {
-  if (record.tasks === 0) return record
-  const first = (record.formerLife?.lastSequence ?? 0) + 1
-  return addOwnTask(record, { handler: ABANDON, input: `${first}` }, place)
+/** Lets the open requests of an actor time out. Call it when the actor is deleted, before its generation ends. */
+export function abandonRequests(tx: ActorTransaction): void {
+  if (tx.record.tasks === 0) return
+  const first = (tx.record.formerLife?.lastSequence ?? 0) + 1
+  addOwnTask(tx, { handler: ABANDON, input: `${first}` })
 }
 
 /** Answers a requester that still waits. Any earlier reply arrives first, and counts instead. */
-export function confirm(
-  before: ActorRecord,
-  peer: ActorId,
-  id: number,
-  environment: RowEnvironment,
-) {
-  const record = addOwnTask(before, { handler: CONFIRM, input: `${id}`, peer }, environment)
-  environment.keepRows()
-  return record
-}
+export const confirm = (tx: ActorTransaction, peer: ActorId, id: number): void =>
+  addOwnTask(tx, { handler: CONFIRM, input: `${id}`, peer })
 
 const OWN_TASKS = new Map<string, typeof forget>([
   [WITHDRAW, notifyPeer],
@@ -65,74 +58,62 @@ const OWN_TASKS = new Map<string, typeof forget>([
 export const isOwnTask = ({ type, handler }: Task): boolean =>
   type === 'message' && OWN_TASKS.has(handler)
 
-/** Returns undefined if rows were missed. */
-export function runOwnTask(before: ActorRecord, task: Task, environment: RowEnvironment) {
-  const record = OWN_TASKS.get(task.handler)?.(before, task, environment)
-  if (record !== undefined) environment.keepRows()
-  return record
+export function runOwnTask(tx: ActorTransaction, task: Task): void {
+  must(OWN_TASKS.get(task.handler), 'the task is one of the runtime')(tx, task)
 }
 
-function notifyPeer(record: ActorRecord, task: Task, environment: RowEnvironment): ActorRecord {
-  const { rows } = environment
+function notifyPeer(tx: ActorTransaction, task: Task): void {
   const peer = must(task.peer, 'a request has two ends')
   const sends = [
     task.handler === WITHDRAW
       ? newSend(peer, WITHDRAW, task.input)
       : newSend(peer, '', WITHDRAWN_OUTCOME, Number(task.input)),
   ]
-  if (placeSends(record, sends, false, environment) === 'outbox')
-    return enqueue(removeTask(record, rows, task), sends, environment)
-  const dueMs = waitUntilMs(task.createdMs, environment)
-  return replaceTask(record, rows, task, { ...task, dueMs })
+  if (placeSends(tx.record, sends, false, tx.host) === 'outbox') {
+    removeTask(tx, task)
+    enqueue(tx, sends)
+  } else replaceTask(tx, task, { ...task, dueMs: waitUntilMs(task.createdMs, tx.host) })
 }
 
-function abandon(before: ActorRecord, task: Task, { rows, nowMs }: RowEnvironment) {
+/** Makes the next page of a deleted actor's requests due, and notes in `task` how far it has come. */
+function abandon(tx: ActorTransaction, task: Task): void {
+  const { rows, nowMs } = tx
   const range = { from: taskRow(rows.actor, Number(task.input)), to: taskRow(rows.actor, task.id) }
-  const page: Task[] = []
-  rows.scan({ ...range, limit: ABANDONED_PER_STEP, reverse: false }, (_, value) =>
-    page.push(taskRecord.decode(value)),
-  )
+  const page = rows
+    .firstPage({ ...range, limit: ABANDONED_PER_STEP, reverse: false })
+    .map(({ value }) => taskRecord.decode(value))
   const last = page.at(-1)
-  if (last === undefined) return rows.hasMissed ? undefined : removeTask(before, rows, task)
-  // A page of large rows is shorter than the limit, and the next one is not needed yet.
-  rows.takeMisses()
-  let record = replaceTask(before, rows, task, { ...task, input: `${last.id + 1}` })
+  if (last === undefined) removeTask(tx, task)
+  else replaceTask(tx, task, { ...task, input: `${last.id + 1}` })
   for (const each of page)
-    if (each.type === 'request') record = replaceTask(record, rows, each, { ...each, dueMs: nowMs })
-  return record
+    if (each.type === 'request') replaceTask(tx, each, { ...each, dueMs: nowMs })
 }
 
-/** Applies a `WITHDRAW` message. Returns undefined if rows were missed. */
-export function applyWithdrawal(
-  record: ActorRecord,
-  requester: Omit<Requester, 'number'>,
-  environment: RowEnvironment,
-): ActorRecord | undefined {
-  const { rows } = environment
+/** Applies a `WITHDRAW` message. */
+export function applyWithdrawal(tx: ActorTransaction, requester: Omit<Requester, 'number'>): void {
+  const { record, rows } = tx
   const key = deferredKey(requester)
   const json = deferredRows.get(record, rows, key)
-  if (json === undefined) return rows.hasMissed ? undefined : record
-  return afterWithdrawal(deferredRows.remove(record, rows, key), json, environment)
+  if (json === undefined) return
+  tx.record = deferredRows.remove(record, rows, key)
+  scheduleOnWithdraw(tx, json)
 }
 
 /** Ends a client's wait, if the actor has it. */
-export function withdrawWait(record: ActorRecord, id: string, environment: RowEnvironment) {
-  const { rows } = environment
+export function withdrawWait(tx: ActorTransaction, id: string): void {
+  const { record, rows } = tx
   const waiter = readWaiter(record, rows, id)
-  if (waiter === undefined) return record
-  const after = waitRows.remove(record, rows, encodeRowKey(id))
+  if (waiter === undefined) return
+  tx.record = waitRows.remove(record, rows, encodeRowKey(id))
   if (waiter.isKept) {
-    writeAbsentWaiter(id, waiter, environment)
-    environment.keepRows()
-    return after
+    writeAbsentWaiter(tx, id, waiter)
+    return
   }
-  environment.onWaits([{ id, hasEnded: true }])
-  return afterWithdrawal(after, JSON.stringify(requesterOf(rows.actor, id)), environment)
+  changeWait(tx, { id, hasEnded: true })
+  scheduleOnWithdraw(tx, JSON.stringify(requesterOf(rows.actor, id)))
 }
 
-function afterWithdrawal(before: ActorRecord, requester: string, environment: RowEnvironment) {
-  const record = addOwnTask(before, { handler: WITHDRAWN, input: requester }, environment)
-  environment.mark('durable.withdrawn')
-  environment.keepRows()
-  return record
+function scheduleOnWithdraw(tx: ActorTransaction, requester: string): void {
+  tx.host.mark('durable.withdrawn')
+  addOwnTask(tx, { handler: WITHDRAWN, input: requester })
 }

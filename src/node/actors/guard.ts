@@ -3,7 +3,7 @@
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { crc32 } from 'node:zlib'
 import type { Log, Meter } from '../../base/ports.ts'
-import { abbreviate, MAX_STACK_BYTES, utf8Length } from '../../core/durable/limits.ts'
+import { abbreviate } from '../../core/durable/limits.ts'
 import { HANDLER_STUCK } from '../../core/durable/run.ts'
 import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
 import type { ActivityFile } from '../../runtime/threads/activity-file.ts'
@@ -119,31 +119,6 @@ export class UserCodeGuard {
     this.#isClearing = false
     if (this.#site !== '') this.#name(undefined)
   }
-}
-
-/** The directory that deployed sources appear to be in. */
-export const DEPLOYED_ROOT = '/deployed/'
-
-const DEPLOYED_FRAME = new RegExp(`([( ])(?:file://)?${DEPLOYED_ROOT}`, 'g')
-
-/** The frames of an exception, down to where the node has called users' code. */
-export function stackOf(error: unknown): string {
-  let stack = ''
-  try {
-    if (error instanceof Error) stack = String(error.stack)
-  } catch {
-    // A getter of the user has thrown.
-  }
-  const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
-  const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
-  const text = frames
-    .slice(0, end < 0 ? undefined : end)
-    .join('\n')
-    .replaceAll(DEPLOYED_FRAME, '$1')
-  return abbreviate(
-    text,
-    utf8Length(text) === text.length ? MAX_STACK_BYTES - 2 : MAX_STACK_BYTES / 3,
-  )
 }
 
 type Running = UserCodeLabel & { readonly site: string }

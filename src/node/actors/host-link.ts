@@ -2,8 +2,8 @@
 
 import type { StartAttempt } from '../../actors/durable/effects/attempt.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
+import { ATTEMPT_OVER, type AttemptLink } from '../../attempts/effects.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
-import { ATTEMPT_OVER, type AttemptLink } from './effects.ts'
 
 /** Beyond the attempt's timeout, at which the host answers. */
 const SAVE_MARGIN_MS = 5000

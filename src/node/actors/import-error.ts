@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { PACKAGE_ROOT } from '../config/own-files.ts'
+import { PACKAGE_ROOT } from '../../package/own-files.ts'
 import type { ConfigProblem } from '../config/problem.ts'
 
 export function explainImportError(file: string, error: unknown): ConfigProblem {

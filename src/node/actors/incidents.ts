@@ -10,6 +10,7 @@
  * only for end users.
  */
 
+import { backoffMs } from '../../base/backoff.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import { BLOCKED, type Death } from '../../runtime/threads/actor-process.ts'
 import { LEAKED } from '../../runtime/threads/protocol.ts'
@@ -114,7 +115,7 @@ export class IncidentLog {
       this.#suspend({ subject, reason }, earlier.length - 1, fields)
       return
     }
-    const forMs = Math.min(MAX_BLOCKED_MS, FIRST_BLOCKED_MS * 4 ** earlier.length)
+    const forMs = backoffMs(FIRST_BLOCKED_MS, MAX_BLOCKED_MS, 2 * earlier.length)
     this.#deps.log.error({ ...fields, reason, forMs }, 'blocking effect suspended')
     const suspension = {
       subject,
@@ -147,7 +148,7 @@ export class IncidentLog {
   /** Does nothing if `excess` is negative. Each further one doubles the time. */
   #suspend({ subject, reason }: Suspension, excess: number, fields: object): void {
     if (excess < 0) return
-    const forMs = Math.min(MAX_SUSPENSION_MS, FIRST_SUSPENSION_MS * 2 ** excess)
+    const forMs = backoffMs(FIRST_SUSPENSION_MS, MAX_SUSPENSION_MS, excess)
     const phrase = 'user' in fields ? 'end user suspended' : 'actor handler suspended'
     this.#deps.log.error({ ...fields, forMs }, phrase)
     const suspension = { subject, reason: `for a while, because it has repeatedly ${reason}` }

@@ -5,6 +5,10 @@ import { freezeSharedObjects } from '../../actors/durable/code/prototypes.ts'
 import { hostActor, type SaveConfirmation } from '../../actors/durable/protocol.ts'
 import { hasClusterVersion, type NodeActorDeps } from '../../actors/options.ts'
 import { defineActors, PORTS } from '../../actors/tree.ts'
+import { runAttempt } from '../../attempts/effects.ts'
+import { stackOf } from '../../attempts/stack.ts'
+import { NodeUserLog } from '../../attempts/user-log.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import { MetricsRegistry } from '../../base/metrics-registry.ts'
 import type { Log } from '../../base/ports.ts'
 import { VERSION_0_5 } from '../../base/versions.ts'
@@ -21,13 +25,11 @@ import { warmUp } from '../deploy/bundles.ts'
 import { beginCheck, type CheckTask, checkPage } from '../deploy/check.ts'
 import { serveTelemetry } from '../telemetry/shard-report.ts'
 import { openTracer } from '../telemetry/tracing.ts'
-import { runAttempt } from './effects.ts'
-import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
+import { logStrayErrors, UserCodeGuard } from './guard.ts'
 import { linkToHost } from './host-link.ts'
 import { jobKind } from './jobs.ts'
 import { type Code, describeCode, loadCode } from './load.ts'
 import { NEWS, type News, SAVE_CONFIRMED, type UserThreadConfig } from './messages.ts'
-import { NodeUserLog } from './user-log.ts'
 
 const MAX_POLL_MS = 100
 const ASK_MS = 60_000
@@ -134,9 +136,9 @@ const hostOf = ({ platform }: ReadyShard) => hostActor.ref(platform.node, `${pla
 
 /** Repeats the request until the host has nothing left. */
 async function waitForHost(ready: ReadyShard, kind: 'hand-over' | 'retire') {
-  for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, MAX_POLL_MS)) {
+  for (let polls = 0; ; polls++) {
     const left = await askAsync(ready.external, hostOf(ready), { kind }, ASK_MS)
     if (!left.ok || left.value === 0) return
-    await sleep(delayMs)
+    await sleep(backoffMs(1, MAX_POLL_MS, polls))
   }
 }

@@ -1,6 +1,6 @@
 /** The applications that ship with Plasma, in `apps`. */
 
-import { packageFile } from './own-files.ts'
+import { packageFile } from '../../package/own-files.ts'
 
 export const APPS = ['vmc', 'k8shost'] as const
 export type App = (typeof APPS)[number]

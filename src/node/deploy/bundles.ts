@@ -2,9 +2,9 @@
 
 import { registerHooks, setSourceMapsSupport } from 'node:module'
 import { inflateSync } from 'node:zlib'
+import { DEPLOYED_ROOT } from '../../attempts/stack.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { MAX_SOURCE_BYTES } from '../../core/durable/deployments.ts'
-import { DEPLOYED_ROOT } from '../actors/guard.ts'
 import type { ConfigProblem } from '../config/problem.ts'
 
 export interface Bundle {

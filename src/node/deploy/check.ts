@@ -2,6 +2,7 @@
 
 import { checkRows, type Memories } from '../../actors/durable/code/check.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
+import { explainMissing } from '../../attempts/secrets.ts'
 import {
   addFinding,
   type CheckInput,
@@ -11,7 +12,6 @@ import {
 } from '../../core/durable/findings.ts'
 import { abbreviate } from '../../core/durable/limits.ts'
 import type { RunUserCode } from '../../core/durable/types.ts'
-import { explainMissing } from '../actors/environment.ts'
 import { loadDeployed } from '../actors/load.ts'
 import type { DeployedCode } from './bundles.ts'
 

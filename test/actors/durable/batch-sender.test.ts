@@ -12,7 +12,9 @@ import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { DURABLE_LIMITS, REQUEST_BYTES } from '../../../src/core/durable/limits.ts'
 import { NEW_RECORD, type OutboxMessage } from '../../../src/core/durable/record.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
 import { type RoutedRegion, regionId } from '../../../src/core/flaredb/region/types.ts'
+import { environmentOf } from '../../support/host-environment.ts'
 import { descriptorOf, KIB, TimedContext, times } from './scripted-host.ts'
 
 const LEFT = { descriptor: descriptorOf(1, '', 'm'), leader: nodeName('n2') }
@@ -164,8 +166,13 @@ test('a sender has one delivery per receiver, until its acknowledgement is commi
   sender.offer('k/s', outbox)
   assert.deepEqual([sender.deliveries, jobs.length, context.tasks.length], [2, 1, 0])
   const actor = new ActiveActor('k/s')
-  actor.record = { ...NEW_RECORD, outbox }
-  jobs[0]?.run(new Batch(''), actor)
+  actor.record = { ...NEW_RECORD, outbox, lastSequence: 3 }
+  Transactor.run(
+    environmentOf(context),
+    { actor, rerun: undefined },
+    new Batch(''),
+    jobs[0]?.run ?? assert.fail(),
+  )
   jobs[0]?.done(undefined)
   assert.deepEqual([actor.record.outbox, sender.deliveries], [outbox.slice(1), 1])
   context.advance(10)

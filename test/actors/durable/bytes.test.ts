@@ -14,7 +14,7 @@ import {
 } from 'plasma-cluster/actors'
 import { type ActorError, scenario } from 'plasma-cluster/sim'
 import { describeKind } from '../../../src/api/durable/http/openapi.ts'
-import { Secrets } from '../../../src/node/actors/secrets.ts'
+import { Secrets } from '../../../src/attempts/secrets.ts'
 import { DurableWorld } from '../../support/durable-world.ts'
 
 const of = (...values: number[]) => Uint8Array.from(values)

@@ -23,7 +23,7 @@ import {
   overflowRow,
   taskRow,
 } from '../../../src/core/durable/keys.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -37,7 +37,7 @@ import { RowCache } from '../../../src/core/durable/row-cache.ts'
 import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
 import { packRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
-import { sentAt } from '../../support/send-clock.ts'
+import { enqueued } from '../../support/host-environment.ts'
 
 type Row = readonly [key: string, value: Bytes]
 
@@ -74,7 +74,7 @@ const line = (id: number, json: string): Row => [
 const send = (handler: string, input: string, { kind = 'a', key = 'to', task = 0 } = {}) => [
   newSend({ kind, key }, handler, input, task),
 ]
-const sending = (...args: Parameters<typeof send>) => enqueue(STORED, send(...args), sentAt(0))
+const sending = (...args: Parameters<typeof send>) => enqueued(STORED, send(...args), 0)
 const timer = (name: string) => ({ name, id: '', dueMs: 0, repeat: '', attempts: 0 })
 const LINES = { collections: [{ name: 'lines', id: 2, count: 1 }] }
 const DELETED = { formerLife: { lastSequence: 1, overflowTo: 1, lastEvent: 0 } }
@@ -139,7 +139,7 @@ test('what fits, and what will never run, is not', () => {
     [record(), [deadLetterRow('a/k', 1), task('message', 'old', '')[1]]],
     [record(DELETED), task('effect', 'paid', '1', '""')],
     [record(DELETED), task('message', 'old', '')],
-    [record({ ...enqueue(STORED, toSelf, sentAt(0)), ...DELETED })],
+    [record({ ...enqueued(STORED, toSelf, 0), ...DELETED })],
     [record(DELETED), [overflowRow('a/k', 0), overflowRecord.encode(toSelf)]],
   ]
   for (const rows of cases) assert.equal(problems(rows), '')

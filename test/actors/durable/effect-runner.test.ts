@@ -5,17 +5,21 @@ import { test } from 'node:test'
 import { z } from 'zod'
 import { defineEffect } from '../../../src/actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../../src/actors/durable/effects/attempt.ts'
-import { Claims } from '../../../src/actors/durable/effects/claims.ts'
 import type { WaitingLine } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
-import type { LoadedActor } from '../../../src/core/durable/batch.ts'
+import { ActiveActor } from '../../../src/actors/durable/host/active-actor.ts'
+import { defineDurableActor, resultHandler } from '../../../src/actors/index.ts'
+import { Batch } from '../../../src/core/durable/batch.ts'
 import { ChunkLog } from '../../../src/core/durable/chunk-log.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import type { Task } from '../../../src/core/durable/record.ts'
 import { NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { AttemptReport } from '../../../src/core/durable/run-tasks.ts'
 import { BLOCKED } from '../../../src/core/durable/tasks.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
 import type { AttemptResult } from '../../../src/core/durable/types.ts'
+import { environmentOf } from '../../support/host-environment.ts'
+import { codeOf } from '../../support/one-handler.ts'
 import { unused } from '../../support/unused.ts'
 import { recordingTracer, TimedContext, TRACE_ID, times } from './scripted-host.ts'
 
@@ -321,31 +325,42 @@ test('a retired thread passes on its open reports and all chunks, and ends with 
   assert.deepEqual([forwarded.length, sent.length, runner.retire()], [6, 2, 0])
 })
 
-function loaded(key: string): LoadedActor {
+function loaded(key: string): ActiveActor {
   const queues = [{ name: 'paid', count: 1, firstMs: 7, firstId: 1, wakeMs: BLOCKED }]
-  return { row: `k/${key}`, record: { ...NEW_RECORD, queues }, state: undefined }
+  const active = new ActiveActor(`k/${key}`)
+  active.record = { ...NEW_RECORD, queues }
+  return active
 }
 
 function setUpClaims() {
   const rig = setUp()
   const waiting: string[] = []
-  const claims = new Claims(rig.runner, {
-    add: (actor, { name, firstMs }) => waiting.push(`${actor} ${name} ${firstMs}`),
-    take: undefined,
-    lacksWorker: () => false,
-    isResumed: () => false,
-  })
-  const claim = (keys: string) =>
-    [...keys].map((key) => claims.claim(claimOf(1, {}, key), loaded(key)))
-  return { ...rig, claims, waiting, claim }
+  const handlers = { paid: resultHandler(effect, () => {}) }
+  const code = codeOf(defineDurableActor({ kind: 'k', state: z.object({}), handlers }))
+  const host = environmentOf(
+    rig.context,
+    { code, effects: rig.runner },
+    (actor, { name, firstMs }) => waiting.push(`${actor} ${name} ${firstMs}`),
+  )
+  const batch = new Batch('')
+  const reserve = ({ actor, task }: Claim) => {
+    const stored = { ...task, attempts: task.attempts - 1, failed: { count: 0, last: 0 } }
+    let type: string | undefined
+    Transactor.run(host, { actor: loaded(actor.key), rerun: undefined }, batch, (each) => {
+      type = each.transact((tx) => host.attempts.reserve(tx, actor, stored).type)
+    })
+    return type
+  }
+  const claim = (keys: string) => [...keys].map((key) => reserve(claimOf(1, {}, key)))
+  return { ...rig, batch, waiting, reserve, claim }
 }
 
 test('claims start only if their batch commits, and otherwise leave no place taken and nobody waiting', () => {
   for (const end of ['committed', 'failed']) {
-    const { runner, tokens, claims, waiting, claim, freePlaces } = setUpClaims()
-    assert.deepEqual(claim('abc'), ['claimed', 'claimed', 'blocked'])
+    const { runner, tokens, batch, waiting, claim, freePlaces } = setUpClaims()
+    assert.deepEqual(claim('abc'), ['reserved', 'reserved', 'blocked'])
     assert.deepEqual([tokens, runner.unstarted], [[], 2])
-    claims.endBatch(end === 'committed')
+    batch.end(end === 'committed')
     const started = end === 'committed' ? 2 : 0
     assert.deepEqual([new Set(tokens).size, freePlaces()], [started, 2 - started])
     assert.deepEqual(waiting, end === 'committed' ? ['k/c paid 7'] : [])
@@ -359,9 +374,9 @@ test('claims that are not committed yet count as work of a retiring thread', () 
 })
 
 test('a task gets no attempt while it has one, or after 20 were lost', () => {
-  const { claims, claim } = setUpClaims()
+  const { batch, reserve, claim } = setUpClaims()
   claim('a')
-  claims.endBatch(true)
-  const others = [24, 23].map((attempts) => claims.claim(claimOf(2, { attempts }), loaded('a')))
-  assert.deepEqual([...claim('a'), ...others], ['running', 'exhausted', 'claimed'])
+  batch.end(true)
+  const others = [24, 23].map((attempts) => reserve(claimOf(2, { attempts })))
+  assert.deepEqual([...claim('a'), ...others], ['running', 'exhausted', 'reserved'])
 })

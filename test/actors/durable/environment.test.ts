@@ -3,31 +3,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
-import { Claims } from '../../../src/actors/durable/effects/claims.ts'
-import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
+import type { RunNotes } from '../../../src/actors/durable/code/run-notes.ts'
 import {
   ActiveActor,
+  type HostTransaction,
   type Job,
-  type Replay,
 } from '../../../src/actors/durable/host/active-actor.ts'
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
-import { HostEnvironment, TOO_MANY_RUNS } from '../../../src/actors/durable/host/environment.ts'
 import { ErrorLog } from '../../../src/actors/durable/host/error-log.ts'
-import { RunReports } from '../../../src/actors/durable/host/run-reports.ts'
-import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
+import { TOO_MANY_RUNS } from '../../../src/actors/durable/host/user-handlers.ts'
 import { collection, defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { NOOP_METER } from '../../../src/base/ports.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { deferredKey } from '../../../src/core/durable/deferred.ts'
+import type { Invocation, InvocationResult } from '../../../src/core/durable/invocation.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, MAX_RUNS } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
 import { OWN_VERSION } from '../../../src/core/durable/own-collections.ts'
 import { type ActorRecord, NEW_RECORD, rowRecord } from '../../../src/core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
-import { sentAt } from '../../support/send-clock.ts'
-import { unused } from '../../support/unused.ts'
+import { runHandler } from '../../../src/core/durable/run.ts'
+import { consume } from '../../../src/core/durable/run-tasks.ts'
+import type { Work } from '../../../src/core/durable/transaction.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
+import { enqueued, environmentOf } from '../../support/host-environment.ts'
 import { KIB, recordingTracer, TimedContext, times } from './scripted-host.ts'
 
 const definition = defineDurableActor({
@@ -81,43 +80,39 @@ function setUp(overrides: Partial<UserCode> = {}) {
     ...overrides,
   }
   context.random = () => ++counts.draws
-  const environment = new HostEnvironment(
-    context,
-    {
-      code,
-      limits,
-      usage: new UserUsage(context, limits),
-      scheduler: { fits: () => true, countHandler: () => void counts.handlers++ },
-      hasClusterVersion: () => true,
-      codeAgeMs: () => 0,
-    },
-    new Claims(new EffectRunner(context, limits, undefined, () => ({ send: unused })), {
-      add: unused,
-      isResumed: () => false,
-      take: undefined,
-      lacksWorker: () => false,
-    }),
-  )
-  const queued: { actor: ActiveActor; replay: Replay | undefined } = {
-    actor: new ActiveActor('k/a'),
-    replay: undefined,
+  const scheduler = { fits: () => true, countHandler: () => void counts.handlers++ }
+  const environment = environmentOf(context, { code, limits, scheduler })
+  const queued: Work<ActiveActor> = { actor: new ActiveActor('k/a'), rerun: undefined }
+  /** Returns undefined if the transaction misses rows. */
+  function transact<T>(
+    change: (tx: HostTransaction) => T,
+    record = WITH_NOTES,
+    batch = new Batch(''),
+  ) {
+    let result: T | undefined
+    queued.actor.record = record
+    Transactor.run(environment, queued, batch, (actor) => {
+      result = actor.transact(change)
+    })
+    return result
   }
-  const invoke = (rest?: Partial<Invocation>, record = WITH_NOTES, batch = new Batch('')) =>
-    environment.run(queued, batch, () => {
-      const result = environment.invoke(invocationOf(rest), record)
-      environment.settle(result.type === 'returned' ? 'kept' : 'undone')
-      queued.actor.rows.takeMisses()
-      return result
-    })
-  const authorize = (id: string, record = WITH_NOTES) =>
-    environment.run(queued, new Batch(''), () => {
-      const request = { actor: SITE, user: { id, claims: '{}' }, name: '', input: '' }
-      const decision = environment.authorize({ ...request, type: 'connect' }, record)
-      queued.actor.rows.takeMisses()
-      return decision.type === 'missed' ? 'missed' : (decision.denial?.text ?? 'allowed')
-    })
+  const invoke = (
+    rest?: Partial<Invocation>,
+    record?: ActorRecord,
+    batch?: Batch,
+  ): InvocationResult =>
+    transact((tx) => environment.handlers.invoke(tx, invocationOf(rest)).result, record, batch) ?? {
+      type: 'missed',
+    }
+  const authorize = (id: string) => {
+    const request = { actor: SITE, user: { id, claims: '{}' }, name: '', input: '' }
+    const decision = transact((tx) =>
+      environment.handlers.authorize(tx, { ...request, type: 'connect' }),
+    )
+    return decision === undefined ? 'missed' : (decision.denial?.text ?? 'allowed')
+  }
   const lines = () => context.log.records.splice(0).map(({ msg }) => msg)
-  return { context, environment, counts, queued, invoke, authorize, lines }
+  return { context, environment, counts, queued, transact, invoke, authorize, lines }
 }
 
 test('a phrase is logged once per second for each handler', () => {
@@ -231,7 +226,7 @@ test('a rerun gets the same time and random numbers, unless it is of a timer tha
     queued.actor.rows.markComplete(collectionRange('k/a', 1))
     const result = invoke({ handler: 'draw', dueMs: wallMs + dueAfterMs })
     assert.ok(result.type === 'returned')
-    const seen = [JSON.parse(result.reply)[0], counts.draws === draws, queued.replay]
+    const seen = [JSON.parse(result.reply)[0], counts.draws === draws, queued.rerun]
     assert.deepEqual(seen, [isSame ? wallMs : wallMs + 5, isSame, undefined])
   }
 })
@@ -246,19 +241,19 @@ test('a handler and authorize are given up after 256 runs that miss rows', () =>
 })
 
 test('what became of messages and timers is counted once, and only if it is committed', () => {
-  const { context, environment, lines } = setUp()
+  const { context, environment, transact, lines } = setUp()
   const { wallMs } = context
-  const postponed = { type: 'rejected', code: 'not-found', text: '' } as const
   const timer = (dueMs: number) => invocationOf({ source: 'timer', dueMs })
   for (const isCommitted of [false, true]) {
-    environment.observe(timer(wallMs - 1500), { type: 'returned', reply: '' })
-    environment.observe(timer(wallMs + 1), TOO_MANY_RUNS)
-    environment.observe(timer(wallMs - 1), { type: 'dead' })
-    environment.observe({ ...timer(0), kind: 'other' }, postponed)
-    environment.observe(invocationOf({ source: 'message' }), { type: 'dropped' })
-    environment.endBatch(isCommitted)
+    const batch = new Batch('')
+    transact((tx) => consume(tx, { ...timer(0), kind: 'other' }), WITH_NOTES, batch)
+    assert.deepEqual(context.metrics, {})
+    for (const counts of [isCommitted, true]) environment.endBatch(batch, counts)
   }
-  environment.endBatch(true)
+  environment.handlers.observe(timer(wallMs - 1500), { type: 'returned', reply: '' })
+  environment.handlers.observe(timer(wallMs + 1), TOO_MANY_RUNS)
+  environment.handlers.observe(timer(wallMs - 1), { type: 'dead' })
+  environment.handlers.observe(invocationOf({ source: 'message' }), { type: 'dropped' })
   assert.deepEqual(context.metrics, {
     'plasma_actor_timers_total{kind="k",outcome="returned"}': [1],
     'plasma_actor_timers_total{kind="k",outcome="threw"}': [1],
@@ -267,19 +262,34 @@ test('what became of messages and timers is counted once, and only if it is comm
     'plasma_actor_timer_lag_seconds{kind="k"}': [1.5, 0],
     'plasma_actor_dead_letters_total{kind="k"}': [1],
   })
-  assert.deepEqual(lines(), ['actor has a new dead letter', 'actor handler postponed'])
+  assert.deepEqual(lines(), ['actor handler postponed', 'actor has a new dead letter'])
 })
 
 test('a run that is postponed afterwards leaves no span, and that of a query does not depend on the commit', () => {
   const tracer = recordingTracer()
-  const { environment, queued, invoke } = setUp({ tracer })
-  const invocation = invocationOf({ handler: 'fail', source: 'message', trace: 'trace' })
-  environment.run(queued, new Batch(''), () => environment.invoke(invocation, WITH_NOTES))
-  environment.observe(invocation, { type: 'rejected', code: 'overloaded', text: '' })
-  environment.endBatch(true)
-  for (const handler of ['pass', 'ask']) invoke({ handler, trace: 'trace' })
-  environment.endBatch(false)
-  environment.reports.endQueries(true)
+  const { context, environment, transact } = setUp({ tracer })
+  const run = (rest: Partial<Invocation>, record: ActorRecord, isCommitted: boolean) => {
+    const batch = new Batch('')
+    const outcome = transact(
+      (tx) => runHandler(tx, invocationOf({ ...rest, trace: 'trace' })),
+      record,
+      batch,
+    )
+    environment.endBatch(batch, isCommitted)
+    return outcome?.type
+  }
+  const peer = { kind: 'k', key: 'b' }
+  const full = enqueued(
+    WITH_NOTES,
+    times(2, () => newSend(peer, 'h', '')),
+    context.wallMs,
+  )
+  assert.equal(
+    run({ handler: 'fail', source: 'request', task: 1, caller: { actor: peer } }, full, true),
+    'rejected',
+  )
+  for (const handler of ['pass', 'ask']) run({ handler }, WITH_NOTES, false)
+  environment.handlers.reports.endQueries(true)
   assert.deepEqual(
     tracer.spans.map(({ name }) => name),
     ['k.ask'],
@@ -290,7 +300,7 @@ test('the lines and the span of a run are published once, and only if the run co
   const returned: InvocationResult = {
     type: 'returned',
     reply: '',
-    record: NEW_RECORD,
+    record: WITH_NOTES,
     sends: [],
     events: [],
     broadcasts: [],
@@ -311,15 +321,31 @@ test('the lines and the span of a run are published once, and only if the run co
       const tracer = recordingTracer()
       const written: number[] = []
       const write = (_: object, { length }: readonly unknown[]) => void written.push(length)
-      const reports = new RunReports({ tracer, userLog: { level: 'info', write } }, NOOP_METER)
-      const report = reports.begin(invocationOf({ trace }))
-      report.notes.logger.info('in time')
-      reports.end(report, result, isQuery)
-      report.notes.logger.info('too late')
-      reports.discard(invocationOf())
-      reports.settle(isUndone)
-      assert.equal(reports.trace, undefined)
-      for (const counts of [isStored, true]) reports[isQuery ? 'endQueries' : 'endBatch'](counts)
+      let notes: RunNotes | undefined
+      const { environment, queued, transact } = setUp({
+        tracer,
+        userLog: { level: 'info', write },
+        intercept(run) {
+          notes = run.notes
+          notes?.logger.info('in time')
+          if (result.type === 'missed') queued.actor.rows.get('x')
+          return result
+        },
+      })
+      const handler = isQuery ? 'ask' : 'pass'
+      const batch = new Batch('')
+      const run = (tx: HostTransaction): void => {
+        const before = tx.savepoint()
+        runHandler(tx, invocationOf({ handler, trace }))
+        // `runHandler` undoes the other results by itself.
+        if (isUndone && result === returned) tx.rollBackTo(before)
+      }
+      transact(run, WITH_NOTES, batch)
+      notes?.logger.info('too late')
+      for (const counts of [isStored, true]) {
+        if (isQuery) environment.handlers.reports.endQueries(counts)
+        else environment.endBatch(batch, counts)
+      }
       const error = result.type === 'threw' ? result.message : undefined
       assert.deepEqual(
         written,
@@ -327,7 +353,7 @@ test('the lines and the span of a run are published once, and only if the run co
       )
       assert.deepEqual(
         tracer.spans,
-        times(trace ? expected : 0, () => ({ name: 'k.pass', ...SITE, error })),
+        times(trace ? expected : 0, () => ({ name: `k.${handler}`, ...SITE, handler, error })),
       )
     }
   }
@@ -336,13 +362,13 @@ test('the lines and the span of a run are published once, and only if the run co
 test('a repeating timer in a time zone that this node lacks is looked at again after a day', () => {
   const { context, environment } = setUp()
   const timer = { name: 't', id: '', dueMs: 0, repeat: 'Mars/Olympus 0 9 * * *', attempts: 0 }
-  assert.equal(environment.nextDueMs(timer), context.wallMs + 24 * 3600 * 1000)
+  assert.equal(environment.kinds.nextDueMs(timer), context.wallMs + 24 * 3600 * 1000)
 })
 
 function setUpChores() {
   const { environment } = setUp()
   const jobs: Job[] = []
-  const chores = new Chores(environment, (job) => jobs.push(job))
+  const chores = new Chores(environment.limits, (job) => jobs.push(job))
   const cleared = (row: string): ActiveActor => {
     const actor = new ActiveActor(row)
     actor.record = { ...WITH_NOTES, collections: [], sweepFrom: collectionRange(row, 1).from }
@@ -353,9 +379,8 @@ function setUpChores() {
     const batch = new Batch('')
     chores.offer(actor)
     const job = jobs.pop() ?? assert.fail()
-    job.run(batch, actor)
+    Transactor.run(environment, { actor, rerun: undefined }, batch, job.run)
     job.done(undefined)
-    actor.rows.commit(batch.write)
     return [...batch.finish(0, { retryMs: 1, resultsMs: 0 }).values()].filter(
       (value) => value === undefined,
     ).length
@@ -381,13 +406,12 @@ test('a sweep deletes 224 rows per commit, and waits while the outbox has no spa
   const range = collectionRange('k/a', 1)
   const { record } = actor
   assert.deepEqual([step(actor), actor.record], [0, record])
-  actor.rows.takeMisses()
   const requester = { kind: 'k', key: 'b', id: 1, number: 1 }
   const value = rowRecord.encode({ version: OWN_VERSION, json: JSON.stringify(requester) })
   actor.rows.load(range.from + deferredKey(requester), value)
   times(300, (n) => actor.rows.load(`${range.from}z${n}`, EMPTY))
   actor.rows.markComplete(range)
-  actor.record = enqueue(record, [newSend(requester, 'h', '', 0)], sentAt(0))
+  actor.record = enqueued(record, [newSend(requester, 'h', '', 0)], 0)
   assert.equal(step(actor), 0)
   actor.record = record
   assert.deepEqual([step(actor), actor.record.outbox.length], [224, 1])

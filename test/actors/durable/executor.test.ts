@@ -7,9 +7,9 @@ import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { Floors } from '../../../src/core/durable/floors.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
+import { environmentOf } from '../../support/host-environment.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
 import { unused } from '../../support/unused.ts'
 
@@ -29,14 +29,7 @@ function createExecutor() {
       confirm: (_, done) => done({ ok: true, value: undefined }),
       write: (_, done) => done({ ok: false, problem: { reason: 'no-space' } }),
     },
-    environment: {
-      limits: DURABLE_LIMITS,
-      floors: new Floors(),
-      hasClusterVersion: () => false,
-      run: ({ actor }, batch, job) => job(batch, actor),
-      reports: { endQueries: ignore },
-      endBatch: ignore,
-    },
+    environment: environmentOf(context, { hasClusterVersion: () => false }),
     scheduler: {
       jobBytes: 0,
       fits: () => slice.jobs-- > 0,
@@ -77,7 +70,10 @@ function createExecutor() {
 
 test('all jobs of a scheduled actor can be withdrawn during a load', () => {
   const { executor, submit, round } = createExecutor()
-  const jobs = [submit((_, { rows }) => rows.get('x')), submit(() => assert.fail())]
+  const jobs = [
+    submit((actor) => actor.transact(({ rows }) => rows.get('x'))),
+    submit(() => assert.fail()),
+  ]
   round(1)
   round(1, () => assert.ok(jobs.every((job) => executor.withdraw(job))))
   assert.equal(executor.queuedJobs, 0)
@@ -87,15 +83,13 @@ test('a query that needs several loads finishes while every commit of its actor 
   const { submit, round } = createExecutor()
   const seen: unknown[] = []
   let isDone = false
-  const query: Job['run'] = (_, { rows }) => {
-    for (const row of ['x', 'y', 'z']) if (!rows.hasMissed) seen.push(rows.get(row))
-  }
+  const query: Job['run'] = (actor) =>
+    actor.transact(({ rows }) => {
+      for (const row of ['x', 'y', 'z']) seen.push(rows.get(row))
+    })
   submit(query, { isQuery: true, done: () => (isDone = true) })
   for (let n = 0; n < 4; n++) {
-    submit((batch, { rows }) => {
-      rows.set('x', new Uint8Array(1))
-      rows.commit(batch.write)
-    })
+    submit((actor) => actor.transact(({ rows }) => rows.set('x', new Uint8Array(1))))
     round(2)
   }
   assert.ok(isDone)

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RunNotes } from '../../../src/actors/durable/code/run-notes.ts'
 import { declareDurableActor, type Requester, resultHandler, z } from '../../../src/actors/index.ts'
+import type { InvocationResult } from '../../../src/core/durable/invocation.ts'
 import { eventRecord } from '../../../src/core/durable/record.ts'
-import type { InvocationResult } from '../../../src/core/durable/run.ts'
 import { readTask } from '../../../src/core/durable/tasks.ts'
 import {
   codeOf,
@@ -328,12 +328,12 @@ test('a cancelled task gets one result, which says whether the work may take pla
   ])
   const ids: number[] = JSON.parse(returned(started).reply)
   assert.deepEqual(
-    ids.map((id) => readTask(active.record, rows, id)?.dueMs),
+    ids.map((id) => readTask({ record: active.record, rows }, id)?.dueMs),
     [undefined, NOW_MS + 5],
   )
   returned(run(({ cancel }) => [0, ...ids, ...ids].forEach(cancel)))
   assert.deepEqual(
-    ids.map((id) => JSON.parse(readTask(active.record, rows, id)?.input ?? '').error),
+    ids.map((id) => JSON.parse(readTask({ record: active.record, rows }, id)?.input ?? '').error),
     [
       { reason: 'cancelled', message: 'the effect was cancelled', isUndetermined: false },
       {
@@ -432,6 +432,6 @@ test('a repeated effect has the key of its result, or else that of its options',
     const rows = { actor: active.row, get: (key: string) => active.rows.get(key), set() {} }
     active.record = { ...active.record, lastSequence: 1 }
     returned(run((c) => c.run(work, '', { ...WORKED, repeats: { id: 1, key }, key: 'given' })))
-    assert.equal(readTask(active.record, rows, 1)?.key, key ?? 'given')
+    assert.equal(readTask({ record: active.record, rows }, 1)?.key, key ?? 'given')
   }
 })

@@ -23,7 +23,7 @@ import {
   wakeRow,
 } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
+import { newSend, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
 import type { PauseTarget } from '../../../src/core/durable/pauses.ts'
 import {
   type ActorRecord,
@@ -36,8 +36,8 @@ import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { initialRoster } from '../../../src/core/membership/roster.ts'
 import type { Actor } from '../../../src/runtime/index.ts'
+import { enqueued } from '../../support/host-environment.ts'
 import { UNUSED_DEPS } from '../../support/node-deps.ts'
-import { sentAt } from '../../support/send-clock.ts'
 import { unused } from '../../support/unused.ts'
 import {
   callOf,
@@ -524,11 +524,7 @@ test('a pass follows the earlier of two clocks, and reports the oldest message',
     [floors().counters.promiseMs, floors().low],
     [900_000, { timeMs: 900_000, reason: '' }],
   )
-  const { outbox } = enqueue(
-    NEW_RECORD,
-    [newSend({ kind: 'k', key: 'to' }, 'add', '')],
-    sentAt(5000),
-  )
+  const { outbox } = enqueued(NEW_RECORD, [newSend({ kind: 'k', key: 'to' }, 'add', '')], 5000)
   seed('k/from', 0, { outbox })
   context.advance(1500)
   assert.deepEqual(floors().low, {

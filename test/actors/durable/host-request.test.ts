@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   ActiveActor,
+  type HostTransaction,
   type Job,
   type QueuedJob,
 } from '../../../src/actors/durable/host/active-actor.ts'
@@ -32,7 +33,9 @@ import {
 } from '../../../src/core/durable/limits.ts'
 import { actorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { RowScan } from '../../../src/core/durable/row-cache.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
+import { environmentOf } from '../../support/host-environment.ts'
 import {
   descriptorOf,
   KIB,
@@ -57,14 +60,7 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
   const executor = new Executor({
     context,
     region: new RegionClient(context, descriptorOf(), 1000),
-    environment: {
-      limits,
-      floors: new Floors(),
-      hasClusterVersion: () => false,
-      run: ({ actor }, batch, job) => job(batch, actor),
-      reports: { endQueries: ignore },
-      endBatch: ignore,
-    },
+    environment: environmentOf(context, { limits, hasClusterVersion: () => false }),
     scheduler,
     cache,
     headerVersion: NO_TS,
@@ -93,12 +89,15 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
   return { context, region, scheduler, cache, executor, firstWrites, submit, settle }
 }
 
-const store =
-  (state: string): Job['run'] =>
-  (batch, actor) => {
-    batch.setRecord(actor, { ...actor.record, state })
-    batch.needsSpace = true
-  }
+const transacting =
+  (change: (tx: HostTransaction) => void): Job['run'] =>
+  (actor) =>
+    actor.transact(change)
+const store = (state: string) =>
+  transacting((tx) => {
+    tx.update({ state })
+    tx.needsSpace = true
+  })
 const RANGE = { from: 'k/a\0r', to: 'k/a\0s', reverse: false, limit: 100 }
 
 test("an actor has a limit in the queue, and busy actors get only half of the thread's", () => {
@@ -120,8 +119,14 @@ test('a failed load fails the jobs that wait for it, and leaves none queued', ()
   submit('a1')
   submit('a2')
   assert.deepEqual(settle({ get: BUSY }).sort(), ['a1 busy', 'a2 busy'])
-  submit('a3', (_, { rows }) => rows.scan(RANGE, ignore))
-  submit('a4', (_, { rows }) => rows.get('k/a\0t'))
+  submit(
+    'a3',
+    transacting(({ rows }) => rows.scan(RANGE, ignore)),
+  )
+  submit(
+    'a4',
+    transacting(({ rows }) => rows.get('k/a\0t')),
+  )
   submit('a5')
   assert.deepEqual(settle({ scan: BUSY }).sort(), ['a3 busy', 'a4 busy', 'a5'])
   assert.deepEqual([scheduler.jobBytes, executor.queuedJobs], [0, 0])
@@ -131,7 +136,11 @@ test('jobs that have missed rows run again in order, before those that have arri
   const { submit, settle } = setUp()
   submit('a')
   settle()
-  for (const name of ['a1', 'a2']) submit(name, (_, { rows }) => rows.get('k/a\0t'))
+  for (const name of ['a1', 'a2'])
+    submit(
+      name,
+      transacting(({ rows }) => rows.get('k/a\0t')),
+    )
   settle({ get: 'held' })
   submit('a3')
   assert.deepEqual(settle(), ['a1', 'a2', 'a3'])
@@ -141,7 +150,7 @@ test('a rejected commit fails and undoes its changes, but not the queries, which
   const { submit, settle } = setUp()
   const seen: string[] = []
   submit('a', store('1'))
-  submit('a?', (_, { record }) => seen.push(record.state))
+  submit('a?', ({ record }) => seen.push(record.state))
   submit('b?')
   assert.deepEqual([settle({ commit: BUSY }), seen], [['a busy', 'b?', 'a?'], ['']])
   submit('b?')
@@ -176,7 +185,7 @@ test("the first writes go with each commit until one succeeds, unless it has tha
   const { region, firstWrites, submit, settle } = setUp()
   for (const row of ['x', 'y']) firstWrites.set(row, Uint8Array.of(1))
   for (const faults of [{ commit: BUSY }, {}, {}]) {
-    submit('a', (batch) => batch.write('y', Uint8Array.of(2)))
+    submit('a', ({ batch }) => batch.write('y', Uint8Array.of(2)))
     settle(faults)
   }
   const written = region.commits.map(({ ops }) =>
@@ -187,7 +196,7 @@ test("the first writes go with each commit until one succeeds, unless it has tha
 
 test('a row expires as its type or its job says, and a deletion has no time to live', () => {
   const { region, submit, settle } = setUp()
-  submit('a', (batch) => {
+  submit('a', ({ batch }) => {
     batch.write(eventRow('k/a', 1), EMPTY)
     batch.write(eventRow('k/a', 2), EMPTY, 5)
     batch.write(eventRow('k/a', 3), undefined)
@@ -234,10 +243,13 @@ test('a job that is tried alone shares its commit with no job before or after it
 test('a job that has missed rows and a new actor share a load, and the cache counts what they store', () => {
   const { region, cache, submit, settle } = setUp()
   let other: QueuedJob | undefined
-  const { actor } = submit('a', (_, { rows }) => {
-    rows.get('k/a\0t')
-    other ??= submit('b', store('x'.repeat(100)))
-  })
+  const { actor } = submit(
+    'a',
+    transacting(({ rows }) => {
+      other ??= submit('b', store('x'.repeat(100)))
+      rows.get('k/a\0t')
+    }),
+  )
   assert.deepEqual([settle().sort(), region.queries.length], [['a', 'b'], 2])
   assert.equal(cache.bytes, actor.bytes + Number(other?.actor.bytes))
 })
@@ -260,8 +272,9 @@ test("an actor's rows are dropped beyond their limit, but not before the oldest 
     [0, false],
   ] as const) {
     const { cache, submit, settle } = setUp({ rowCacheBytes })
-    const { actor } = submit('a', (_, { rows }) =>
-      times(3, (n) => rows.hasMissed || rows.get(`k/a\0t${n}`)),
+    const { actor } = submit(
+      'a',
+      transacting(({ rows }) => times(3, (n) => rows.get(`k/a\0t${n}`))),
     )
     assert.deepEqual([settle(), actor.usedRows !== undefined], [['a'], isKept])
     assert.equal(cache.bytes, actor.bytes)
@@ -271,11 +284,12 @@ test("an actor's rows are dropped beyond their limit, but not before the oldest 
 test('a job that has lost its rows waits until it is the oldest, and its runs count from zero', () => {
   const { region, submit, settle } = setUp({ rowCacheBytes: 0 })
   const [a, b] = [...'ab'].map((key) => {
-    const queued = submit(key, (_, { rows }) =>
-      [...'cst'].map((type) => rows.hasMissed || rows.get(`k/${key}\0${type}`)),
+    const queued = submit(
+      key,
+      transacting(({ rows }) => [...'cst'].map((type) => rows.get(`k/${key}\0${type}`))),
     )
-    queued.replay = { nowMs: 0, random: [], runs: 9 }
-    return queued.replay
+    queued.rerun = { nowMs: 0, random: [], runs: 9 }
+    return queued.rerun
   })
   assert.deepEqual([settle(), a?.runs, b?.runs], [['a', 'b'], 9, 0])
   const keys = region.queries.flatMap((query) => (query.op === 'get' ? query.keys : query.from))
@@ -317,7 +331,7 @@ function missing(rows: string[], scans: RowScan[], runs = 0): QueuedJob {
     actor: new ActiveActor('k/a'),
     ...state,
     misses,
-    replay: { nowMs: 0, random: [], runs },
+    rerun: { nowMs: 0, random: [], runs },
   }
 }
 
@@ -375,7 +389,8 @@ function setUpRequest(items: readonly Partial<Item<string>>[], withdraws = false
   }).start(500)
   const finish = (index: number, error?: Parameters<Job['done']>[0]): void => {
     const { job, actor } = jobs[index] ?? assert.fail()
-    job.run(new Batch(''), actor)
+    actor.record = NEW_RECORD
+    Transactor.run(environmentOf(context), { actor, rerun: undefined }, new Batch(''), job.run)
     job.done(error)
   }
   return { context, usage, jobs, answers: caller.answers, finish }

@@ -17,8 +17,8 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
+import { NodeUserLog } from '../../../src/attempts/user-log.ts'
 import { printLog } from '../../../src/cli/dev/log.ts'
-import { NodeUserLog } from '../../../src/node/actors/user-log.ts'
 import { DurableWorld } from '../../support/durable-world.ts'
 import { recordingLog } from '../../support/recording-log.ts'
 

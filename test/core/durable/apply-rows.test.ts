@@ -2,12 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  applyConnect,
-  applyDisconnect,
-  applyMessages,
-  applyTimers,
-} from '../../../src/core/durable/apply.ts'
+import { applyConnect, applyDisconnect, applyTimers } from '../../../src/core/durable/apply.ts'
 import { applyCall } from '../../../src/core/durable/apply-call.ts'
 import {
   CONNECT,
@@ -20,11 +15,7 @@ import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { LARGE_REPLY_MS, MAX_COLLECTIONS, RETENTION_MS } from '../../../src/core/durable/limits.ts'
 import { type Delivery, SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
-import {
-  type ActorRecord,
-  NEW_RECORD,
-  type PendingTimer,
-} from '../../../src/core/durable/record.ts'
+import { NEW_RECORD, type PendingTimer } from '../../../src/core/durable/record.ts'
 import { DELETE, DISCARD, REPLAY } from '../../../src/core/durable/reserved-names.ts'
 import { addDeadLetter, addTask } from '../../../src/core/durable/tasks.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
@@ -43,24 +34,21 @@ import {
 
 const user = { id: 'ada', claims: '{"role":"admin"}' }
 const once = { hash: 'hash', checksum: '' }
+const MISSED = { type: 'missed' } as const
 const LARGE = 'x'.repeat(64 * 1024 + 1)
 const reply = (text: string) => ({ type: 'returned', reply: text })
-const deny = () => ({ type: 'decided', denial: denied('no'), reads: [] }) as const
+const deny = () => ({ denial: denied('no'), reads: [] }) as const
 
 class Actor extends TestHost {
-  record: ActorRecord = LIVE
-
   call(sequence: number, more: Partial<RoutedCall> = {}, isQuery = false) {
     const id = { session: timestamp(1n), sequence, ackedBelow: 0 }
     const call = { actor: ACTOR, handler: 'add', input: '', id, ...more }
-    const { record, outcome } = applyCall(this.record, call, isQuery, this)
-    this.record = record
+    const outcome = this.transact(applyCall, call, isQuery) ?? MISSED
     return outcome.type === 'rejected' ? outcome.code : outcome
   }
 
   connect(id: string) {
-    const { record, outcome } = applyConnect(this.record, id, { actor: ACTOR, user }, this)
-    this.record = record
+    const outcome = this.transact(applyConnect, id, { actor: ACTOR, user }) ?? MISSED
     return outcome.type === 'rejected' ? outcome.code : outcome.type
   }
 
@@ -72,14 +60,7 @@ class Actor extends TestHost {
       task: 0,
       ...each,
     }))
-    const { record, cursor } = applyMessages(
-      this.record,
-      0,
-      { from, to: ACTOR, messages: all },
-      this,
-    )
-    this.record = record
-    return cursor
+    return this.receive({ from, to: ACTOR, messages: all })
   }
 
   ring(...timers: Partial<PendingTimer>[]) {
@@ -91,7 +72,8 @@ class Actor extends TestHost {
       attempts: 0,
       ...each,
     }))
-    this.record = applyTimers({ ...this.record, timers: added }, ACTOR, this)
+    this.record = { ...this.record, timers: added }
+    this.work(applyTimers)
     return this.record.timers.map(({ dueMs, attempts }) => [dueMs - NOW, attempts])
   }
 
@@ -106,7 +88,7 @@ test('a retry gets its result although its user is now shut out or has no time',
   assert.deepEqual(actor.invoked[0]?.caller.user, { id: 'ada', claims: { role: 'admin' } })
   actor.authorize = deny
   assert.deepEqual([actor.call(2, { user }), actor.call(2, { user }, true)], ['denied', 'denied'])
-  actor.authorize = () => ({ type: 'missed' })
+  actor.authorize = actor.miss
   assert.deepEqual(actor.call(2, { user }), { type: 'missed' })
   actor.checkTime = () => OUT_OF_TIME
   assert.deepEqual(
@@ -119,7 +101,7 @@ test('a retry gets its result although its user is now shut out or has no time',
 test('a query, and a call that is rejected or misses rows, is not recorded', () => {
   const actor = new Actor()
   actor.call(1, {}, true)
-  assert.deepEqual(actor.settled, ['undone'])
+  assert.deepEqual([actor.invoked.length, actor.inputs], [1, []])
   for (const result of [
     { type: 'missed' },
     { type: 'rejected', code: 'invalid', text: '' },
@@ -181,7 +163,7 @@ test('a reply above 64 KiB has a row, and its call is never run or called invali
 test('a result that a user may not store is dropped, and its call is not run again', () => {
   const actor = new Actor()
   const charged: number[] = []
-  actor.mayStore = (_, __, ttlMs) => charged.push(ttlMs) < 0
+  actor.store = (_, __, ttlMs) => charged.push(ttlMs) < 0
   actor.replyWith(LARGE)
   assert.deepEqual(
     [actor.call(1, { user }), actor.call(2, { user, once })],
@@ -201,9 +183,7 @@ test('a result that a user may not store is dropped, and its call is not run aga
 test('an operator replays or discards a dead letter by its ID', () => {
   const actor = new Actor()
   const failed = { attempts: 3, failed: { count: 3, last: 3 } }
-  for (const id of [1, 2])
-    actor.record = addDeadLetter(actor.record, actor.rows, taskOf(id, failed))
-  actor.keepRows()
+  for (const id of [1, 2]) actor.transact(addDeadLetter, taskOf(id, failed))
   for (const input of ['', '1x', '-1', '1'.repeat(17)])
     assert.equal(actor.call(1, { handler: REPLAY, input }), 'invalid')
   for (const handler of [REPLAY, DISCARD, DELETE])
@@ -227,8 +207,7 @@ test('an operator replays or discards a dead letter by its ID', () => {
 test('a message that is replayed gets all its attempts again', () => {
   const actor = new Actor()
   const task = taskOf(1, { type: 'message', attempts: 3 })
-  actor.record = addDeadLetter(actor.record, actor.rows, task)
-  actor.keepRows()
+  actor.transact(addDeadLetter, task)
   actor.call(1, { handler: REPLAY, input: '1' })
   assertHas(actor.tasks()[0], { id: 1, attempts: 0 })
 })
@@ -238,11 +217,12 @@ test('an operator learns whether there was anything to delete, and later calls p
   for (const record of [LIVE, { ...NEW_RECORD, history }]) {
     const actor = new Actor({ resultsMs: 10 })
     actor.record = record
-    actor.checkAudience = () => false
+    actor.changeState('parsed')
+    actor.checkBeforeChange = actor.miss
     assert.deepEqual(actor.call(1, { handler: DELETE }), { type: 'missed' })
-    actor.checkAudience = () => true
+    actor.checkBeforeChange = () => {}
     assert.deepEqual(actor.call(1, { handler: DELETE }), reply('true'))
-    assertHas(actor, { settled: ['deleted'], announced: 1, invoked: [] })
+    assertHas(actor, { state: undefined, announced: 1, invoked: [] })
     actor.nowMs++
     assert.deepEqual(
       [actor.call(2, { handler: DELETE }), actor.record.evictMs],
@@ -277,7 +257,7 @@ test('a connection runs onConnect once, and leaves one task for onDisconnect', (
   actor.forgetRows()
   assert.equal(actor.connect('x'), 'missed')
   actor.loadRows()
-  for (const id of ['x', 'x', 'z']) actor.record = applyDisconnect(actor.record, id, actor)
+  for (const id of ['x', 'x', 'z']) actor.transact(applyDisconnect, id)
   assert.deepEqual([actor.tasks().length, connectionRows.count(actor.record)], [1, 1])
   assertHas(actor.tasks()[0], {
     type: 'message',
@@ -285,11 +265,11 @@ test('a connection runs onConnect once, and leaves one task for onDisconnect', (
     input: actor.invoked[0]?.input ?? '',
     dueMs: NOW,
   })
-  actor.record = applyDisconnect(actor.record, 'y', actor)
+  actor.transact(applyDisconnect, 'y')
   assert.deepEqual([actor.valuesOf('r'), connectionRows.count(actor.record)], [[], 0])
   actor.forgetRows()
   assert.deepEqual(
-    [readConnection(actor.record, actor.rows, 'x'), actor.rows.hasMissed],
+    [actor.transact((tx) => readConnection(tx.record, tx.rows, 'x')), !!actor.misses],
     [undefined, false],
   )
 })
@@ -371,8 +351,7 @@ test("only an actor's own messages from before its deletion are dropped", () => 
 
 test('a reply waits for the row of its task, and then runs its result handler', () => {
   const actor = new Actor()
-  actor.record = addTask(LIVE, actor.rows, taskOf(7, { type: 'request' }))
-  actor.keepRows()
+  actor.transact(addTask, taskOf(7, { type: 'request' }))
   const answer = { handler: '', task: 7, input: '{"ok":true}' }
   actor.forgetRows()
   assert.equal(actor.deliver([answer]), 0)

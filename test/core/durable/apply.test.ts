@@ -1,95 +1,46 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
-import { applyMessages, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyTimers } from '../../../src/core/durable/apply.ts'
 import { applyCall } from '../../../src/core/durable/apply-call.ts'
-import type { Authorizer } from '../../../src/core/durable/end-users.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
+import { newSend, refill } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
-import type { Environment, InvocationResult } from '../../../src/core/durable/run.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { sentAt } from '../../support/send-clock.ts'
+import { enqueued, LIVE, returned, TestHost } from './test-host.ts'
 
 const actor = { kind: 'a', key: 'k' }
 
-/** The text of the inputs that were kept, since the last `takeInputs`. */
-let kept = ''
-let running = ''
-let lastError = ''
+let host: TestHost
 
-function takeInputs(): string {
-  const text = kept
-  kept = ''
-  return text
-}
+/** Returns the text of the inputs that were kept since the last call. */
+const takeInputs = (): string => host.inputs.splice(0).join('')
 
-beforeEach(takeInputs)
-
-/** The handler's name selects what else happens. */
-const environment: Environment & Authorizer = {
-  nowMs: 100,
-  promiseMs: 0,
-  openedMs: 0,
-  onWorkerLost() {},
-  runStateOf: () => undefined,
-  limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
-  hasBudget: true,
-  codeAgeMs: () => 0,
-  hasClusterVersion: () => true,
-  iamVersion: () => undefined,
-  historyOf: () => undefined,
-  effectNameOf: () => '',
-  describe: () => assert.fail('no history is kept'),
-  rows: {
-    actor: 'a/k',
-    hasMissed: false,
-    get: () => undefined,
-    set() {},
-    scan() {},
-    takeMisses: () => undefined,
-    forceMiss() {},
-  },
-  write() {},
-  keepRows() {},
-  checkAudience: () => true,
-  announce() {},
-  onWaits() {},
-  checksumOf: () => assert.fail('no call has a key'),
-  checkTime: () => undefined,
-  mayStore: (user) => user === undefined || assert.fail('no call is from an end user'),
-  authorize: () => assert.fail('no call is from an end user'),
-  retryDelayMs: () => undefined,
-  nextDueMs: () => undefined,
-  claim: () => 'blocked',
-  observe(_, outcome) {
-    if (outcome.type === 'threw') lastError = outcome.message
-  },
-  mark() {},
-  settle(outcome) {
-    if (outcome === 'kept') kept += running
-  },
-  invoke({ handler, input }, record): InvocationResult {
+beforeEach(() => {
+  host = new TestHost({ outboxMessages: 1, overflowBytes: 1000 })
+  host.nowMs = 100
+  host.codeAgeMs = () => 0
+  host.retryDelayMs = () => undefined
+  host.checksumOf = () => assert.fail('no call has a key')
+  host.store = host.authorize = () => assert.fail('no call is from an end user')
+  // The handler's name selects what else happens.
+  host.code = ({ handler, input }, record) => {
     if (handler === 'throw') return { type: 'threw', name: 'Error', message: input }
     if (handler === 'not-found' || handler === 'invalid') {
       return { type: 'rejected', code: handler, text: input }
     }
     if (handler === 'miss') return { type: 'missed' }
-    running = input
-    return {
-      type: 'returned',
-      reply: '',
-      record: { ...record, stateVersion: 1, timers: handler === 'cancel' ? [] : record.timers },
-      events: [],
-      broadcasts: [],
-      effects: [],
-      sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
-    }
-  },
-}
+    const timers = handler === 'cancel' ? [] : record.timers
+    const sends = handler === 'send' ? [newSend(actor, 'add', input)] : []
+    return returned({ ...record, timers }, { sends })
+  }
+})
 
 function call(record: ActorRecord, handler: string, sequence: number) {
   const id = { session: timestamp(1n), sequence, ackedBelow: 0 }
-  return applyCall(record, { actor, handler, input: 'c', id }, false, environment)
+  host.record = record
+  const outcome = host.transact(applyCall, { actor, handler, input: 'c', id }, false)
+  assert.ok(outcome)
+  return { record: host.record, outcome }
 }
 
 function deliver(record: ActorRecord, cursor: number, handlers: readonly string[]) {
@@ -99,7 +50,9 @@ function deliver(record: ActorRecord, cursor: number, handlers: readonly string[
     input: `${i + 1}`,
     task: 0,
   }))
-  return applyMessages(record, cursor, { from: actor, to: actor, messages }, environment)
+  host.record = record
+  const applied = host.receive({ from: actor, to: actor, messages }, cursor)
+  return { record: host.record, cursor: applied }
 }
 
 test('a delayed attempt of a call that threw does not run', () => {
@@ -122,10 +75,10 @@ test('a delivery skips applied messages, sets failed ones aside, and stops at on
 
 test('a sender whose record was lost in a recovery can still send new messages', () => {
   const sendAt = (record: ActorRecord, nowMs: number) =>
-    enqueue(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], sentAt(nowMs))
+    enqueued(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], nowMs)
   const cursor = sendAt(sendAt(NEW_RECORD, 1000), 1000).lastSequence
   const delivery = { from: actor, to: actor, messages: sendAt(NEW_RECORD, 2000).outbox }
-  applyMessages(NEW_RECORD, cursor, delivery, environment)
+  host.receive(delivery, cursor)
   assert.equal(takeInputs(), 'xy')
 })
 
@@ -139,10 +92,13 @@ test('an outbox that is full for calls still has space for the handlers of messa
 
 test('a stalled outbox overflows for messages, and nothing overtakes the overflow', () => {
   const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
-  const stalled = enqueue(NEW_RECORD, sends, sentAt(environment.nowMs - 3 * DURABLE_LIMITS.retryMs))
+  const stalled = enqueued(NEW_RECORD, sends, host.nowMs - 3 * DURABLE_LIMITS.retryMs)
   assert.equal(call(stalled, 'send', 1).outcome.type, 'rejected')
-  const { record, cursor, overflow } = deliver(stalled, 0, ['send', 'send'])
-  assert.deepEqual([cursor, overflow], [1, [newSend(actor, 'add', '1')]])
+  const { record, cursor } = deliver(stalled, 0, ['send', 'send'])
+  assert.deepEqual(
+    [cursor, ...host.overflows()],
+    [1, [{ ...newSend(actor, 'add', '1'), stored: undefined, trace: undefined }]],
+  )
   const drained = { ...record, outbox: [] }
   assert.equal(call(drained, 'send', 1).outcome.type, 'rejected')
   assert.equal(deliver(drained, 0, ['add', 'send']).cursor, 1)
@@ -150,8 +106,7 @@ test('a stalled outbox overflows for messages, and nothing overtakes the overflo
 
 test('with full overflow rows, a message waits for a minute and is then set aside', () => {
   const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
-  const fullFor = (ms: number) =>
-    deliver(enqueue(NEW_RECORD, sends, sentAt(environment.nowMs - ms)), 0, ['send'])
+  const fullFor = (ms: number) => deliver(enqueued(NEW_RECORD, sends, host.nowMs - ms), 0, ['send'])
   const waiting = fullFor(59_999).record
   assert.deepEqual(deliver(waiting, 0, ['send']), { record: waiting, cursor: 0 })
   takeInputs()
@@ -159,8 +114,8 @@ test('with full overflow rows, a message waits for a minute and is then set asid
   const { record, ...rest } = deliver(full.record, 1, ['send', 'send', 'add'])
   assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
   assert.equal(record.deadLetters, 1)
-  assert.match(lastError, /1000 bytes, and a\/k does not accept add/)
-  assert.equal(refill('a/k', record, full.overflow ?? [], sentAt(0)).overflowBytes, 0)
+  assert.match(host.lastError, /1000 bytes, and a\/k does not accept add/)
+  assert.equal(host.after(record, refill).overflowBytes, 0)
 })
 
 test('due timers run earliest first, unless they are cancelled or unknown', () => {
@@ -172,8 +127,9 @@ test('due timers run earliest first, unless they are cancelled or unknown', () =
       repeat: '',
       attempts: 0,
     }))
-    const record = applyTimers({ ...NEW_RECORD, timers: pending }, actor, environment)
-    return [takeInputs(), record.timers.map(({ dueMs }) => dueMs)]
+    host.record = { ...LIVE, timers: pending }
+    host.work(applyTimers)
+    return [takeInputs(), host.record.timers.map(({ dueMs }) => dueMs)]
   }
   const mixed = run(['add', 101], ['add', 100], ['not-found', 1], ['throw', 2], ['add', 3])
   assert.deepEqual(mixed, ['3 100 ', [101, 1]])

@@ -6,7 +6,7 @@ import { Batch, dataBytes, type LoadedActor } from '../../../src/core/durable/ba
 import { CONNECTIONS } from '../../../src/core/durable/connections.ts'
 import { presenceRow, wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -21,7 +21,7 @@ import {
   MAX_VALUE_BYTES,
 } from '../../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { sentAt } from '../../support/send-clock.ts'
+import { enqueued } from './test-host.ts'
 
 const NOW = 2 ** 41
 const fill = <T>(length: number, item: (index: number) => T): T[] =>
@@ -40,6 +40,7 @@ function largestRecord(): ActorRecord {
   let record: ActorRecord = {
     ...NEW_RECORD,
     state: 's'.repeat(limits.MAX_STATE_BYTES),
+    stateVersion: 1,
     timers: fill(limits.MAX_TIMERS, () => ({
       name,
       id,
@@ -67,10 +68,10 @@ function largestRecord(): ActorRecord {
   }
   const empty = newSend({ kind: 'k', key: 'k' }, 'h', '')
   const input = 'x'.repeat(limits.MAX_SEND_BYTES / limits.MAX_SENDS - empty.bytes)
-  record = enqueue(
+  record = enqueued(
     record,
     fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)),
-    sentAt(NOW),
+    NOW,
   )
   for (let i = 0; i < limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
@@ -226,8 +227,7 @@ test('a batch writes only the changes of the presence index and of the entries',
 test('an actor is woken for its earliest work, and retries slow down as that gets older', () => {
   const sentAgo = (...ages: number[]) =>
     ages.reduce(
-      (record, ms) =>
-        enqueue(record, [newSend({ kind: 'a', key: 'b' }, 'h', '')], sentAt(NOW - ms)),
+      (record, ms) => enqueued(record, [newSend({ kind: 'a', key: 'b' }, 'h', '')], NOW - ms),
       NEW_RECORD,
     )
   const timers = (dueMs: number) => [{ name: 't', id: '', dueMs, repeat: '', attempts: 0 }]

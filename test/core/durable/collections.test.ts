@@ -42,15 +42,16 @@ test("a sweep deletes the dropped collections and a former life's dead letters, 
         if (isDropped) record = { ...record, ...dropCollections(ROW, record, name) }
         for (let key = 0; key < count; key++) (isDropped ? garbage : kept).push(rowOf(id, key))
       }
-      record = endLife({ ...record, deadLetters: hasDeadLetters ? 2 : 0 }, host)
+      record = host.after({ ...record, deadLetters: hasDeadLetters ? 2 : 0 }, endLife)
       assert.equal(record.sweepFrom === undefined, garbage.length === 0)
       assert.equal(record.collections.length, all.filter(([, isDropped]) => !isDropped).length)
       for (const row of [...kept, ...garbage]) host.stored.set(row, EMPTY)
       host.loadRows()
       for (let steps = 0; steps < 30; steps++) {
-        record = { ...record, sweepFrom: sweep(ROW, record, host.rows, 2) }
-        assert.ok([...host.rows.changes()].length <= 2)
-        host.keepRows()
+        record = host.after(record, (tx) => {
+          sweep(tx, 2)
+          assert.ok([...host.rows.changes()].length <= 2)
+        })
       }
       assert.deepEqual([[...host.stored.keys()], record.sweepFrom], [kept, undefined])
     },
@@ -63,11 +64,11 @@ test('a sweep waits for its first row, but not for a full page', () => {
   const { from } = collectionRange(ROW, 1)
   const record = { ...LIVE, lastCollectionId: 1, sweepFrom: from }
   host.forgetRows()
-  assert.deepEqual([sweep(ROW, record, host.rows, 5), host.rows.hasMissed], [from, true])
+  assert.deepEqual([host.after(record, sweep, 5).sweepFrom, !!host.misses], [from, true])
   host.forgetRows()
   host.rows.load(rowOf(1, 1), EMPTY)
   host.rows.markComplete({ from, to: rowOf(1, 2) })
-  assert.deepEqual([sweep(ROW, record, host.rows, 5), host.rows.hasMissed], [rowOf(1, 1), false])
+  assert.deepEqual([host.after(record, sweep, 5).sweepFrom, !!host.misses], [rowOf(1, 1), false])
 })
 
 test('a deferred request that is swept fails, and no row of a user looks like one', () => {

@@ -16,7 +16,7 @@ test('the latest events are kept, and their numbers jump once after a recovery',
   let record = LIVE
   const emit = (count: number) => {
     const events = Array(count).fill(eventRecord.encode({ name: 'e', data: '1' }))
-    const lastEvent = writeEvents(record, events, host)
+    const { lastEvent } = host.after(record, writeEvents, events)
     assert.equal(lastEventAfter(record, count, host.recoveredMs), lastEvent)
     record = { ...record, lastEvent }
     return Array.from(host.stored, ([row, value]) =>

@@ -16,17 +16,17 @@ const ENTRY = { type: 'attempt', atMs: 1, effect: 'e', task: 1, attempt: 1 } as 
 
 test('a full history drops its older half, and a sweep deletes those rows in steps', () => {
   const host = new TestHost()
-  addEntry(LIVE, ENTRY, HISTORY_DEFAULTS, host)
+  host.after(LIVE, addEntry, ENTRY, HISTORY_DEFAULTS)
   const [size = 0] = Array.from(host.stored, ([row, value]) => row.length + value.length)
   const kept = { ...HISTORY_DEFAULTS, keepBytes: 4 * size, keepMs: 7 }
   let record = LIVE
   const firsts = Array.from({ length: 7 }, () => {
-    record = addEntry(record, ENTRY, kept, host)
+    record = host.after(record, addEntry, ENTRY, kept)
     return record.history?.first
   })
   assert.deepEqual([firsts, new Set(host.ttlsMs.values())], [[1, 1, 1, 1, 3, 3, 5], new Set([7])])
   const sweep = () => {
-    record = sweepHistory(record, 3, host)
+    record = host.after(record, sweepHistory, 3)
     return [
       [...host.stored.keys()].map(numberOf).join(''),
       hasDroppedEntries(record),
@@ -40,12 +40,12 @@ test('a full history drops its older half, and a sweep deletes those rows in ste
       ['567', false, true],
     ],
   )
-  record = eraseHistory(record)
+  record = host.after(record, eraseHistory)
   assert.deepEqual(sweep(), ['', false, false])
-  for (let i = 0; i < 4; i++) record = addEntry(record, ENTRY, kept, host)
+  for (let i = 0; i < 4; i++) record = host.after(record, addEntry, ENTRY, kept)
   assert.equal(record.history?.first, 8)
   assert.deepEqual(
-    [eraseHistory(LIVE), hasEntries(LIVE), hasDroppedEntries(LIVE)],
+    [host.after(LIVE, eraseHistory), hasEntries(LIVE), hasDroppedEntries(LIVE)],
     [LIVE, false, false],
   )
 })
@@ -54,7 +54,12 @@ test('a history of problems has the attempts that fail, are repeated or take a s
   const host = new TestHost()
   const isKept = (more: object) =>
     hasEntries(
-      addAttempt(LIVE, 'a', taskOf(1), { attempt: 1, atMs: 1, durationMs: 999, ...more }, host),
+      host.after(LIVE, addAttempt, 'a', taskOf(1), {
+        attempt: 1,
+        atMs: 1,
+        durationMs: 999,
+        ...more,
+      }),
     )
   const attempts = [{}, { error: 'failed' }, { attempt: 2 }, { durationMs: 1000 }]
   assert.deepEqual(attempts.map(isKept), [false, false, false, false])

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { abbreviate, checkSize, isLarge, utf8Length } from '../../../src/core/durable/limits.ts'
+import { isLarge } from '../../../src/core/durable/inline.ts'
+import { abbreviate, checkSize, utf8Length } from '../../../src/core/durable/limits.ts'
 
 test('a size is that in UTF-8', () => {
   for (const code of [0, 0x7f, 0x80, 0x7ff, 0x800, 0xd7ff, 0xe000, 0xffff, 0x10000, 0x10ffff]) {

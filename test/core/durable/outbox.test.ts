@@ -5,7 +5,6 @@ import {
   acknowledge,
   addOverflow,
   canRefill,
-  enqueue,
   newSend,
   nextMessages,
   nextSequence,
@@ -14,21 +13,21 @@ import {
   sentMsOf,
 } from '../../../src/core/durable/outbox.ts'
 import type { ActorRecord, Send } from '../../../src/core/durable/record.ts'
-import { sentAt } from '../../support/send-clock.ts'
-import { ACTOR, assertHas, LIVE, NOW, OTHER, ROW, TestHost } from './test-host.ts'
+import { ACTOR, assertHas, enqueued, LIVE, NOW, OTHER, TestHost } from './test-host.ts'
 
 const limits = { ...DURABLE_LIMITS, outboxMessages: 2, overflowBytes: 2000 }
 const sends = (...sizes: number[]): Send[] =>
   sizes.map((bytes) => ({ ...newSend(OTHER, 'h', ''), bytes }))
-const holding = (sizes: number[], waitedMs = 0) =>
-  enqueue(LIVE, sends(...sizes), sentAt(NOW - waitedMs))
+const overflowed = (record: ActorRecord, row: Send[]) =>
+  new TestHost().after(record, addOverflow, row)
+const holding = (sizes: number[], waitedMs = 0) => enqueued(LIVE, sends(...sizes), NOW - waitedMs)
 
 test('the size of a message covers all its text in UTF-8', () => {
   assert.equal(newSend({ kind: 'ab', key: 'é' }, 'abc', '€€').bytes, 13 + 56)
 })
 
 test('calls fill half of an outbox, messages all of it, and then overflow rows once it stalls', () => {
-  const stalled = (ms: number) => addOverflow(holding([1], ms), sends(360))
+  const stalled = (ms: number) => overflowed(holding([1], ms), sends(360))
   const cases: [ActorRecord, Send[], forCall: string, forMessage: string][] = [
     [LIVE, sends(1, 1, 1, 1, 1), 'outbox', 'outbox'],
     [holding([1]), sends(1), 'outbox', 'outbox'],
@@ -54,7 +53,7 @@ test('calls fill half of an outbox, messages all of it, and then overflow rows o
 
 test('an overflow row moves into an outbox that is at most half full', () => {
   const records = [holding([1, 1]), holding([1, 1, 1])].map((record) =>
-    addOverflow(record, sends(1)),
+    overflowed(record, sends(1)),
   )
   assert.deepEqual(
     [LIVE, ...records].map((record) => canRefill(record, limits)),
@@ -65,8 +64,9 @@ test('an overflow row moves into an outbox that is at most half full', () => {
 test('the overflow rows of a former life run no handler of the new one', () => {
   const row = [newSend(ACTOR, 'own', '1', 7), newSend(OTHER, 'other', '2')]
   const formerLife = { lastSequence: 0, overflowTo: 1, lastEvent: 0 }
-  const full = addOverflow(addOverflow({ ...LIVE, formerLife }, row), row)
-  const record = refill(ROW, refill(ROW, full, row, sentAt(NOW)), row, sentAt(NOW))
+  const host = new TestHost()
+  const full = host.after(host.after({ ...LIVE, formerLife }, addOverflow, row), addOverflow, row)
+  const record = host.after(host.after(full, refill), refill)
   assert.deepEqual(
     record.outbox.map(({ handler, task }) => [handler, task]),
     [
@@ -77,33 +77,33 @@ test('the overflow rows of a former life run no handler of the new one', () => {
     ],
   )
   assertHas(record, { overflowFrom: 2, overflowTo: 2, overflowBytes: 0 })
-  assert.equal(refill(ROW, addOverflow(LIVE, row), row, sentAt(NOW)).outbox[0]?.handler, 'own')
+  assert.equal(host.after(host.after(LIVE, addOverflow, row), refill).outbox[0]?.handler, 'own')
 })
 
 test('numbers are consecutive, tell the time, and never go back with the clock', () => {
   const first = nextSequence(LIVE, NOW)
-  const record = enqueue(holding([1, 1]), sends(1), sentAt(NOW - 5))
+  const record = enqueued(holding([1, 1]), sends(1), NOW - 5)
   assert.deepEqual(
     [...record.outbox.map(({ sequence }) => sequence - first), record.lastSequence - first],
     [0, 1, 2, 2],
   )
   assert.equal(sentMsOf(first), NOW)
-  assert.equal(enqueue(LIVE, [], sentAt(NOW)), LIVE)
+  assert.equal(enqueued(LIVE, [], NOW), LIVE)
 })
 
 test("an acknowledgement removes only its receiver's messages up to its number", () => {
   const receivers = [ACTOR, OTHER, { ...ACTOR, key: 'x' }, ACTOR, ACTOR]
-  const record = enqueue(
+  const record = enqueued(
     LIVE,
     receivers.map((to) => newSend(to, 'h', '')),
-    sentAt(0),
+    0,
   )
-  const { rows } = new TestHost()
+  const host = new TestHost()
   assert.deepEqual(
-    acknowledge(record, ACTOR, 4, rows).outbox.map(({ sequence }) => sequence),
+    host.after(record, acknowledge, ACTOR, 4).outbox.map(({ sequence }) => sequence),
     [2, 3, 5],
   )
-  assert.equal(acknowledge(record, OTHER, 1, rows), record)
+  assert.equal(host.after(record, acknowledge, OTHER, 1), record)
 })
 
 test('a delivery has up to 64 messages, and ends with the one that reaches its size', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectionRows } from '../../../src/core/durable/connections.ts'
 import { MAX_NAME_LENGTH } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   exists,
@@ -12,12 +12,11 @@ import {
 } from '../../../src/core/durable/record.ts'
 import { isAttended, waitRows } from '../../../src/core/durable/waits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { sentAt } from '../../support/send-clock.ts'
-import { OTHER } from './test-host.ts'
+import { enqueued, OTHER } from './test-host.ts'
 
 const failure = { handler: 'h', input: '', message: '', stack: '', atMs: 0 }
 const timer = { name: 't', id: 'ab', dueMs: 1, repeat: '1000', attempts: 0 }
-const { outbox } = enqueue(NEW_RECORD, [{ ...newSend(OTHER, 'h', ''), bytes: 1000 }], sentAt(0))
+const { outbox } = enqueued(NEW_RECORD, [{ ...newSend(OTHER, 'h', ''), bytes: 1000 }], 0)
 
 test('every part that can grow counts towards the size of a record', () => {
   const results = [{ sequence: 1, result: undefined, bytes: 1000 }]

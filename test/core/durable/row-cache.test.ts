@@ -134,7 +134,7 @@ test('a batch knows its growth, and is taken back as a whole unless it was store
   assert.deepEqual([cache.get('b'), cache.hasMissed], [undefined, true])
   cache.set('a', bytesOf(1))
   cache.set('a', bytesOf(2))
-  assert.deepEqual([...cache.changes()], [['a', bytesOf(20), bytesOf(2)]])
+  assert.deepEqual([...cache.changes()], [{ key: 'a', before: bytesOf(20), after: bytesOf(2) }])
 })
 
 test('misses that are taken back join the later ones', () => {

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
+import type { Reserve } from '../../../src/core/durable/host.ts'
 import { queueRow, taskRow } from '../../../src/core/durable/keys.ts'
 import type { ActorRecord, Task } from '../../../src/core/durable/record.ts'
 import {
@@ -20,6 +21,7 @@ import {
   NOW,
   OTHER,
   ROW,
+  reserved,
   TestHost,
   THREW,
   taskOf,
@@ -29,29 +31,28 @@ const OK = '{"ok":true}'
 const LEASE_END = NOW + 10_000
 const RUNNING = { attempts: 1, failed: { count: 0, last: 0 } }
 
-class Actor extends TestHost {
-  record: ActorRecord
+const blocked: Reserve = () => ({ type: 'blocked' })
+const running: Reserve = (_, __, task) => ({ type: 'running', task: { ...task, dueMs: LEASE_END } })
 
+class Actor extends TestHost {
   constructor(tasks: readonly Task[], record = LIVE) {
     super()
     this.history = { ...HISTORY_DEFAULTS }
-    this.record = tasks.reduce((before, task) => addTask(before, this.rows, task), record)
-    this.keepRows()
+    this.record = record
+    for (const task of tasks) this.transact(addTask, task)
   }
 
   advance(queue = 'done') {
-    this.record = applyQueue(this.record, ACTOR, queue, this)
+    this.work((actor) => applyQueue(actor, queue))
     return this.record.queues.find(({ name }) => name === queue)
   }
 
   report(more: Partial<AttemptReport>) {
     const report = { actor: ACTOR, task: 1, attempt: 1, afterMs: undefined, text: '', ...more }
-    const applied = applyReport(this.record, report, this)
-    this.record = applied?.record ?? this.record
-    return applied?.isWanted
+    return this.transact(applyReport, report)
   }
 
-  attempts = () => this.entries().filter((entry) => entry.type === 'attempt')
+  attemptEntries = () => this.entries().filter((entry) => entry.type === 'attempt')
   results = () => this.invoked.map(({ input }) => JSON.parse(input))
 }
 
@@ -69,22 +70,21 @@ test('a lease counts an attempt, and ends at a tenth of its duration', () => {
 })
 
 test('a new effect starts at once, unless an earlier one is due or no place is free', () => {
-  const start = (earlierMs: number, claim: 'claimed' | 'blocked') => {
+  const start = (earlierMs: number, reserve: Reserve) => {
     const actor = new Actor([
       taskOf(1, { dueMs: earlierMs }),
       taskOf(2, { dueMs: undefined }),
       taskOf(3, { type: 'result' }),
     ])
-    actor.claim = () => claim
-    const { queues } = startEffects(actor.record, ACTOR, [2, 3, 4], actor)
-    actor.keepRows()
+    actor.reserve = reserve
+    const { queues } = actor.after(actor.record, startEffects, ACTOR, [2, 3, 4])
     const [, task, cancelled] = actor.tasks()
     assert.equal(cancelled?.attempts, 0)
     return [task?.attempts, task?.dueMs, queues.find(({ name }) => name === 'done')?.wakeMs]
   }
-  assert.deepEqual(start(NOW + 1, 'claimed'), [1, LEASE_END, NOW + 1])
-  assert.deepEqual(start(NOW, 'claimed'), [0, NOW, NOW])
-  assert.deepEqual(start(NOW + 1, 'blocked'), [0, NOW, BLOCKED])
+  assert.deepEqual(start(NOW + 1, reserved), [1, LEASE_END, NOW + 1])
+  assert.deepEqual(start(NOW, reserved), [0, NOW, NOW])
+  assert.deepEqual(start(NOW + 1, blocked), [0, NOW, BLOCKED])
 })
 
 test('a queue runs its due tasks in order, and then waits for the next', () => {
@@ -117,19 +117,19 @@ test('a queue asks for the rows of its due tasks together, and a single task nee
   const single = new Actor([taskOf(1)])
   single.forgetRows()
   single.advance()
-  assert.deepEqual(single.rows.takeMisses(), { rows: new Set([taskRow(ROW, 1)]), scans: [] })
+  assert.deepEqual(single.misses, { rows: new Set([taskRow(ROW, 1)]), scans: [] })
 
   const actor = new Actor([taskOf(1), taskOf(2), taskOf(3, { dueMs: NOW + 1 })])
   const before = actor.record
   actor.forgetRows()
   actor.advance()
-  const scan = actor.rows.takeMisses()?.scans[0]
+  const scan = actor.misses?.scans[0]
   assert.ok(scan)
   assert.equal(scan.limit, 3)
   for (const [row, value] of actor.stored) if (row < scan.to) actor.rows.load(row, value)
   actor.rows.markComplete(scan)
   actor.advance()
-  assert.deepEqual(actor.rows.takeMisses()?.rows, new Set([taskRow(ROW, 1), taskRow(ROW, 2)]))
+  assert.deepEqual(actor.misses?.rows, new Set([taskRow(ROW, 1), taskRow(ROW, 2)]))
   assert.equal(actor.record, before)
 })
 
@@ -137,7 +137,7 @@ test('one scan finds the tasks of a job, and the one that follows them', () => {
   const actor = new Actor(Array.from({ length: 20 }, (_, i) => taskOf(i + 1)))
   actor.forgetRows()
   actor.advance()
-  assert.equal(actor.rows.takeMisses()?.scans[0]?.limit, 17)
+  assert.equal(actor.misses?.scans[0]?.limit, 17)
 })
 
 test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 s', () => {
@@ -147,9 +147,9 @@ test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 
     [60_000, 30_000],
   ] as const) {
     const effect = new Actor([taskOf(1, { dueMs: NOW - waitedMs })])
-    effect.claim = () => 'blocked'
+    effect.reserve = blocked
     assertHas(effect.advance(), { wakeMs: BLOCKED, firstMs: NOW - waitedMs })
-    effect.claim = () => ({ missing: 'no such effect' })
+    effect.reserve = () => ({ type: 'no-code', reason: 'no such effect', failsEffect: false })
     effect.codeAgeMs = () => 0
     assertHas(effect.advance(), { wakeMs: NOW + delayMs, firstMs: NOW - waitedMs })
     const message = new Actor([taskOf(1, { type: 'message', createdMs: NOW - waitedMs })])
@@ -171,26 +171,20 @@ test('a queue whose rows are lost does not wake its actor without pause', () => 
 })
 
 test('an effect whose lease has ended gets another attempt, unless its thread still has the last', () => {
-  const cases: [
-    Partial<Task>,
-    'claimed' | 'running',
-    ActorRecord,
-    attempts: number,
-    lost: number[],
-  ][] = [
-    [RUNNING, 'claimed', LIVE, 2, [1]],
-    [RUNNING, 'running', LIVE, 1, []],
-    [RUNNING, 'claimed', deletedAt(LIVE, 1), 2, []],
-    [{ attempts: 1, failed: { count: 1, last: 1 } }, 'claimed', LIVE, 2, []],
-    [{ attempts: 1 }, 'claimed', LIVE, 2, []],
+  const cases: [Partial<Task>, Reserve, ActorRecord, attempts: number, lost: number[]][] = [
+    [RUNNING, reserved, LIVE, 2, [1]],
+    [RUNNING, running, LIVE, 1, []],
+    [RUNNING, reserved, deletedAt(LIVE, 1), 2, []],
+    [{ attempts: 1, failed: { count: 1, last: 1 } }, reserved, LIVE, 2, []],
+    [{ attempts: 1 }, reserved, LIVE, 2, []],
   ]
-  for (const [task, claim, record, attempts, lost] of cases) {
+  for (const [task, reserve, record, attempts, lost] of cases) {
     const actor = new Actor([taskOf(1, task)], record)
-    actor.claim = () => claim
+    actor.reserve = reserve
     actor.advance()
     assertHas(actor.tasks()[0], { attempts, dueMs: LEASE_END })
     assert.deepEqual(
-      actor.attempts().map(({ attempt }) => attempt),
+      actor.attemptEntries().map(({ attempt }) => attempt),
       lost,
     )
   }
@@ -202,7 +196,7 @@ test('a request without a reply, and an effect whose attempts were lost, time ou
     ['effect', 'done', /every attempt/, []],
   ] as const) {
     const actor = new Actor([taskOf(1, { type, peer: OTHER })])
-    actor.claim = () => 'exhausted'
+    actor.reserve = () => ({ type: 'exhausted' })
     actor.advance(queue)
     const [{ error }] = actor.results()
     assertHas(error, { reason: 'timeout', isUndetermined: true })
@@ -221,7 +215,7 @@ test('an effect without code becomes a dead letter after 30 s, or is dropped if 
     [deletedAt(LIVE, 1), []],
   ] as const) {
     const actor = new Actor([taskOf(1, { dueMs: NOW - 29_999 })], record)
-    actor.claim = () => ({ missing: 'no code' })
+    actor.reserve = () => ({ type: 'no-code', reason: 'no code', failsEffect: false })
     assert.equal(actor.advance()?.count, 1)
     actor.nowMs++
     assert.equal(actor.advance(), undefined)
@@ -271,7 +265,9 @@ test('the result of a deleted actor is dropped, but a message may create one', (
 test('an outcome or a report that misses rows has no result, and changes nothing', () => {
   const actor = new Actor([taskOf(1, RUNNING), taskOf(2, { type: 'message' })])
   actor.code = () => ({ type: 'missed' })
-  assert.equal(applyOutcome(actor.record, ACTOR, 1, OK, actor), undefined)
+  const { record } = actor
+  assert.equal(actor.after(record, applyOutcome, ACTOR, 1, OK), record)
+  assert.ok(actor.misses)
   assert.deepEqual([actor.advance('')?.count, actor.tasks().length, actor.observed], [1, 2, []])
   actor.forgetRows()
   assert.deepEqual(
@@ -288,7 +284,7 @@ test('a report moves the due time, and a failure counts once', () => {
   for (const report of [failure, failure, { afterMs: 8 }, { ...failure, attempt: 2 }])
     assert.equal(actor.report(report), true)
   assertHas(actor.tasks()[0], { dueMs: NOW + 8, error: 'refused', failed: { count: 1, last: 1 } })
-  assert.deepEqual(actor.attempts(), [
+  assert.deepEqual(actor.attemptEntries(), [
     {
       type: 'attempt',
       effect: 'effect of done',
@@ -303,17 +299,17 @@ test('a report moves the due time, and a failure counts once', () => {
 
   const old = new Actor([taskOf(1, { attempts: 1 })])
   old.report(failure)
-  assert.deepEqual([old.tasks()[0]?.failed, old.attempts().length], [undefined, 1])
+  assert.deepEqual([old.tasks()[0]?.failed, old.attemptEntries().length], [undefined, 1])
 })
 
 test('the history has the attempt with the outcome, not in the future, and not for a former life', () => {
   const report = { text: outcomeOf(THREW, 'effect'), durationMs: 3, endedMs: NOW + 1 }
   const actor = new Actor([taskOf(1, { ...RUNNING, attempts: 2 })])
   assert.deepEqual(
-    [actor.report(report), actor.report(report), actor.attempts().length],
+    [actor.report(report), actor.report(report), actor.attemptEntries().length],
     [true, false, 1],
   )
-  assertHas(actor.attempts()[0], { attempt: 1, atMs: NOW, error: 'failed' })
+  assertHas(actor.attemptEntries()[0], { attempt: 1, atMs: NOW, error: 'failed' })
   const former = new Actor([taskOf(1, RUNNING)], deletedAt(LIVE, 1))
-  assert.deepEqual([former.report(report), former.attempts()], [true, []])
+  assert.deepEqual([former.report(report), former.attemptEntries()], [true, []])
 })

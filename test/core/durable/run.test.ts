@@ -3,24 +3,18 @@ import { test } from 'node:test'
 import { PROBE } from '../../../src/core/durable/deletion.ts'
 import { hasEntries } from '../../../src/core/durable/history.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
+import type { Invocation, InvocationResult } from '../../../src/core/durable/invocation.ts'
 import { MAX_FAILURES } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
 import type { ActorRecord } from '../../../src/core/durable/record.ts'
-import {
-  HANDLER_STUCK,
-  type Invocation,
-  type InvocationResult,
-  isFinal,
-  outcomeFor,
-  run,
-} from '../../../src/core/durable/run.ts'
+import { HANDLER_STUCK, isFinal, outcomeFor, runHandler } from '../../../src/core/durable/run.ts'
 import { addTask } from '../../../src/core/durable/tasks.ts'
 import { MAX_TRACED, tracedRecord, tracedSends } from '../../../src/core/durable/traces.ts'
-import { sentAt } from '../../support/send-clock.ts'
 import {
   ACTOR,
   assertHas,
   deletedAt,
+  enqueued,
   LIVE,
   NOW,
   OTHER,
@@ -36,13 +30,27 @@ const REQUEST: Invocation = { ...MESSAGE, source: 'request', task: 7 }
 const REQUESTER = { ...OTHER, id: 7, number: 1 }
 const SEND = newSend(OTHER, 'take', '')
 
+function run(before: ActorRecord, invocation: Invocation, host: TestHost) {
+  host.record = before
+  const outcome = host.transact(runHandler, invocation) ?? ({ type: 'missed' } as const)
+  const { record } = host
+  const overflow = record.overflowTo > before.overflowTo ? host.overflows().at(-1) : undefined
+  return { record, outcome, overflow }
+}
+
+/** Tells what has become of the change that the host's only handler made to the parsed state. */
+function fateOf({ state, inputs }: TestHost) {
+  if (state === undefined) return 'deleted'
+  return inputs.length > 0 ? 'kept' : 'undone'
+}
+
 function hostOf(result: InvocationResult, ...limits: ConstructorParameters<typeof TestHost>) {
   const host = new TestHost(...limits)
   host.code = () => result
   return host
 }
 
-test('each run is settled once, and only one that returns is kept and announced', () => {
+test('only a run that returns is kept and announced', () => {
   const cases: [InvocationResult, string, announced: number][] = [
     [returned(LIVE), 'kept', 1],
     [returned(LIVE, { record: { ...LIVE, stateVersion: 0 } }), 'deleted', 1],
@@ -51,13 +59,13 @@ test('each run is settled once, and only one that returns is kept and announced'
     [{ type: 'rejected', code: 'invalid', text: '' }, 'undone', 0],
     [{ type: 'missed' }, 'undone', 0],
   ]
-  for (const [result, settled, announced] of cases) {
+  for (const [result, fate, announced] of cases) {
     const host = hostOf(result)
     run(LIVE, CALL, host)
-    assertHas(host, { settled: [settled], announced })
+    assert.deepEqual([fateOf(host), host.announced], [fate, announced])
   }
   const host = new TestHost()
-  host.checkAudience = () => false
+  host.checkBeforeChange = host.miss
   assert.deepEqual([run(LIVE, CALL, host).outcome.type, host.invoked], ['missed', []])
 })
 
@@ -160,13 +168,13 @@ test('a probe tells without code whether the life that made a task still lasts',
 })
 
 test('only what another actor waits to deliver may use the second half of the outbox', () => {
-  const full = enqueue(LIVE, [SEND], sentAt(NOW))
+  const full = enqueued(LIVE, [SEND], NOW)
   const outcomes = [CALL, MESSAGE, { ...MESSAGE, task: 1 }, REQUEST].map((invocation) => {
     const deferred = invocation === REQUEST ? REQUESTER : undefined
     const host = hostOf(returned(full, { sends: [SEND], deferred }), {
       outboxMessages: 1,
     })
-    return `${run(full, invocation, host).outcome.type} ${host.settled}`
+    return `${run(full, invocation, host).outcome.type} ${fateOf(host)}`
   })
   assert.deepEqual(outcomes, [
     'rejected undone',
@@ -177,8 +185,8 @@ test('only what another actor waits to deliver may use the second half of the ou
 })
 
 test('in a deadlock a request gets an error, until those replies have used up their own space', () => {
-  const host = hostOf(returned(LIVE), { outboxMessages: 1, overflowBytes: 100 })
-  const stalled = enqueue(LIVE, [SEND, SEND], sentAt(NOW - 60_000))
+  const host = new TestHost({ outboxMessages: 1, overflowBytes: 100 })
+  const stalled = enqueued(LIVE, [SEND, SEND], NOW - 60_000)
   const { record, overflow } = run({ ...stalled, overflowBytes: 2099 }, REQUEST, host)
   assertHas(overflow?.[0], { to: OTHER, handler: '', task: 7 })
   assert.match(overflow?.[0]?.input ?? '', /"ok":false.*b\/k does not accept take/)
@@ -216,23 +224,20 @@ test("a deletion leaves the handler's own messages and events to the former life
 })
 
 test('a history has the runs that return or throw, and a deletion erases it unless it is kept', () => {
-  const deleted = { record: { ...LIVE, stateVersion: 0 } }
+  const before = { ...LIVE, history: { swept: 1, first: 1, half: 1, next: 2, bytes: 1 } }
+  const deleted = { record: { ...before, stateVersion: 0 } }
   const cases: [InvocationResult, 'all' | 'problems', next: number, hasEntries: boolean][] = [
-    [returned(LIVE), 'all', 3, true],
+    [returned(before), 'all', 3, true],
     [THREW, 'all', 3, true],
-    [returned(LIVE), 'problems', 2, true],
+    [returned(before), 'problems', 2, true],
     [{ type: 'answered', reply: '' }, 'all', 2, true],
-    [returned(LIVE, deleted), 'all', 2, false],
-    [returned(LIVE, { ...deleted, keepsHistory: true }), 'all', 3, true],
+    [returned(before, deleted), 'all', 2, false],
+    [returned(before, { ...deleted, keepsHistory: true }), 'all', 3, true],
   ]
   for (const [result, only, ...expected] of cases) {
     const host = hostOf(result)
     host.history = { ...HISTORY_DEFAULTS, only }
-    const { record } = run(
-      { ...LIVE, history: { swept: 1, first: 1, half: 1, next: 2, bytes: 1 } },
-      CALL,
-      host,
-    )
+    const { record } = run(before, CALL, host)
     assert.deepEqual([record.history?.next, hasEntries(record)], expected)
   }
 })
@@ -244,9 +249,10 @@ test('a trace passes to new timers that run once, to effects and to requests, bu
   host.trace = 'trace'
   host.code = (_, record) => {
     const timers = [...record.timers, timer('new'), timer('repeating', '5')]
-    const after = [1, 2, 3].reduce((each, id) => addTask(each, host.rows, taskOf(id)), record)
+    const store = { record, rows: Object.assign(host.rows, { actor: host.row }) }
+    for (const id of [1, 2, 3]) addTask(store, taskOf(id))
     const sends = [newSend(OTHER, 'ask', '', 2), newSend(OTHER, '', '', 3), SEND]
-    return returned({ ...after, timers }, { effects: [1, 4], sends })
+    return returned({ ...store.record, timers }, { effects: [1, 4], sends })
   }
   const { record } = run(before, CALL, host)
   const traced = (all: readonly { trace?: string | undefined }[]) =>
@@ -258,9 +264,10 @@ test('a trace passes to new timers that run once, to effects and to requests, bu
 test("only so many of one handler's messages and tasks are traced", () => {
   const host = new TestHost()
   const effects = Array.from({ length: MAX_TRACED + 1 }, (_, i) => i + 1)
-  const record = effects.reduce((each, id) => addTask(each, host.rows, taskOf(id)), LIVE)
-  tracedRecord(LIVE, { record, sends: [], effects }, 'trace', host.rows)
-  host.keepRows()
+  host.transact((tx) => {
+    for (const id of effects) addTask(tx, taskOf(id))
+    tracedRecord(LIVE, { record: tx.record, sends: [], effects }, 'trace', tx.rows)
+  })
   assert.equal(host.tasks().filter(({ trace }) => trace).length, MAX_TRACED)
   assert.equal(
     tracedSends(

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type ActorRecord, sessionRecord } from '../../../src/core/durable/record.ts'
+import { inlineBytes } from '../../../src/core/durable/inline.ts'
+import { sessionRecord } from '../../../src/core/durable/record.ts'
 import {
   expireSessions,
   expiryMsOf,
-  inlineBytes,
   storeTable,
   tableWith,
 } from '../../../src/core/durable/session-rows.ts'
 import { addResult, lookUpResult } from '../../../src/core/durable/sessions.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { LIVE, NOW, TestHost } from './test-host.ts'
+import { NOW, TestHost } from './test-host.ts'
 
 const ROUND_MS = 1000
 const keyOf = (session: number, sequence = 1) => ({
@@ -21,22 +21,22 @@ const keyOf = (session: number, sequence = 1) => ({
 })
 
 class Actor extends TestHost {
-  record: ActorRecord = LIVE
-
   constructor(inlineSessionBytes: number, pageRows = 2) {
     super({ inlineSessionBytes, pageRows, resultsMs: ROUND_MS })
   }
 
   lookUp(session: number, sequence = 1) {
     const key = keyOf(session, sequence)
-    return lookUpResult(tableWith([key.session], this.record, this), key)
+    return this.transact((tx) => lookUpResult(tableWith(tx, [key.session]), key))
   }
 
   call(session: number, reply = '', sequence = 1): void {
     const key = keyOf(session, sequence)
-    const table = tableWith([key.session], this.record, this)
-    const added = addResult(table, key, { type: 'returned', reply }, this.limits)
-    this.record = storeTable(added, this.record, this)
+    this.transact((tx) => {
+      const table = tableWith(tx, [key.session])
+      const added = addResult(table, key, { type: 'returned', reply }, this.limits)
+      storeTable(tx, added)
+    })
   }
 
   /** Takes each step of the expiry at its time. */
@@ -45,7 +45,7 @@ class Actor extends TestHost {
     for (let steps = 0; expiryMsOf(this.record) <= endMs; steps++) {
       assert.ok(steps < 100, 'the expiry does not end')
       this.nowMs = Math.max(this.nowMs, expiryMsOf(this.record))
-      this.record = expireSessions(this.record, this)
+      this.transact(expireSessions)
     }
     this.nowMs = endMs
   }
@@ -108,12 +108,13 @@ test('a step of the sweep takes one page, and none before its time or without it
     const actor = new Actor(1, pageRows)
     for (let session = 1; session <= 71; session++) actor.call(session)
     actor.wait(2 * ROUND_MS - 1)
-    assert.equal(expireSessions(actor.record, actor), actor.record)
+    const { record } = actor
+    assert.equal(actor.after(record, expireSessions), record)
     actor.nowMs++
     actor.forgetRows()
-    assert.equal(expireSessions(actor.record, actor), actor.record)
+    assert.equal(actor.after(record, expireSessions), record)
     actor.loadRows()
-    expireSessions(actor.record, actor)
+    actor.transact(expireSessions)
     assert.equal(actor.inRows().length, left)
   }
 })
@@ -131,7 +132,7 @@ test('the record keeps the latest session up to 64 times the limit, and others u
   assert.deepEqual(inRecord(0, 0, 64 * 48 - 23), [])
   assert.deepEqual(inRecord(0, 1, 0), [2, 3])
   assert.deepEqual(inRecord(0, 25, 0), [3])
-  assert.equal(inlineBytes(new Actor(48)), 65 * 48)
+  assert.equal(inlineBytes(new Actor(48).limits), 65 * 48)
 })
 
 test('only a session that may have a row costs a read', () => {
@@ -140,7 +141,7 @@ test('only a session that may have a row costs a read', () => {
   const misses = [1, 2, 5, 6].map((session) => {
     actor.forgetRows()
     actor.lookUp(session)
-    return actor.rows.hasMissed
+    return actor.misses !== undefined
   })
   assert.deepEqual(misses, [true, false, true, false])
 })

@@ -41,17 +41,11 @@ test("the record's counters and queues agree with the rows, and leave out a form
     const allTasks = () => [...host.tasks(), ...(record.inlineTask ? [record.inlineTask] : [])]
     for (const [id, more, isDead, mayInline] of all) {
       const old = allTasks().find((task) => task.id === id)
-      const taken = takeDeadLetter(record, host.rows, id)
-      if (old) record = removeTask(record, host.rows, old)
-      else if (taken) record = taken.record
-      else
-        record = (isDead && id > 2 ? addDeadLetter : addTask)(
-          record,
-          host.rows,
-          taskOf(id, more),
-          mayInline,
-        )
-      host.keepRows()
+      record = host.after(record, (tx) => {
+        if (old) removeTask(tx, old)
+        else if (!takeDeadLetter(tx, id))
+          (isDead && id > 2 ? addDeadLetter : addTask)(tx, taskOf(id, more), mayInline)
+      })
       highest = Math.max(highest, id)
       const [tasks, dead] = [allTasks(), host.deadLetters()]
       const { inlineTask } = record
@@ -99,12 +93,11 @@ test("the record's counters and queues agree with the rows, and leave out a form
 })
 
 test('of two tasks with one due time the older stays first, and a former dead letter is gone', () => {
-  const { rows } = new TestHost()
-  assert.equal(addTask(addTask(LIVE, rows, taskOf(1)), rows, taskOf(2)).queues[0]?.firstId, 1)
-  assert.equal(
-    takeDeadLetter(deletedAt(addDeadLetter(LIVE, rows, taskOf(3)), 3), rows, 3),
-    undefined,
-  )
+  const host = new TestHost()
+  for (const id of [1, 2]) host.transact(addTask, taskOf(id))
+  assert.equal(host.record.queues[0]?.firstId, 1)
+  host.record = deletedAt(host.after(LIVE, addDeadLetter, taskOf(3)), 3)
+  assert.equal(host.transact(takeDeadLetter, 3), undefined)
 })
 
 test('only an effect that fails unexpectedly is undetermined', () => {

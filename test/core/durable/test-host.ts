@@ -1,27 +1,45 @@
-/** A host of one actor, with a real row cache. A test supplies the actor's code. */
+/** A host of one actor, with a real transactor, batch and row cache. A test supplies the actor's code. */
 
 import assert from 'node:assert/strict'
 import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
-import type { Authorizer } from '../../../src/core/durable/end-users.ts'
+import { applyDelivery } from '../../../src/core/durable/apply.ts'
+import { Batch } from '../../../src/core/durable/batch.ts'
+import { leased } from '../../../src/core/durable/effects.ts'
+import { Floors } from '../../../src/core/durable/floors.ts'
 import type { KeptHistory } from '../../../src/core/durable/history.ts'
 import type { HistoryEntry, RunEntry } from '../../../src/core/durable/history-entry.ts'
-import { actorRow } from '../../../src/core/durable/keys.ts'
+import type {
+  ActorHost,
+  AttemptTracker,
+  AudienceHooks,
+  HandlerRunner,
+  KindSettings,
+  Reserve,
+  UserBudgets,
+} from '../../../src/core/durable/host.ts'
+import type {
+  HandlerRun,
+  Invocation,
+  InvocationResult,
+  Observed,
+} from '../../../src/core/durable/invocation.ts'
+import { actorRow, cursorRow } from '../../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../../src/core/durable/limits.ts'
+import { type Delivery, enqueue } from '../../../src/core/durable/outbox.ts'
 import {
   type ActorRecord,
   historyRecord,
   NEW_RECORD,
+  numberRecord,
+  overflowRecord,
+  type Send,
   type Task,
   taskRecord,
 } from '../../../src/core/durable/record.ts'
-import { RowCache } from '../../../src/core/durable/row-cache.ts'
-import type {
-  Environment,
-  Invocation,
-  InvocationResult,
-  Observed,
-} from '../../../src/core/durable/run.ts'
+import { type Misses, RowCache } from '../../../src/core/durable/row-cache.ts'
 import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
+import type { ActorTransaction, TransactedActor } from '../../../src/core/durable/transaction.ts'
+import { Transactor } from '../../../src/core/durable/transactor.ts'
 
 export const ACTOR = { kind: 'a', key: 'k' }
 export const OTHER = { kind: 'b', key: 'k' }
@@ -60,48 +78,133 @@ export const deletedAt = (record: ActorRecord, lastSequence: number): ActorRecor
   formerLife: { lastSequence, overflowTo: 0, lastEvent: 0 },
 })
 
-const emptyCache = () => Object.assign(new RowCache(), { actor: ROW })
+/** Returns the record after it has sent these messages at `nowMs`. */
+export const enqueued = (record: ActorRecord, sends: readonly Send[], nowMs: number): ActorRecord =>
+  Object.assign(new TestHost(), { nowMs }).after(record, enqueue, sends)
 
-export class TestHost implements Environment, Authorizer {
+export const reserved: Reserve = (tx, _, task) => ({
+  type: 'reserved',
+  task: leased(task, tx.host),
+})
+
+/** One object plays the host, all its services and the loaded actor, so a test can replace any hook by assignment. */
+export class TestHost implements ActorHost, TransactedActor {
+  readonly kinds: KindSettings = this
+  readonly handlers: HandlerRunner = this
+  readonly usage: UserBudgets = this
+  readonly audiences: AudienceHooks = this
+  readonly attempts: AttemptTracker = {
+    reserve: (...args) => this.reserve(...args),
+    onInterrupted() {},
+  }
+  readonly row = ROW
+  record = LIVE
+  state: TransactedActor['state']
+  /** The rows that the latest work item has missed. */
+  misses: Misses | undefined
   nowMs = NOW
-  promiseMs = 0
+  floors = new Floors()
   openedMs = 0
   limits: DurableLimits
   hasBudget = true
   recoveredMs: number | undefined
   trace: string | undefined
   history: KeptHistory | undefined
-  rows = emptyCache()
+  rows = new RowCache()
   /** The rows as they would be committed. */
   readonly stored = new Map<KeyText, Bytes>()
   readonly ttlsMs = new Map<KeyText, number | undefined>()
   readonly invoked: Invocation[] = []
   readonly observed: Observed['type'][] = []
-  readonly settled: string[] = []
+  lastError = ''
+  /** The parsed state, to which each handler appends its input. */
+  inputs: string[] = []
   announced = 0
+  #uncommitted = 0
 
-  code: Environment['invoke'] = (_, record) => returned(record)
-  claim: Environment['claim'] = () => 'claimed'
-  onWorkerLost: Environment['onWorkerLost'] = () => {}
-  runStateOf: Environment['runStateOf'] = () => undefined
+  code: (invocation: Invocation, record: ActorRecord) => InvocationResult = (_, record) =>
+    returned(record)
+  reserve = reserved
+  runStateOf = () => ({})
+  isWorkflow = () => false
   codeAgeMs = () => Infinity
-  checkAudience = () => true
-  iamVersion: Environment['iamVersion'] = () => undefined
-  retryDelayMs: Environment['retryDelayMs'] = (_, made) => (made < 3 ? 100 * made : undefined)
-  nextDueMs: Environment['nextDueMs'] = ({ dueMs, repeat }) => dueMs + Number(repeat)
-  authorize: Authorizer['authorize'] = () => ({ type: 'decided', denial: undefined, reads: [] })
-  checkTime: Authorizer['checkTime'] = () => undefined
-  checksumOf: Authorizer['checksumOf'] = ({ handler, input }) => `${handler} ${input}`
-  mayStore: Environment['mayStore'] = () => true
+  checkBeforeChange: AudienceHooks['checkBeforeChange'] = () => {}
+  iamVersion: KindSettings['iamVersion'] = () => undefined
+  retryDelayMs: KindSettings['retryDelayMs'] = (_, made) => (made < 3 ? 100 * made : undefined)
+  nextDueMs: KindSettings['nextDueMs'] = ({ dueMs, repeat }) => dueMs + Number(repeat)
+  authorize: HandlerRunner['authorize'] = () => ({ denial: undefined, reads: [] })
+  checkTime: UserBudgets['checkTime'] = () => undefined
+  checksumOf: ActorHost['checksumOf'] = ({ handler, input }) => `${handler} ${input}`
+  store: UserBudgets['store'] = () => true
 
   constructor(limits: Partial<DurableLimits> = {}) {
     this.limits = { ...DURABLE_LIMITS, ...limits }
     this.loadRows()
   }
 
+  get usedRows(): RowCache {
+    return this.rows
+  }
+
+  /** Runs a work item and commits its batch. Returns undefined if the work item has missed rows. */
+  work<T>(run: (actor: Transactor) => T): T | undefined {
+    const batch = new Batch('')
+    let result: T | undefined
+    this.misses = Transactor.run<TransactedActor>(
+      this,
+      { actor: this, rerun: undefined },
+      batch,
+      (actor) => {
+        result = run(actor)
+      },
+    )
+    // Otherwise `finish` would add a wake-up time to the record, which tests compare by identity.
+    batch.changed.clear()
+    for (const [row, value] of batch.finish(this.nowMs, this.limits))
+      if (row.startsWith(ROW)) this.write(row, value, batch.ttlsMs.get(row))
+    this.rows.endBatch(true)
+    batch.end(true)
+    return result
+  }
+
+  /** Runs `change` as a work item of one transaction. Returns undefined if it has missed rows. */
+  transact<Args extends unknown[], T>(
+    change: (tx: ActorTransaction, ...args: Args) => T,
+    ...args: Args
+  ): T | undefined {
+    return this.work((actor) => actor.transact((tx) => change(tx, ...args)))
+  }
+
+  /** Returns what one transaction makes of `record`. */
+  after<Args extends unknown[]>(
+    record: ActorRecord,
+    change: (tx: ActorTransaction, ...args: Args) => unknown,
+    ...args: Args
+  ): ActorRecord {
+    this.record = record
+    this.transact(change, ...args)
+    return this.record
+  }
+
+  /** Applies a delivery whose sender has this cursor, and returns the cursor that is stored afterwards. */
+  receive(delivery: Delivery, cursor = 0): number {
+    const row = cursorRow(ROW, delivery.from)
+    this.transact((tx) => tx.rows.set(row, numberRecord.encode(cursor)))
+    const applied = this.work((actor) => applyDelivery(actor, delivery))
+    const stored = numberRecord.decode(this.stored.get(row) ?? assert.fail('the cursor is gone'))
+    if (this.misses === undefined) assert.equal(applied, stored)
+    return stored
+  }
+
+  /** Ends the transaction as if it had read a row that is not loaded. */
+  miss = (tx: ActorTransaction): never => {
+    tx.readTogether(() => this.rows.addMisses({ rows: new Set(['unloaded']), scans: [] }))
+    assert.fail('a miss ends its transaction')
+  }
+
   /** Every read misses from now on. */
   forgetRows(): void {
-    this.rows = emptyCache()
+    this.rows = new RowCache()
   }
 
   loadRows(): void {
@@ -119,6 +222,7 @@ export class TestHost implements Environment, Authorizer {
 
   tasks = (): Task[] => this.valuesOf('t').map(taskRecord.decode)
   deadLetters = (): Task[] => this.valuesOf('d').map(taskRecord.decode)
+  overflows = () => this.valuesOf('o').map(overflowRecord.decode)
   entries = (): HistoryEntry[] =>
     this.valuesOf('l').map((value) => JSON.parse(historyRecord.decode(value)))
 
@@ -126,7 +230,8 @@ export class TestHost implements Environment, Authorizer {
   historyOf = () => this.history
   effectNameOf = (_: string, handler: string): string => `effect of ${handler}`
   mark(): void {}
-  onWaits(): void {}
+  onWait(): void {}
+  hasTime = () => this.hasBudget
 
   write = (row: KeyText, value: Bytes | undefined, ttlMs?: number): void => {
     if (value === undefined) this.stored.delete(row)
@@ -134,31 +239,41 @@ export class TestHost implements Environment, Authorizer {
     this.ttlsMs.set(row, ttlMs)
   }
 
-  describe({ source, handler }: Invocation): RunEntry {
+  describe(_: ActorTransaction, { source, handler }: Invocation): RunEntry {
     return { type: 'run', atMs: this.nowMs, durationMs: 0, source, handler, from: {}, actions: [] }
   }
 
-  announce(): void {
+  onChange(): void {
     this.announced++
   }
 
-  invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
+  invoke(tx: ActorTransaction, invocation: Invocation): HandlerRun {
     this.invoked.push(invocation)
-    return this.code(invocation, record)
+    this.changeState(invocation.input)
+    const result = tx.readTogether(() => this.code(invocation, tx.record))
+    return result.type === 'missed' ? this.miss(tx) : { result, durationMs: 0, trace: this.trace }
   }
 
-  settle(outcome: 'kept' | 'deleted' | 'undone'): void {
-    this.settled.push(outcome)
-    if (outcome === 'undone') this.rows.rollback()
-    else this.keepRows()
-  }
-
-  keepRows(): void {
-    this.rows.commit(this.write)
+  /** Changes the parsed state in place, as a handler does. */
+  changeState(input: string): void {
+    this.inputs.push(input)
+    this.#uncommitted++
+    this.state ??= {
+      bytes: 0,
+      takeText: () => undefined,
+      commit: () => {
+        this.#uncommitted = 0
+      },
+      rollback: () => {
+        this.inputs.length -= this.#uncommitted
+        this.#uncommitted = 0
+      },
+    }
   }
 
   observe(_: Invocation, outcome: Observed): void {
     this.observed.push(outcome.type)
+    if (outcome.type === 'threw') this.lastError = outcome.message
   }
 }
 

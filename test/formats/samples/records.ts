@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
+import { idempotencyKeyOf } from '../../../src/actors/durable/code/effect-values.ts'
 import { indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
-import { idempotencyKeyOf } from '../../../src/actors/durable/effects/attempt.ts'
 import { checksumOf } from '../../../src/actors/durable/protocol.ts'
 import * as flare from '../../../src/actors/flaredb/system-records.ts'
 import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'

@@ -6,7 +6,7 @@ import { formatAttemptId } from '../../../src/core/durable/queues.ts'
 import { childKey } from '../../../src/workflows/commands.ts'
 import { escapeName } from '../../../src/workflows/fiber.ts'
 import { defineLimiter, defineSchedule, defineWorkflow } from '../../../src/workflows/index.ts'
-import { type Entry, lineOf, STEP_TYPES } from '../../../src/workflows/journal.ts'
+import { type Entry, encodeEntry, STEP_TYPES } from '../../../src/workflows/journal.ts'
 import type * as stored from '../../../src/workflows/state.ts'
 import { storingOutput } from '../../../src/workflows/values.ts'
 import type { Tree } from '../describe.ts'
@@ -76,7 +76,12 @@ const ROWS = {
 workflows.add('journal: entries', () => byName(pathsOf(ENTRIES)))
 workflows.add('journal: types of steps', () => byName(Object.keys(STEP_TYPES)))
 workflows.output('journal: line', () =>
-  lineOf({ entry: 'end', id: `all/0/${escapeName('a/b#%')}#2`, atMs: 1, given: Uint8Array.of(1) }),
+  encodeEntry({
+    entry: 'end',
+    id: `all/0/${escapeName('a/b#%')}#2`,
+    atMs: 1,
+    given: Uint8Array.of(1),
+  }),
 )
 workflows.add('run: other rows', () => byName(pathsOf(ROWS)))
 workflows.output('run: key of a child', () => childKey({ kind: 'a', key: 'é~1' }, 'round', 'step'))

@@ -10,8 +10,8 @@ import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import { loadCode, loadDeployed } from '../../../src/node/actors/load.ts'
 import { ActorProcesses } from '../../../src/node/actors/processes.ts'
 import { loadParsedConfig, type ParsedConfig } from '../../../src/node/config/load.ts'
-import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
 import { layoutOf } from '../../../src/node/config/schema.ts'
+import { PACKAGE_ROOT } from '../../../src/package/own-files.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
 after(() => rmSync(root, { recursive: true, force: true }))

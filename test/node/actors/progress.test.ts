@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { Progress } from '../../../src/node/actors/progress.ts'
-import { Secrets } from '../../../src/node/actors/secrets.ts'
+import { Progress } from '../../../src/attempts/progress.ts'
+import { Secrets } from '../../../src/attempts/secrets.ts'
 
 const SECRETS = new Secrets(['KEY'], { KEY: 'a-secret-of-the-test' })
 

@@ -16,14 +16,15 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
+import type { Invocation } from '../../../src/core/durable/invocation.ts'
 import { parseQueueRow, queueRow } from '../../../src/core/durable/keys.ts'
 import { sentMsOf } from '../../../src/core/durable/outbox.ts'
 import type { Task } from '../../../src/core/durable/record.ts'
 import { isFormer, type OutboxMessage, snapshotOf } from '../../../src/core/durable/record.ts'
-import type { Invocation } from '../../../src/core/durable/run.ts'
 import { awaitsOutcome, BLOCKED, findQueue, readTask } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
+import { unused } from '../../support/unused.ts'
 import { EFFECT_QUEUE, type History, outcomeOf, type Step } from './history.ts'
 
 const PAUSED = { type: 'rejected', code: 'unavailable', text: 'another timer is first' } as const
@@ -34,7 +35,11 @@ const isOfApplication = (frame: string): boolean => frame.includes('application.
 const pairOf = (from: ActorId | undefined, to: ActorId): string =>
   `${from && nameOf(from)} to ${nameOf(to)}`
 
-const taskOf = ({ active, record }: ModelActor, id = 0) => readTask(record, active.ownRows, id)
+const taskOf = ({ active, record }: ModelActor, id = 0) =>
+  readTask(
+    { record, rows: { actor: active.row, get: (row) => active.rows.get(row), set: unused } },
+    id,
+  )
 
 /** The tasks of a queue, in its order. */
 function queueOf(actor: ModelActor, name: string): Task[] {

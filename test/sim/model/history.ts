@@ -8,9 +8,9 @@ import type { WatchRun } from '../../../sim/user/runs.ts'
 import { UserSuite } from '../../../sim/user/suite.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
+import type { Invocation } from '../../../src/core/durable/invocation.ts'
 import { parseRow } from '../../../src/core/durable/keys.ts'
 import { taskRecord } from '../../../src/core/durable/record.ts'
-import type { Invocation } from '../../../src/core/durable/run.ts'
 import { findQueue } from '../../../src/core/durable/tasks.ts'
 import { type ActorDefinition, ScopedContext } from '../../../src/runtime/index.ts'
 
@@ -38,8 +38,8 @@ export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
   if (result.type !== 'returned') return result
   const { type, reply, sends, events, record } = result
   const rows = [...actor.rows.changes()]
-    .filter(([row]) => parseRow(keyBytes(row)).type !== 'queue')
-    .map(([row, , value]) => [row, value])
+    .filter(({ key: row }) => parseRow(keyBytes(row)).type !== 'queue')
+    .map(({ key, after }) => [key, after])
   const state = record.stateVersion === 0 ? '' : actor.state?.text
   // A timer that was loaded has its absent members as undefined.
   const timers = record.timers.map((timer) => ({ trace: undefined, ...timer }))
@@ -47,7 +47,7 @@ export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
 }
 
 function attemptedBy(...[{ actor, record, invocation }, result]: Parameters<WatchRun>): number[] {
-  const ended = [...actor.rows.changes()].flatMap(([row, old]) =>
+  const ended = [...actor.rows.changes()].flatMap(({ key: row, before: old }) =>
     old && parseRow(keyBytes(row)).type === 'task' ? taskRecord.decode(old) : [],
   )
   // The actor's record is as before the job, which has taken the task of a result from `record`.

@@ -12,11 +12,12 @@ import { emittedPage, pageBytes } from '../../../core/durable/events.ts'
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { CallOutcome, Rejected } from '../../../core/durable/outcomes.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
-import type { Misses } from '../../../core/durable/row-cache.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
+import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { EventPage } from '../../../core/durable/types.ts'
 import { rejected } from '../code/invoke.ts'
-import type { ActiveActor, Job } from '../host/active-actor.ts'
-import { TOO_MANY_RUNS } from '../host/environment.ts'
+import type { Job } from '../host/active-actor.ts'
+import { TOO_MANY_RUNS } from '../host/user-handlers.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import { Changes } from './changes.ts'
 import {
@@ -141,22 +142,16 @@ export class Audience {
   }
 
   /** Runs within a job, before a handler. The rows that it misses are the job's. */
-  checkBeforeChange(actor: ActiveActor, record: ActorRecord): void {
+  checkBeforeChange(tx: ActorTransaction): void {
     if (!this.#needsCheck) return
-    const { environment } = this.#services
-    const missed = [environment.endPart()]
-    for (const member of [...this.#members.values(), ...this.#expected]) {
-      if (!this.#mayBeShutOut(member)) continue
-      const ask = () => decide(member, record, this.#services)
-      const decision = withinBudget(member, environment, ask)
+    tx.readEach([...this.#members.values(), ...this.#expected], (member) => {
+      if (!this.#mayBeShutOut(member)) return
+      const decision = withinBudget(member, this.#services.environment, () => decide(tx, member))
       const { denial, reads } = 'code' in decision ? { denial: decision, reads: [] } : decision
-      const misses = environment.endPart()
-      if (misses !== undefined) missed.push(misses)
-      else if (denial !== undefined) this.#denied.set(member, denial)
+      if (denial !== undefined) this.#denied.set(member, denial)
       else member.passed = this.#changes.basisOf(reads)
-    }
-    for (const misses of missed) if (misses !== undefined) actor.rows.addMisses(misses)
-    this.#needsCheck = missed.length > 1
+    })
+    this.#needsCheck = false
   }
 
   /** `parts` are those that a handler has changed. */
@@ -265,12 +260,13 @@ export class Audience {
       this.#finish(round)
       return
     }
-    let verdicts = new Map<Member, Verdict>()
+    const verdicts = new Map<Member, Verdict>()
     // The members share the loads, so a run counts only if it has finished no further member.
     let [runs, mostDone] = [0, 0]
-    const run = (_: unknown, actor: ActiveActor): void => {
-      verdicts = this.#judge(round, members.slice(-JOB_MEMBERS), actor, ++runs > MAX_RUNS)
+    const run: Job['run'] = (actor) => {
       if (verdicts.size > mostDone) [runs, mostDone] = [0, verdicts.size]
+      verdicts.clear()
+      this.#judge(actor, round, members.slice(-JOB_MEMBERS), verdicts, ++runs > MAX_RUNS)
     }
     const done: Job['done'] = (error) => {
       if (error !== undefined) {
@@ -286,23 +282,26 @@ export class Audience {
   }
 
   /** The rows that all of them miss are loaded together. `givesUp` ends those that still miss some. */
-  #judge(round: Round, members: readonly Member[], actor: ActiveActor, givesUp: boolean) {
-    const { environment } = this.#services
-    const verdicts = new Map<Member, Verdict>()
-    const missed: Misses[] = []
-    const data = { record: actor.record, changes: this.#changes, results: round.results }
-    for (const member of members.toReversed()) {
+  #judge(
+    actor: Transactor,
+    round: Round,
+    members: readonly Member[],
+    verdicts: Map<Member, Verdict>,
+    givesUp: boolean,
+  ): void {
+    let isOutOfTime = false
+    const judge = (tx: ActorTransaction, member: Member): void => {
       // A result may be of no use after the next handler, so a slow query is not left to run once per member.
       const hasResult = round.results.get(member, this.#changes) !== undefined
-      if (verdicts.size + missed.length > 0 && !environment.hasBudget && !hasResult) break
+      isOutOfTime ||= member !== members.at(-1) && !actor.hasBudget && !hasResult
+      if (isOutOfTime) return
       const grant = this.#keptGrant(member, round)
-      const verdict = this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
-      const misses = environment.endPart()
-      if (misses === undefined || givesUp) verdicts.set(member, misses ? GIVEN_UP : verdict)
-      else missed.push(misses)
+      const data = { tx, changes: this.#changes, results: round.results }
+      const check = () =>
+        this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
+      verdicts.set(member, givesUp ? (tx.readIfLoaded(check) ?? GIVEN_UP) : check())
     }
-    for (const misses of missed) actor.rows.addMisses(misses)
-    return verdicts
+    actor.transact((tx) => tx.readEach(members.toReversed(), (member) => judge(tx, member)))
   }
 
   #apply(round: Round, member: Member, verdict: Verdict): void {

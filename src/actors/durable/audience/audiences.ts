@@ -14,17 +14,17 @@ import {
 import type { Batch } from '../../../core/durable/batch.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import { denied } from '../../../core/durable/end-users.ts'
-import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import type { AudienceHooks } from '../../../core/durable/host.ts'
+import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome, WaitChange } from '../../../core/durable/outcomes.ts'
-import type { ActorRecord } from '../../../core/durable/record.ts'
-import type { Applied } from '../../../core/durable/run.ts'
 import { applyQueue, type ChunkReport } from '../../../core/durable/run-tasks.ts'
 import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
+import type { ActorTransaction, StateChange } from '../../../core/durable/transaction.ts'
 import type { ActorId, VerifiedUser } from '../../../core/durable/types.ts'
 import { withdrawWait } from '../../../core/durable/withdrawals.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
-import type { ActiveActor, Job } from '../host/active-actor.ts'
-import type { AudienceHooks, HostEnvironment } from '../host/environment.ts'
+import type { ActiveActor, HostTransaction, Job } from '../host/active-actor.ts'
+import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import { Audience, type AudienceServices, NO_MEMORY } from './audience.ts'
 import type { Budget } from './budget.ts'
@@ -65,8 +65,6 @@ export class Audiences implements AudienceHooks {
   readonly #audiences = new Map<KeyText, Audience>()
   /** Those whose actors the present batch has changed. */
   readonly #batch = new Set<Audience>()
-  /** The waits that it begins or ends. */
-  readonly #changedWaits: { readonly row: KeyText; readonly changes: readonly WaitChange[] }[] = []
   #isClosed = false
 
   constructor(options: AudiencesOptions) {
@@ -118,10 +116,9 @@ export class Audiences implements AudienceHooks {
 
   /** Ends a stored connection, unless it is attached by then. */
   disconnect(row: KeyText, id: string, user?: VerifiedUser): void {
-    const { environment } = this.#options
-    this.#remove(row, user, (record) =>
-      this.has(id) ? record : applyDisconnect(record, id, environment),
-    )
+    this.#remove(row, user, (tx) => {
+      if (!this.has(id)) applyDisconnect(tx, id)
+    })
   }
 
   /** Returns false if the host lacks the chunks before these. */
@@ -139,26 +136,23 @@ export class Audiences implements AudienceHooks {
     this.publish({ actor, task, attempt: stream.attempt, chunks })
   }
 
-  checkBeforeChange(actor: ActiveActor, record: ActorRecord): void {
-    this.#inBatch(actor)?.checkBeforeChange(actor, record)
+  checkBeforeChange(tx: HostTransaction): void {
+    this.#inBatch(tx.work.actor)?.checkBeforeChange(tx)
   }
 
-  onChange(...[actor, before, after, broadcasts]: Parameters<AudienceHooks['onChange']>): void {
+  onChange(
+    { work: { actor }, record }: HostTransaction,
+    { before, broadcasts }: StateChange,
+  ): void {
     this.#inBatch(actor)?.onChange(
-      changedParts(before, after, actor.state?.changedMembers),
+      changedParts(before, record, actor.state?.changedMembers),
       broadcasts,
     )
-  }
-
-  onWaits({ row }: ActiveActor, changes: readonly WaitChange[]): void {
-    this.#changedWaits.push({ row, changes })
   }
 
   endBatch(isCommitted: boolean): void {
     for (const audience of this.#batch) audience.endBatch(isCommitted)
     this.#batch.clear()
-    for (const { row, changes } of this.#changedWaits.splice(0))
-      for (const change of isCommitted ? changes : []) this.#onWait(row, change)
   }
 
   onCommitted(batch: Batch): void {
@@ -173,17 +167,16 @@ export class Audiences implements AudienceHooks {
     this.#streams.close()
   }
 
-  #onWait(row: KeyText, change: WaitChange): void {
+  onWait(row: KeyText, change: WaitChange): void {
     if (!change.hasEnded) this.waits.expect(row, change.id)
     else for (const member of this.waits.end(row, change)) this.#audiences.get(row)?.add(member)
   }
 
   #withdraw(row: KeyText, id: string): void {
-    const { environment } = this.#options
-    this.#remove(row, undefined, (record) => {
-      const after = this.waits.isFollowed(row, id) ? record : withdrawWait(record, id, environment)
-      if (after !== record) environment.mark('durable.wait-abandoned')
-      return after
+    this.#remove(row, undefined, (tx) => {
+      const before = tx.record
+      if (!this.waits.isFollowed(row, id)) withdrawWait(tx, id)
+      if (tx.record !== before) tx.host.mark('durable.wait-abandoned')
     })
   }
 
@@ -191,7 +184,7 @@ export class Audiences implements AudienceHooks {
   #remove(
     row: KeyText,
     user: VerifiedUser | undefined,
-    remove: (record: ActorRecord) => ActorRecord,
+    remove: (tx: ActorTransaction) => void,
     hasFailed = false,
   ): void {
     const { environment, submit } = this.#options
@@ -199,12 +192,11 @@ export class Audiences implements AudienceHooks {
     submit({
       actor: row,
       bytes: 0,
-      run: (batch, actor) => {
+      run: (actor) => {
         const before = actor.record
-        batch.setRecord(actor, remove(before))
+        actor.transact(remove)
         if (hasFailed || actor.record === before) return
-        const runTask = () => applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment)
-        batch.setRecord(actor, environment.usage.charge({ user, input: '' }, runTask))
+        environment.usage.charge({ user, input: '' }, () => applyQueue(actor, HANDLER_QUEUE))
       },
       done: (error) => error && this.#services.retry(() => this.#remove(row, user, remove, true)),
     })
@@ -247,19 +239,17 @@ export class Audiences implements AudienceHooks {
   #connect(member: Member): void {
     const { environment, submit } = this.#options
     const isAttached = (): boolean => this.#members.get(member.id) === member
-    let outcome: Applied['outcome'] | undefined
-    const run: Job['run'] = (batch, actor) => {
+    let outcome: CallOutcome | undefined
+    const connect = (tx: ActorTransaction): void => {
       if (!isAttached()) return
       this.#audienceFor(member).expect(member)
       // A new host must not drop a connection for lack of time.
-      const isStored = readConnection(actor.record, environment.rows, member.id) !== undefined
-      if (environment.rows.hasMissed) return
-      outcome = environment.usage[isStored ? 'charge' : 'run'](member.request, () => {
-        const applied = applyConnect(actor.record, member.id, member.request, environment)
-        batch.setRecord(actor, applied.record)
-        return applied.outcome
-      })
+      const isStored = readConnection(tx.record, tx.rows, member.id) !== undefined
+      outcome = environment.usage[isStored ? 'charge' : 'run'](member.request, () =>
+        applyConnect(tx, member.id, member.request),
+      )
     }
+    const run: Job['run'] = (actor) => actor.transact(connect)
     const done: Job['done'] = (error) => {
       if (!isAttached()) return
       if (error?.reason === 'no-space' || error?.reason === 'quota') this.#end(member, NO_SPACE)

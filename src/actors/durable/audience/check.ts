@@ -15,10 +15,11 @@ import {
   roleOf,
   unknownKind,
 } from '../../../core/durable/iam.ts'
-import { isLarge, MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
+import { isLarge } from '../../../core/durable/inline.ts'
+import { MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
 import type { CallOutcome, Rejected } from '../../../core/durable/outcomes.ts'
-import type { ActorRecord } from '../../../core/durable/record.ts'
 import { concealed } from '../../../core/durable/run.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import { outcomeOfWait, ownerOf } from '../../../core/durable/waits.ts'
 import { exceptionOf } from '../code/exception.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
@@ -46,20 +47,18 @@ export interface CheckServices {
 const PUSH_US_PER_BYTE = 0.02
 
 const DELETED = rejected('not-found', 'the actor was deleted, and its connections with it')
-/** Returned for a run that has missed rows, whose verdict is discarded. */
-const MISSED = rejected('unavailable', 'rows were missed')
 
 export const shortValue = (text: string): Value => ({ text, digest: text })
 
 /** The actor as a check finds it. */
 export interface Checked {
-  readonly record: ActorRecord
+  readonly tx: ActorTransaction
   readonly changes: Changes
   readonly results: SharedResults
 }
 
 /**
- * `grant` is the member's, if that still holds. The verdict counts only if no row was missed. A user without time left
+ * `grant` is the member's, if that still holds. A user without time left
  * loses what is new, her watches, and whatever has a large input. She keeps the rest, whose checks cost little.
  */
 export function checkMember(
@@ -92,12 +91,12 @@ function judge(
   actor: Checked,
   services: CheckServices,
 ): Verdict {
-  const { record } = actor
+  const { record } = actor.tx
   const granted = grant ?? admit(member, actor, services)
   if ('code' in granted) return { outcome: granted }
   const { type } = member.request
   if (type === 'connect') return { grant: granted, value: shortValue(JSON.stringify(member.id)) }
-  if (type === 'wait') return checkWait(member, granted, record, services)
+  if (type === 'wait') return checkWait(member, granted, actor.tx, services)
   if (type !== 'watch') return { grant: granted, value: shortValue(`${record.lastEvent}`) }
   const result = watch(member, granted, actor, services)
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
@@ -107,12 +106,12 @@ function judge(
 function checkWait(
   member: Member,
   grant: Grant,
-  record: ActorRecord,
+  tx: ActorTransaction,
   { environment, waits }: CheckServices,
 ): Verdict {
   const { wait = '', name: handler } = member.request
   const owner = ownerOf({ ...member.request, handler }, environment)
-  const outcome = waits.replyFor(member) ?? outcomeOfWait(record, wait, owner, environment)
+  const outcome = waits.replyFor(member) ?? outcomeOfWait(tx, wait, owner)
   if (outcome.type === 'returned') return { grant, value: { text: outcome.reply, digest: wait } }
   if (outcome.type !== 'deferred') return { outcome }
   waits.follow(member)
@@ -120,26 +119,21 @@ function checkWait(
 }
 
 /** Asks `authorize` whether the member may stay, or else whether it may send this broadcast. */
-export function decide(
-  { request }: Member,
-  record: ActorRecord,
-  { environment }: CheckServices,
-  broadcast?: string,
-): Pick<Decision, 'denial' | 'reads'> {
+export function decide(tx: ActorTransaction, { request }: Member, broadcast?: string): Decision {
   const { actor, type, name, input, user } = request
   if (user === undefined) return { denial: undefined, reads: [] }
   const operation: Pick<AccessRequest, 'type' | 'name'> =
     broadcast === undefined
       ? { type: type === 'watch' || type === 'wait' ? 'call' : type, name }
       : { type: 'broadcast', name: broadcast }
-  const decision = environment.authorize({ actor, user, input, ...operation }, record)
-  return decision.type === 'missed' ? { denial: MISSED, reads: [] } : decision
+  return tx.host.handlers.authorize(tx, { actor, user, input, ...operation })
 }
 
 function admit(member: Member, checked: Checked, services: CheckServices): Grant | Rejected {
-  const { record, changes } = checked
+  const { tx, changes } = checked
+  const { record } = tx
   const { actor, type } = member.request
-  const decision = decide(member, record, services)
+  const decision = decide(tx, member)
   if (decision.denial !== undefined) return decision.denial
   const definition = services.code.kinds.get(actor.kind)
   if (definition === undefined) return rejected('not-found', unknownKind(actor.kind))
@@ -149,12 +143,11 @@ function admit(member: Member, checked: Checked, services: CheckServices): Grant
     checkPermission(definition, member)
   if (problem !== undefined) return rejected(problem.code, problem.text)
   const isConnection = type === 'connect'
-  if (isConnection && readConnection(record, services.environment.rows, member.id) === undefined)
-    return DELETED
+  if (isConnection && readConnection(record, tx.rows, member.id) === undefined) return DELETED
   const reads = [...decision.reads]
   const broadcasts: string[] = []
   for (const name of isConnection ? (definition.clientBroadcasts ?? []) : []) {
-    const permit = decide(member, record, services, name)
+    const permit = decide(tx, member, name)
     reads.push(...permit.reads)
     if (permit.denial === undefined) broadcasts.push(name)
   }
@@ -188,14 +181,14 @@ function checkPermission(definition: DurableActor, { request }: Member) {
 function watch(
   member: Member,
   grant: Grant,
-  { record, changes, results }: Checked,
+  { tx, changes, results }: Checked,
   { environment }: CheckServices,
 ): Value | CallOutcome {
   const { usage } = environment
   const known = results.get(member, grant)
   const { result, us } = known
     ? { result: { value: known.value, isShared: true }, us: known.us }
-    : usage.measure(() => query(member, record, environment))
+    : usage.measure(() => query(tx, member))
   const { value, isShared } = result
   const isValue = 'digest' in value
   // An exception is concealed from end users only.
@@ -206,7 +199,7 @@ function watch(
   return value
 }
 
-function query({ request }: Member, record: ActorRecord, environment: HostEnvironment) {
+function query(tx: ActorTransaction, { request }: Member) {
   const { actor, name: handler, input, access } = request
   let isShared = true
   const onCallerRead = (): void => {
@@ -214,9 +207,8 @@ function query({ request }: Member, record: ActorRecord, environment: HostEnviro
   }
   const caller = durableCallerOf(request)
   const call = { ...actor, handler, input, source: 'call', caller, access, onCallerRead } as const
-  const outcome = runQuery(record, call, environment)
-  if (outcome.type !== 'returned')
-    return { value: outcome.type === 'missed' ? MISSED : outcome, isShared }
+  const outcome = runQuery(tx, call)
+  if (outcome.type !== 'returned') return { value: outcome, isShared }
   const value: Value = { text: outcome.reply, digest: sha256OfText(outcome.reply) }
   return { value, isShared }
 }
@@ -244,7 +236,10 @@ export function checkBroadcast(
   } catch (error) {
     const exception = { error: exceptionOf(error).message, stack: code.stackOf(error) }
     if (user === undefined) return rejected('invalid', exception.error)
-    const errorId = environment.errors.conceal({ ...label, source: 'call' }, exception)
+    const errorId = environment.handlers.monitor.errors.conceal(
+      { ...label, source: 'call' },
+      exception,
+    )
     return rejected('invalid', concealed(errorId))
   }
 }

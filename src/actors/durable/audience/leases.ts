@@ -11,6 +11,7 @@ import { connectionRows } from '../../../core/durable/connections.ts'
 import { afterType, presenceRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { OwnCollection } from '../../../core/durable/own-collections.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import { waitRows } from '../../../core/durable/waits.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
@@ -193,7 +194,7 @@ export class Leases {
     const { limits, submit } = this.#options
     const limit = limits.pageRows
     let keys: KeyText[] = []
-    const run: Job['run'] = (_, { record, rows }) => {
+    const read = ({ record, rows }: ActorTransaction): void => {
       const { from: start, to } = collection.range(row, record)
       keys = []
       const scan = { from: start + from, to, limit, reverse: false }
@@ -205,6 +206,6 @@ export class Leases {
       if (keys.length < limit) onDone()
       else this.#visit(row, collection, `${keys.at(-1)}\0`, visit, onDone)
     }
-    submit({ actor: row, bytes: 0, run, done })
+    submit({ actor: row, bytes: 0, run: (actor) => actor.transact(read), done })
   }
 }

@@ -48,11 +48,11 @@ export function authorize(
   const reads = new Set<string>()
   try {
     const denial = code.run(label, () => decide(definition, request, { record, active }, reads))
-    return { type: 'decided', denial, reads: [...reads] }
+    return { denial, reads: [...reads] }
   } catch (error) {
     if (error instanceof MalformedInput) return refusal(rejected('invalid', error.message))
     const exception = { error: exceptionOf(error).message, stack: code.stackOf(error) }
-    return { type: 'decided', denial: denied(''), reads: [...reads], exception }
+    return { denial: denied(''), reads: [...reads], exception }
   } finally {
     active.state?.rollback()
   }
@@ -60,7 +60,7 @@ export function authorize(
 
 class MalformedInput extends TypeError {}
 
-export const refusal = (denial: Rejected): Decision => ({ type: 'decided', denial, reads: [] })
+export const refusal = (denial: Rejected): Decision => ({ denial, reads: [] })
 
 /** Returns the denial, and adds to `reads`. */
 function decide(

@@ -14,6 +14,7 @@ import {
   type RowPage,
 } from '../../../core/durable/findings.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
+import type { Invocation } from '../../../core/durable/invocation.ts'
 import {
   actorOfRow,
   actorRow,
@@ -33,7 +34,6 @@ import {
   taskRecord,
 } from '../../../core/durable/record.ts'
 import { RowCache } from '../../../core/durable/row-cache.ts'
-import type { Invocation } from '../../../core/durable/run.ts'
 import { awaitsOutcome, resultOf } from '../../../core/durable/tasks.ts'
 import type { ActorId, RunUserCode } from '../../../core/durable/types.ts'
 import { isOwnTask } from '../../../core/durable/withdrawals.ts'

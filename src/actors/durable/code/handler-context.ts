@@ -16,6 +16,8 @@ import {
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
+import { isLarge } from '../../../core/durable/inline.ts'
+import type { Invocation } from '../../../core/durable/invocation.ts'
 import {
   checkActorKey,
   checkKind,
@@ -27,7 +29,6 @@ import {
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
   checkSize,
-  isLarge,
   MAX_BROADCAST_BYTES,
   MAX_DATA_BYTES,
   MAX_EFFECT_KEY_BYTES,
@@ -44,6 +45,7 @@ import {
 import { lostAttempts, MAX_LOST_WORKERS } from '../../../core/durable/lost-attempts.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
+import type { TimedTaskStore } from '../../../core/durable/own-tasks.ts'
 import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
 import { checkQueue } from '../../../core/durable/queues.ts'
 import {
@@ -55,7 +57,6 @@ import {
   sumBytes,
   type Task,
 } from '../../../core/durable/record.ts'
-import type { Invocation } from '../../../core/durable/run.ts'
 import { forgetLater } from '../../../core/durable/saved.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
 import {
@@ -161,8 +162,8 @@ export class HandlerContext
   readonly #effects: number[] = []
   /** The names of the record's queues, and of those that the new effects need. */
   #queues: Set<string> | undefined
-  /** With the handler's timers and tasks. */
-  #record: ActorRecord
+  /** Has the record with the handler's timers and tasks. The transaction takes that record over only if the handler returns. */
+  readonly #draft: TimedTaskStore
   #isDeleted = false
   #keepsHistory = false
   #keepsSaved = false
@@ -195,7 +196,7 @@ export class HandlerContext
     this.#actor = actor
     this.#kinds = kinds
     this.#services = services
-    this.#record = record
+    this.#draft = { record, rows: this.#rows.tasks, nowMs: services.nowMs }
     this.#active = active
     this.memory = must(active.state, 'a handler has a state').memory
     if (source === 'request') this.#requester = caller.actor && { ...caller.actor, id: task }
@@ -212,15 +213,15 @@ export class HandlerContext
   }
 
   get lastEvent(): number {
-    return lastEventAfter(this.#record, this.#events.length, this.#services.recoveredMs)
+    return lastEventAfter(this.#draft.record, this.#events.length, this.#services.recoveredMs)
   }
 
   get unsentBytes(): number {
-    return sumBytes(this.#record.outbox) + this.#record.overflowBytes
+    return sumBytes(this.#draft.record.outbox) + this.#draft.record.overflowBytes
   }
 
   get budget(): HandlerBudget {
-    const messageBytes = this.#isQuery ? 0 : this.#outgoing.spaceIn(this.#record)
+    const messageBytes = this.#isQuery ? 0 : this.#outgoing.spaceIn(this.#draft.record)
     return { ...this.#rows.budget, messageBytes }
   }
 
@@ -256,7 +257,7 @@ export class HandlerContext
     const { table, incompatibility, excess } = this.#rows
     this.#closed = true
     const stateVersion = this.#isDeleted ? 0 : this.#actor.version
-    const record = { ...this.#record, ...table, stateVersion }
+    const record = { ...this.#draft.record, ...table, stateVersion }
     const work = { sends: this.#outgoing.sends, events: this.#events, effects: this.#effects }
     return {
       record,
@@ -293,11 +294,11 @@ export class HandlerContext
     const { keepForRepeat = this.#actor.onWithdraw === undefined } = options ?? {}
     this.#checkWritable()
     if (this.#deferred) throw new TypeError('this handler has deferred its reply already')
-    const number = nextSequence(this.#record, this.#services.nowMs)
+    const number = nextSequence(this.#draft.record, this.#services.nowMs)
     this.#deferred = this.#waiterOf
       ? this.#deferCall(this.#waiterOf, number, keepForRepeat)
       : this.#deferRequest(number)
-    this.#record = { ...this.#record, lastSequence: number }
+    this.#draft.record = { ...this.#draft.record, lastSequence: number }
     return { ...this.#deferred }
   }
 
@@ -335,7 +336,7 @@ export class HandlerContext
 
   readonly attemptsOf = (id: number): EffectAttempts | undefined => {
     this.#checkOpen()
-    const task = readTask(this.#record, this.#rows.tasks, checkTaskId('attemptsOf', id))
+    const task = readTask(this.#draft, checkTaskId('attemptsOf', id))
     if (task?.type !== 'effect') return undefined
     return { lost: lostAttempts(task, this.nowMs), lastError: task.error || undefined }
   }
@@ -365,7 +366,7 @@ export class HandlerContext
     const key = this.#keyOf(options?.repeats?.key ?? options?.key)
     const task = { ...this.#newTask(options, effect), ...(queue && { queue }), ...(key && { key }) }
     const name = queueOf({ ...task, type: 'effect' })
-    const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
+    const queues = this.#queues ?? new Set(this.#draft.record.queues.map(({ name }) => name))
     if (queues.size >= MAX_QUEUES - 1 && !queues.has(name)) {
       const places = queue === undefined ? 'result handlers' : 'result handlers and chosen queues'
       throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} ${places}`)
@@ -383,19 +384,16 @@ export class HandlerContext
   }
 
   readonly cancel = (id: number): void => {
-    const rows = this.#rows.tasks
     const task = this.#readTask('cancel', id)
-    if (task === undefined)
-      this.#record = forgetLater(this.#record, id, { rows, nowMs: this.nowMs })
+    if (task === undefined) forgetLater(this.#draft, id)
     if (!awaitsOutcome(task)) return
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
     const outcome = failedOutcome({ reason: 'cancelled', message, isUndetermined })
     // No attempt has had this outcome, so the result has no retries.
     const result = resultOf({ ...task, attempts: 0 }, outcome, this.#services.nowMs)
-    this.#record = replaceTask(this.#record, rows, task, result)
-    if (task.type === 'request')
-      this.#record = withdrawRequest(this.#record, task, { rows, nowMs: this.#services.nowMs })
+    replaceTask(this.#draft, task, result)
+    if (task.type === 'request') withdrawRequest(this.#draft, task)
   }
 
   readonly withdraw = (id: number): void => {
@@ -444,11 +442,11 @@ export class HandlerContext
       throw new RangeError(`an actor may have at most ${MAX_TIMERS} pending timers`)
     }
     const timers = [...others, { name, id, dueMs, repeat, attempts: 0 }]
-    this.#record = { ...this.#record, timers }
+    this.#draft.record = { ...this.#draft.record, timers }
   }
 
   readonly cancelTimer = (name: string, id = ''): void => {
-    this.#record = { ...this.#record, timers: this.#timersExcept(name, id) }
+    this.#draft.record = { ...this.#draft.record, timers: this.#timersExcept(name, id) }
   }
 
   readonly deleteSelf = (options?: { readonly keepHistory?: boolean }): void => {
@@ -530,7 +528,7 @@ export class HandlerContext
   /** The reply replaces that row only after the handler has returned, so a second reply must not find it. */
   #absentWaiter(id: string): Waiter | undefined {
     if (this.#waits.some((each) => each.id === id)) return undefined
-    return readAbsentWaiter(this.#record, id, { rows: this.#rows.tasks, nowMs: this.nowMs })
+    return readAbsentWaiter(this.#draft.record, id, { rows: this.#rows.tasks, nowMs: this.nowMs })
   }
 
   #request(send: Send, options: RequestOptions): number {
@@ -595,12 +593,15 @@ export class HandlerContext
     const { data: schema } = handlers[handler] as unknown as { data: z.ZodType }
     const { text: data } = checkedJson(options.data, schema, 'data', handler, MAX_DATA_BYTES)
     const { nowMs } = this.#services
-    const id = options.repeats ? this.#freeId(options.repeats) : nextSequence(this.#record, nowMs)
+    const id = options.repeats
+      ? this.#freeId(options.repeats)
+      : nextSequence(this.#draft.record, nowMs)
     return { ...NEW_TASK, id, handler, data, createdMs: nowMs }
   }
 
   #freeId({ id, retries = 0, failures = 0 }: NonNullable<ResultOptions['repeats']>): number {
-    const isOwn = id > 0 && id <= this.#record.lastSequence && !isFormer(this.#record, id)
+    const isOwn =
+      id > 0 && id <= this.#draft.record.lastSequence && !isFormer(this.#draft.record, id)
     const isFree = isOwn && this.#readTask('repeats', id) === undefined
     if (isFree && [retries, failures].every(isCount)) return id
     throw new TypeError(
@@ -610,11 +611,11 @@ export class HandlerContext
 
   #readTask(user: string, id: number): Task | undefined {
     this.#checkWritable()
-    return readTask(this.#record, this.#rows.tasks, checkTaskId(user, id))
+    return readTask(this.#draft, checkTaskId(user, id))
   }
 
   #start(task: Task): number {
-    this.#record = addTask(this.#record, this.#rows.tasks, task, true)
+    addTask(this.#draft, task, true)
     return task.id
   }
 
@@ -625,7 +626,7 @@ export class HandlerContext
     }
     const error = checkSize(`the ID of timer ${name}`, id, MAX_TIMER_ID_BYTES)
     if (error !== undefined) throw new RangeError(error)
-    return this.#record.timers.filter((timer) => timer.name !== name || timer.id !== id)
+    return this.#draft.record.timers.filter((timer) => timer.name !== name || timer.id !== id)
   }
 
   #add(send: Send): void {

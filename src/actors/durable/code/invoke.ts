@@ -10,11 +10,11 @@ import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import { WITHDRAWN } from '../../../core/durable/deferred.ts'
 import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
+import type { Invocation, InvocationResult } from '../../../core/durable/invocation.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import type { Rejected } from '../../../core/durable/outcomes.ts'
 import type { PauseTarget } from '../../../core/durable/pauses.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { Effect } from '../effect.ts'
@@ -42,6 +42,10 @@ export interface UserCode extends Telemetry {
   readonly intercept?: Intercept | undefined
   readonly onAuthorizeThrew?: OnAuthorizeThrew | undefined
 }
+
+/** Returns the effect whose results go to this handler, if the deployed code has both. */
+export const effectOf = (code: UserCode, kind: string, resultHandler: string): Effect | undefined =>
+  code.kinds.get(kind)?.handlers[resultHandler]?.effect
 
 /** Where the attempts of an effect wait for workers. Undefined if they run on this thread. */
 export const workerQueueOf = (

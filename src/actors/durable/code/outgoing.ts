@@ -1,7 +1,8 @@
 /** The messages of one handler, and their limits. */
 
+import { storedBytesOf } from '../../../core/durable/inline.ts'
 import { messageRow } from '../../../core/durable/keys.ts'
-import { storedBytesOf, withoutInput } from '../../../core/durable/large-messages.ts'
+import { withoutInput } from '../../../core/durable/large-messages.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
   DURABLE_LIMITS,

@@ -39,6 +39,8 @@ export interface RowAccessOptions {
 
 export class RowAccess {
   readonly collections: Record<string, Collection<RowKey, unknown>> = {}
+  /** The rows as the runtime uses them for the handler, such as those of its tasks. They count towards its limits too. */
+  readonly tasks: TaskRows
   table: CollectionTable
   /** Why a stored row does not fit the code. It counts even if the handler catches the exception. */
   incompatibility: string | undefined
@@ -50,6 +52,19 @@ export class RowAccess {
   constructor(options: RowAccessOptions) {
     this.#options = options
     this.table = options.table
+    const { actor } = options
+    this.tasks = {
+      actor: actor.row,
+      get: (key) => {
+        const value = actor.rows.get(key)
+        this.charge('read', key, value)
+        return value
+      },
+      set: (key, value) => {
+        this.charge('write', key, value)
+        actor.rows.set(key, value)
+      },
+    }
     for (const [name, definition] of Object.entries(options.definition.collections)) {
       this.collections[name] = {
         get: (key) => this.#get(name, key),
@@ -73,23 +88,6 @@ export class RowAccess {
         this.#range(CONNECTIONS, { limit: Number.MAX_SAFE_INTEGER, ...page }).map(
           ({ value }) => value as Connection,
         ),
-    }
-  }
-
-  /** For the handler's effects and requests. */
-  get tasks(): TaskRows {
-    const { row, rows } = this.#options.actor
-    return {
-      actor: row,
-      get: (key) => {
-        const value = rows.get(key)
-        this.charge('read', key, value)
-        return value
-      },
-      set: (key, value) => {
-        this.charge('write', key, value)
-        rows.set(key, value)
-      },
     }
   }
 

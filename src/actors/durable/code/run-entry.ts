@@ -7,6 +7,7 @@ import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
 import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import type { HistoryAction, RunEntry } from '../../../core/durable/history-entry.ts'
+import type { Invocation, InvocationResult } from '../../../core/durable/invocation.ts'
 import { collectionRange, parseRow } from '../../../core/durable/keys.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import type { Task } from '../../../core/durable/record.ts'
@@ -17,7 +18,6 @@ import {
   rowRecord,
   taskRecord,
 } from '../../../core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
 import type { Connection } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
@@ -108,7 +108,7 @@ function* changeActions({ actor, record, omitsState }: Run, after: Returned, val
   }
   for (const { name, id } of own(after.record)) {
     const { from } = collectionRange(actor.row, id)
-    for (const [row, old, value] of actor.usedRows?.changes() ?? []) {
+    for (const { key: row, before: old, after: value } of actor.usedRows?.changes() ?? []) {
       if (!row.startsWith(from)) continue
       const key = quote(decodeRowKey(row.slice(from.length)))
       const path = values.omit.includes(name) ? name : `${name}[${key}]`
@@ -127,7 +127,7 @@ export function changedTasks(
 ): Task[] {
   const { inlineTask } = after
   const tasks = inlineTask && inlineTask !== record.inlineTask ? [inlineTask] : []
-  for (const [row, , value] of actor.usedRows?.changes() ?? [])
+  for (const { key: row, after: value } of actor.usedRows?.changes() ?? [])
     if (value !== undefined && parseRow(keyBytes(row)).type === 'task')
       tasks.push(taskRecord.decode(value))
   return tasks.sort((a, b) => a.id - b.id)

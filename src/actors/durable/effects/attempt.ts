@@ -1,9 +1,6 @@
-/** How a host starts an attempt of an effect, and what is the same wherever that runs. */
+/** How a host starts an attempt of an effect, and how it decides what follows the attempt. */
 
-import { uuidOf } from '../../../base/crypto.ts'
-import { strictJson } from '../../../base/json.ts'
 import type { ChunkLog } from '../../../core/durable/chunk-log.ts'
-import { abbreviate, checkSize, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
 import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import type { Task } from '../../../core/durable/record.ts'
 import { isFinal } from '../../../core/durable/run.ts'
@@ -16,10 +13,8 @@ import {
   outcomeOf,
   retryDelayMs,
 } from '../../../core/durable/tasks.ts'
-import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
 import type { Address } from '../../../runtime/index.ts'
-import { parseWith } from '../code/prototypes.ts'
-import { describeIssues } from '../code/values.ts'
 import type { Effect } from '../effect.ts'
 
 /** An attempt that its actor has committed. */
@@ -46,24 +41,6 @@ export type StartAttempt = (
   host: Address,
   token: number,
 ) => (reason: 'timeout' | 'cancelled') => void
-
-export const idempotencyKeyOf = ({ kind, key }: ActorId, task: Pick<Task, 'id' | 'key'>): string =>
-  uuidOf(task.key === undefined ? `${kind}/${key}/${task.id}` : `${kind}/${key}\0${task.key}`)
-
-/** Returns the JSON text of what the effect's schema makes of it. Throws if that cannot be stored. */
-export function encodeOutput(effect: Effect, output: unknown): string {
-  const parsed = parseWith(effect.output, output)
-  if (!parsed.success) throw new TypeError(describeIssues('output', parsed.error))
-  const text = strictJson(parsed.data, 'output')
-  const tooLarge = checkSize('it', text, MAX_REPLY_BYTES)
-  if (tooLarge) throw new RangeError(`${tooLarge}; store it elsewhere, and return a reference`)
-  return text
-}
-
-export const unstorable = ({ name }: Effect, reason: string): AttemptResult => ({
-  type: 'invalid-output',
-  message: abbreviate(`${name} has returned, but its output cannot be stored: ${reason}`),
-})
 
 /** Undefined unless another attempt might end differently. */
 export function unexpectedError(

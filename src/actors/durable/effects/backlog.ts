@@ -15,9 +15,8 @@ import {
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import { scanPages } from '../host/scan.ts'
-import type { WaitingQueues } from './claims.ts'
-import { Line, type LineOptions, RETRY_MS, type Turn } from './line.ts'
-import type { Take } from './take.ts'
+import { Line, type LineOptions, RETRY_MS } from './line.ts'
+import type { WaitingQueues } from './reservations.ts'
 
 /** Of queues that callers have chosen. Beyond this, they take turns in memory. */
 const MAX_CHOSEN_LINES = 1024
@@ -30,16 +29,11 @@ export class Backlog implements WaitingQueues {
   /** The names of those for chosen queues, oldest first. The number of the others is that of the code's effects. */
   readonly #chosen = new Set<string>()
   readonly #rotation: Timer
-  #turn: Turn | undefined
   #isScanning = false
 
-  constructor(options: Omit<LineOptions, 'onTurn'>) {
-    this.#options = { ...options, onTurn: (turn) => (this.#turn = turn) }
+  constructor(options: LineOptions) {
+    this.#options = options
     this.#rotation = options.context.createTimer(() => this.start())
-  }
-
-  get take(): Take | undefined {
-    return this.#turn?.take
   }
 
   /** Finds the lines that are stored. */
@@ -79,10 +73,6 @@ export class Backlog implements WaitingQueues {
   onCommitted({ backlog }: Batch): void {
     for (const [entry, count] of backlog)
       this.lines.get(parseBacklogRow(entry).line)?.update(entry, count)
-  }
-
-  isResumed(actor: KeyText, queue: string): boolean {
-    return this.#turn?.actor === actor && this.#turn.queue === queue
   }
 
   lacksWorker(name: string): boolean {

@@ -1,15 +1,15 @@
 /** The actors of one kind whose effects in one queue wait for a place, oldest first. Only its head is in memory. */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
-import type { Batch } from '../../../core/durable/batch.ts'
-import { actorOfRow, lineRange, parseBacklogRow } from '../../../core/durable/keys.ts'
+import { lineRange, parseBacklogRow } from '../../../core/durable/keys.ts'
 import { isPaused } from '../../../core/durable/pauses.ts'
 import { applyQueue } from '../../../core/durable/run-tasks.ts'
 import { backlogEntries, decodeBacklog, parseQueueName } from '../../../core/durable/tasks.ts'
+import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import { type UserCode, workerQueueOf } from '../code/invoke.ts'
 import type { Effect } from '../effect.ts'
-import type { ActiveActor, Job } from '../host/active-actor.ts'
+import type { Job } from '../host/active-actor.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import type { RegionClient } from '../host/region-client.ts'
@@ -17,19 +17,12 @@ import { lower } from '../host/scan.ts'
 import type { Offer } from '../matcher/protocol.ts'
 import type { EffectRunner, WaitingLine } from './effect-runner.ts'
 import type { OfferedLine, Offers } from './offers.ts'
-import { Take } from './take.ts'
+import { Poll } from './poll.ts'
 
 const HEAD_ROWS = 256
 export const RETRY_MS = 200
 /** The actors of an effect that the code lacks take their turns like this, and then wait for the code. */
-const MISSING = { concurrency: 16, timeoutMs: 0 }
-
-/** The job of an actor whose turn has come. */
-export interface Turn {
-  readonly actor: KeyText
-  readonly queue: string
-  readonly take: Take | undefined
-}
+const MISSING = { concurrency: 16 }
 
 export interface LineOptions {
   readonly context: HostContext
@@ -40,8 +33,6 @@ export interface LineOptions {
   /** Without it, there are no workers. */
   readonly offers?: Pick<Offers, 'update' | 'remove'>
   submit(job: Job): unknown
-  /** Is called before such a job, and after it without one. */
-  onTurn(turn: Turn | undefined): void
 }
 
 export class Line implements WaitingLine, OfferedLine {
@@ -69,7 +60,7 @@ export class Line implements WaitingLine, OfferedLine {
     this.#queue = name.slice(name.indexOf('/') + 1)
   }
 
-  get effect(): Pick<Effect, 'name' | 'concurrency' | 'timeoutMs' | 'queue'> {
+  get effect(): Pick<Effect, 'name' | 'concurrency' | 'queue'> {
     const { handlers } = this.#options.code.kinds.get(this.#name.split('/')[0] as string) ?? {}
     const { handler } = parseQueueName(this.#queue)
     return handlers?.[handler]?.effect ?? { name: this.#name.split('@')[0] as string, ...MISSING }
@@ -131,7 +122,7 @@ export class Line implements WaitingLine, OfferedLine {
     this.#advance()
   }
 
-  resume(done: () => void, take?: Take): boolean {
+  resume(done: () => void, take?: Poll): boolean {
     const [entry = ''] = this.#suspects.size > 0 ? this.#suspects : this.#head.keys()
     const count = this.#head.get(entry) ?? 0
     const { actor } = parseBacklogRow(entry)
@@ -142,10 +133,10 @@ export class Line implements WaitingLine, OfferedLine {
       bytes: 0,
       isBackground: true,
       loadsAhead: take === undefined,
-      run: (batch, loaded) => {
+      run: (loaded) => {
         if (take && hasPlace) take.free++
         hasPlace = false
-        this.#takeTurn(entry, batch, loaded, take)
+        this.#takeTurn(entry, loaded, take)
       },
       done: (error) => {
         if (error !== undefined && !this.#isClosed) this.#retry(entry, count)
@@ -158,9 +149,8 @@ export class Line implements WaitingLine, OfferedLine {
 
   /** Gives a worker up to `max` attempts. Calls back with their JSON text once they are committed. */
   give(worker: string, max: number, done: (assignments: string) => void): void {
-    const taker = { name: worker, queue: this.workerQueue ?? '', timeoutMs: this.effect.timeoutMs }
     const turns = this.#isHeld ? 0 : Math.min(max, this.#suspects.size > 0 ? 1 : this.#head.size)
-    const take = new Take(taker, max - turns, this.#options.environment().limits)
+    const take = new Poll(worker, this.workerQueue ?? '', max - turns, this.#options.environment())
     let left = turns + 1
     const end = (): void => {
       if (--left > 0) return
@@ -196,15 +186,14 @@ export class Line implements WaitingLine, OfferedLine {
     this.#suspects.delete(entry)
   }
 
-  #takeTurn(entry: KeyText, batch: Batch, actor: ActiveActor, take: Take | undefined): void {
-    const { environment, region, onTurn } = this.#options
-    const { row, record } = actor
-    const queue = this.#queue
+  #takeTurn(entry: KeyText, actor: Transactor, poll: Poll | undefined): void {
+    const { environment, region } = this.#options
+    const { row, record, batch } = actor
     // A rebuild can restore an entry that the actor has just left.
     if (!backlogEntries(region.from, row, record).has(entry)) batch.write(entry, undefined)
-    onTurn({ actor: row, queue, take })
-    batch.setRecord(actor, applyQueue(record, actorOfRow(row), queue, environment(), take?.taker))
-    onTurn(undefined)
+    applyQueue(actor, this.#queue, (tx, id, task, saved) =>
+      environment().attempts.reserve(tx, id, task, saved, { poll }),
+    )
   }
 
   /** The whole line waits, so that a full disk does not cause a commit for each entry. */

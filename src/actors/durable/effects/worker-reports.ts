@@ -17,13 +17,16 @@ import {
   type RoutedReport,
   WAITING,
 } from '../../../core/durable/queues.ts'
-import type { ActorRecord } from '../../../core/durable/record.ts'
+import { applyReport } from '../../../core/durable/run-tasks.ts'
 import { addSaved } from '../../../core/durable/saved.ts'
-import { readTask, replaceTask, waitUntilMs } from '../../../core/durable/tasks.ts'
+import type { AttemptEnd } from '../../../core/durable/tasks.ts'
+import { readTask, replaceTask, timedOut, waitUntilMs } from '../../../core/durable/tasks.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
 import type { Audiences } from '../audience/audiences.ts'
+import { encodeOutput, unstorable } from '../code/effect-values.ts'
 import { exceptionOf } from '../code/exception.ts'
-import { rejected, type UserCode } from '../code/invoke.ts'
+import { effectOf, rejected, type UserCode } from '../code/invoke.ts'
 import {
   applySchema,
   boundedJson,
@@ -33,12 +36,10 @@ import {
 } from '../code/values.ts'
 import type { Effect } from '../effect.ts'
 import type { HostEnvironment } from '../host/environment.ts'
-import { encodeOutput, unstorable } from './attempt.ts'
+import type { HostContext } from '../host/host-context.ts'
+import { conclude } from './attempt.ts'
 import type { Offers } from './offers.ts'
-import { renewMsOf } from './take.ts'
-
-/** Undefined if rows were missed. */
-type Applied = { readonly record: ActorRecord; readonly outcome: ReportOutcome } | undefined
+import { renewMsOf } from './poll.ts'
 
 /** It is the same whether or not there is such an actor. */
 const OVER = rejected(
@@ -48,6 +49,7 @@ const OVER = rejected(
 const FAILURE = 'the body must be like { "message": "…" }, and may have a "code" and "data"'
 
 export interface WorkerReportsOptions {
+  readonly context: HostContext
   readonly environment: HostEnvironment
   readonly code: UserCode
   readonly audiences: Pick<Audiences, 'publish'>
@@ -56,7 +58,7 @@ export interface WorkerReportsOptions {
 
 /** A report whose attempt is the present one of its task. */
 interface Current {
-  readonly record: ActorRecord
+  readonly tx: ActorTransaction
   readonly actor: ActorId
   readonly task: LeasedTask
   readonly report: RoutedReport
@@ -69,31 +71,30 @@ export class WorkerReports {
     this.#options = options
   }
 
-  apply(record: ActorRecord, report: RoutedReport): Applied {
+  apply(tx: ActorTransaction, report: RoutedReport): ReportOutcome {
     const { environment, code } = this.#options
     const { id, queue, type } = report
-    const task = readTask(record, environment.rows, id.task)
-    if (environment.rows.hasMissed) return undefined
+    const task = readTask(tx, id.task)
     if (!isCurrent(task, id, queue)) {
       environment.mark('durable.late-report')
-      return { record, outcome: OVER }
+      return OVER
     }
-    const current = { record, actor: id.actor, task, report }
-    const effect = code.kinds.get(id.actor.kind)?.handlers[task.handler]?.effect
+    const current = { tx, actor: id.actor, task, report }
+    const effect = effectOf(code, id.actor.kind, task.handler)
     const isEnd = type === 'complete' || type === 'fail'
     // An end may have been on its way for as long as the cluster was down.
     const hasBegun = !task.worker.isWaiting && !isWaitingRenewal(current)
     if (!isEnd && hasBegun && environment.nowMs >= task.worker.deadlineMs)
-      return this.#timeOut(current)
+      return this.#timeOut(current, effect)
     if (type === 'renew') return this.#renew(current, effect)
     if (type === 'save') return this.#save(current)
     if (effect === undefined) {
       const text = `the deployed code has no effect for ${id.actor.kind}.${task.handler}`
-      return { record, outcome: rejected('unavailable', text) }
+      return rejected('unavailable', text)
     }
-    if (type === 'publish') return { record, outcome: this.#publish(current, effect) }
+    if (type === 'publish') return this.#publish(current, effect)
     const result = type === 'fail' ? failureOf(report.body) : this.#outputOf(current, effect)
-    if (typeof result === 'string') return invalid(record, result)
+    if (typeof result === 'string') return rejected('invalid', result)
     if (!('reason' in result)) return this.#end(current, effect, result)
     // If the deployed schema rejects the input too, no newer worker would accept it, and it would wait forever.
     const error = result.reason === 'invalid-input' && this.#checkInput(current, effect)
@@ -111,13 +112,15 @@ export class WorkerReports {
     return { type: 'accepted', renewMs: renewMsOf(task, nowMs, limits), needsEarlier }
   }
 
-  #timeOut({ record, actor, task }: Current): Applied {
-    const after = this.#options.environment.timeOut(record, actor, task)
-    return after && { record: after === 'missing' ? record : after, outcome: OVER }
+  #timeOut(current: Current, effect: Effect | undefined): ReportOutcome {
+    if (effect === undefined) return OVER
+    this.#options.environment.mark('durable.effect-timeout')
+    this.#end(current, effect, timedOut(effect.timeoutMs))
+    return OVER
   }
 
   /** Puts an attempt that its worker has not begun back in the queue. */
-  #giveBack({ record: before, actor, task }: Current, { reason, message }: NotBegun): Applied {
+  #giveBack({ tx, actor, task }: Current, { reason, message }: NotBegun): ReportOutcome {
     const { environment } = this.#options
     // Other workers are probably just as old. In any case the next attempt must get another ID, which has its time.
     const dueMs = Math.max(
@@ -125,10 +128,9 @@ export class WorkerReports {
       task.worker.startedMs + 1,
     )
     const error = abbreviate(`the worker ${task.worker.name} has not begun it: ${message}`)
-    const record = replaceTask(before, environment.rows, task, givenBack(task, error, dueMs))
-    environment.keepRows()
-    environment.observeWorker(actor, task, { type: 'not-begun', message: error })
-    return { record, outcome: this.#accepted(task) }
+    replaceTask(tx, task, givenBack(task, error, dueMs))
+    environment.attempts.onInterrupted(tx, actor, task, { type: 'not-begun', message: error })
+    return this.#accepted(task)
   }
 
   /** A suspect's timeout counts from when its worker has stopped waiting to be alone. */
@@ -141,22 +143,22 @@ export class WorkerReports {
     return { ...task, worker: { ...task.worker, deadlineMs, isWaiting } }
   }
 
-  #renew(current: Current, effect: Effect | undefined): Applied {
+  #renew(current: Current, effect: Effect | undefined): ReportOutcome {
     const { environment, offers } = this.#options
     const task = renewed(this.#afterWaiting(current, effect), environment)
-    const record = replaceTask(current.record, environment.rows, current.task, task)
-    environment.keepRows()
+    replaceTask(current.tx, current.task, task)
     if (effect !== undefined) offers.onRenewed(task.worker.queue, effect.name, task.worker.name)
-    return { record, outcome: this.#accepted(task) }
+    return this.#accepted(task)
   }
 
-  #save({ record, task, report: { name, number, body } }: Current): Applied {
+  #save({ tx, task, report: { name, number, body } }: Current): ReportOutcome {
     const given = decodeFromClient(body, 'value', abbreviate(name, 100))
-    if ('error' in given) return invalid(record, given.error)
+    if ('error' in given) return rejected('invalid', given.error)
     const value = { name, number, json: strictJson(given.value, 'value') }
-    const added = addSaved(record, task, value, this.#options.environment)
-    if (typeof added === 'string') return invalid(record, added)
-    return added && { record: added, outcome: this.#accepted(task) }
+    const error = addSaved(tx, task, value)
+    if (error !== undefined) return rejected('invalid', error)
+    tx.needsSpace = true
+    return this.#accepted(task)
   }
 
   #publish({ actor, task, report }: Current, effect: Effect): ReportOutcome {
@@ -185,15 +187,15 @@ export class WorkerReports {
     return reply instanceof Error ? unstorable(effect, reply.message) : { type: 'returned', reply }
   }
 
-  #end(
-    { record: before, actor, task, report }: Current,
-    effect: Effect,
-    result: AttemptResult,
-  ): Applied {
-    const record = this.#options.environment.endAttempt(before, { effect, actor, task }, result)
-    if (record === undefined) return undefined
+  #end({ tx, actor, task, report }: Current, effect: Effect, result: AttemptEnd): ReportOutcome {
+    const { context, environment } = this.#options
+    const attempt = { effect, actor, task }
+    const durationMs = Math.max(0, tx.nowMs - task.worker.startedMs)
+    const conclusion = conclude(attempt, result, (bound) => context.random(bound))
+    tx.afterCommit(() => environment.attempts.onWorkerFinished(attempt, result, durationMs))
+    applyReport(tx, { actor, task: task.id, attempt: task.attempts, durationMs, ...conclusion })
     const isRefused = report.type === 'complete' && result.type === 'invalid-output'
-    return isRefused ? invalid(record, result.message) : { record, outcome: this.#accepted(task) }
+    return isRefused ? rejected('invalid', result.message) : this.#accepted(task)
   }
 
   /** Schemas are users' code. */
@@ -208,11 +210,6 @@ export class WorkerReports {
 
 const isWaitingRenewal = ({ task, report: { type, body } }: Current): boolean =>
   task.lost !== undefined && type === 'renew' && body === WAITING
-
-const invalid = (record: ActorRecord, text: string): Applied => ({
-  record,
-  outcome: rejected('invalid', text),
-})
 
 function unwrap(parsed: Parsed): unknown {
   if ('error' in parsed) throw new TypeError(parsed.error)

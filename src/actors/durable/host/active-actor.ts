@@ -3,16 +3,12 @@
 import { must } from '../../../base/assert.ts'
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
 import { Fifo } from '../../../base/fifo.ts'
-import {
-  type Batch,
-  dataBytes,
-  type LoadedActor,
-  type RowWrites,
-} from '../../../core/durable/batch.ts'
+import { dataBytes, type RowWrites } from '../../../core/durable/batch.ts'
 import { collectionRange, parseRow } from '../../../core/durable/keys.ts'
 import { type ActorRecord, recordBytes } from '../../../core/durable/record.ts'
 import { type Misses, RowCache } from '../../../core/durable/row-cache.ts'
-import type { TaskRows } from '../../../core/durable/tasks.ts'
+import type { ActorTransaction, TransactedActor, Work } from '../../../core/durable/transaction.ts'
+import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { LiveState } from '../code/live-state.ts'
 
@@ -34,30 +30,24 @@ export interface Job {
   readonly isBackground?: boolean
   /** A handler will soon run, and nobody waits for it. So a small actor's collections are loaded first. */
   readonly loadsAhead?: boolean
-  /** If it misses rows of the actor, it is run again once they are loaded. */
-  run(batch: Batch, actor: ActiveActor): void
+  /** Does the work, in one or more transactions. If one misses rows, `run` is called again once they are loaded. */
+  run(actor: Transactor<ActiveActor>): void
   /** Is asked after a run that has missed no rows. If it is true, the job runs again after `resume`. */
   isHeld?(resume: () => void): boolean
   /** Called once, unless it is withdrawn. After any error but `undetermined`, a call has had no effect. */
   done(error: RegionWriteError | undefined): void
 }
 
-/** The time and random numbers that a handler has seen. Each rerun gets them too, and so needs the same rows. */
-export interface Replay {
-  readonly nowMs: number
-  readonly random: number[]
-  runs: number
-}
+/** A transaction of an actor that has users' code. */
+export type HostTransaction = ActorTransaction<ActiveActor>
 
-export interface QueuedJob {
+export interface QueuedJob extends Work<ActiveActor> {
   readonly job: Job
-  readonly actor: ActiveActor
   /** `finished`: it has run, or was withdrawn or failed. */
   status: 'waiting' | 'finished'
   misses: Misses | undefined
   /** What was loaded for those. */
   loadedBytes: number
-  replay: Replay | undefined
   /** There was no space for its rows, so it waits until it is the oldest job that needs rows. */
   hasLostRows: boolean
   /** Its batch found no space. It gets one to itself, which is committed if it frees some. */
@@ -69,7 +59,7 @@ const FREE_WORK_BYTES = 256
 /** Any call writes these, and they expire. */
 const BOUNDED_ROWS = ['session', 'history']
 
-export class ActiveActor implements LoadedActor {
+export class ActiveActor implements TransactedActor {
   readonly row: KeyText
   /** The jobs that need no further rows. */
   readonly queue = new Fifo<QueuedJob>()
@@ -113,15 +103,6 @@ export class ActiveActor implements LoadedActor {
   get rows(): RowCache {
     this.#rows ??= new RowCache()
     return this.#rows
-  }
-
-  /** Its rows, for the functions that build their keys. */
-  get ownRows(): TaskRows {
-    return {
-      actor: this.row,
-      get: (key) => this.rows.get(key),
-      set: (key, value) => this.rows.set(key, value),
-    }
   }
 
   /** Undefined until a job has used a row. */

@@ -1,5 +1,6 @@
 /** Takes items to the regions of their actors, in batches, and repeats those that get no answer. */
 
+import { backoffMs } from '../../../base/backoff.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import type { NodeName } from '../../../base/ids.ts'
@@ -144,7 +145,7 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
     const kept = items.filter(this.#options.shouldRetry)
     if (kept.length === 0) return
     const attempts = kept.reduce((least, { attempts }) => Math.min(least, attempts), Infinity)
-    const delayMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (attempts - 1))
+    const delayMs = backoffMs(FIRST_RETRY_MS, MAX_RETRY_MS, attempts - 1)
     this.#context.createTimer(() => this.send(kept)).start(delayMs)
   }
 }

@@ -5,17 +5,15 @@
 
 import type { KeyText } from '../../../base/bytes.ts'
 import { applyCall, onlyReads, rehearseCall } from '../../../core/durable/apply-call.ts'
-import type { Batch } from '../../../core/durable/batch.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import { EARLY } from '../../../core/durable/order.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import { exists } from '../../../core/durable/record.ts'
-import type { Applied } from '../../../core/durable/run.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { UserCode } from '../code/invoke.ts'
-import type { ActiveActor } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { HostContext } from './host-context.ts'
 import type { Item } from './host-request.ts'
@@ -59,14 +57,14 @@ export class CallItems {
     const { place, user } = call
     const row = actorRow(call.actor)
     const isQuery = roleOf(this.#code.kinds.get(call.actor.kind), call.handler) === 'query'
-    let outcome: Applied['outcome'] | undefined
+    let outcome: CallOutcome | undefined
     let [wasEarly, wasHeld] = [false, false]
-    const apply = (batch: Batch, actor: ActiveActor) => {
-      const applied = this.#refused.apply(call, (placed) =>
-        this.#apply(placed, isQuery, batch, actor),
-      )
-      if (applied === EARLY && !wasEarly) rehearseCall(actor.record, call, this.#environment)
-      wasEarly ||= applied === EARLY
+    const apply = (tx: ActorTransaction) => {
+      const applied = this.#refused.apply(call, (placed) => this.#apply(tx, placed, isQuery))
+      if (applied === EARLY && !wasEarly) {
+        wasEarly = true
+        rehearseCall(tx, call)
+      }
       return applied
     }
     return {
@@ -74,12 +72,14 @@ export class CallItems {
       bytes: ITEM_BYTES + row.length + call.input.length + (user?.claims.length ?? 0),
       isQuery: onlyReads(call, isQuery),
       user: user?.id,
-      run: (batch, actor) => {
+      run: (actor) => {
         // A call that is left out is sent again.
         const fits = response.hasSpaceFor(call)
-        outcome = fits ? this.#environment.usage.charge(call, () => apply(batch, actor)) : undefined
+        outcome = fits
+          ? this.#environment.usage.charge(call, () => actor.transact(apply))
+          : undefined
         if (outcome?.type === 'returned') response.add(call, outcome.reply)
-        return outcome?.type === 'missed' ? undefined : outcome
+        return outcome
       },
       isHeld: (resume) => {
         if (place === undefined) return false
@@ -92,23 +92,24 @@ export class CallItems {
     }
   }
 
-  #apply(call: RoutedCall, isQuery: boolean, batch: Batch, actor: ActiveActor) {
-    if (onlyReads(call, isQuery)) return this.#answer(call, actor)
-    const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
+  #apply(tx: ActorTransaction, call: RoutedCall, isQuery: boolean) {
+    if (onlyReads(call, isQuery)) return this.#answer(tx, call)
+    const before = tx.record
+    const outcome = applyCall(tx, call, isQuery)
     // Giving up a call or a wait must work on a full disk, but must not fill it with new records.
-    const givesUp = (isQuery || call.withdraws !== undefined) && exists(actor.record)
-    batch.needsSpace ||= record !== actor.record && !givesUp
-    batch.setRecord(actor, record)
+    const givesUp = (isQuery || call.withdraws !== undefined) && exists(before)
+    tx.needsSpace ||= tx.record !== before && !givesUp
     return outcome
   }
 
   /** An earlier attempt has run after the call began, so its answer is as good. */
-  #answer(call: RoutedCall, { row, record }: ActiveActor) {
+  #answer(tx: ActorTransaction, call: RoutedCall) {
+    const row = tx.rows.actor
     const answers = this.#slowAnswers
     const known = answers.size > 0 ? answers.get(queryKey(row, call)) : undefined
     if (known !== undefined) return known
     const startUs = this.#context.stopwatchUs()
-    const { outcome } = applyCall(record, call, true, this.#environment)
+    const outcome = applyCall(tx, call, true)
     const isSlow = this.#context.stopwatchUs() - startUs >= SLOW_QUERY_US
     if (isSlow && (outcome.type === 'returned' || outcome.type === 'threw')) {
       const key = queryKey(row, call)

@@ -1,16 +1,16 @@
 /**
- * Counts a region's overdue wake-ups, its backlog and its parked runs, for the gauges of its thread. It reads the indexes
- * now and then while the region is active, so a commit need not keep counts.
+ * Counts a region's overdue wake-ups, its backlog and its parked runs, for the gauges of its thread. Commits keep the
+ * number of parked runs. The other two need the age of each entry, so the census reads their indexes now and then.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
-import { actorOfEntry, type EntryRows, positionsOf } from '../../../core/durable/indexes.ts'
-import { dueOf, listRange, parseBacklogRow, wakeRow } from '../../../core/durable/keys.ts'
+import type { Counts } from '../../../core/durable/counts.ts'
+import { STATUS_INDEX } from '../../../core/durable/counts.ts'
+import { dueOf, parseBacklogRow, wakeRow } from '../../../core/durable/keys.ts'
 import type { RowRange } from '../../../core/durable/row-cache.ts'
 import { decodeBacklog } from '../../../core/durable/tasks.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
-import { indexesOf } from '../code/index-entries.ts'
 import type { UserCode } from '../code/invoke.ts'
 import type { Backlog } from '../effects/backlog.ts'
 import type { HostEnvironment } from './environment.ts'
@@ -63,7 +63,7 @@ export interface CensusOptions {
   readonly gauges: CensusGauges
   readonly backlog: Backlog
   firstWakeRow(): KeyText | undefined
-  entryRows(): EntryRows
+  counts(): Counts
 }
 
 interface Count {
@@ -99,7 +99,8 @@ export class Census {
     this.#readings = new Map()
     this.#isRunning = true
     this.#isDue = false
-    const counts = [...this.#overdue(), ...this.#blocked(), ...this.#parked()]
+    this.#addParked()
+    const counts = [...this.#overdue(), ...this.#blocked()]
     this.#take(counts, this.#options.context.nowMs)
   }
 
@@ -166,23 +167,11 @@ export class Census {
     }
   }
 
-  *#parked(): Generator<Count> {
-    const { region, code, entryRows } = this.#options
-    const { prefix } = entryRows()
-    const { from, to } = positionsOf({ equals: 'parked' })
-    for (const definition of code.kinds.values()) {
-      const id = indexesOf(definition).ids.status
-      if (definition.role !== 'workflow' || id === undefined) continue
-      const { from: first, to: last } = listRange(definition.kind, '')
-      if (last <= region.from || (region.to !== '' && first >= region.to)) continue
-      const name = `${PARKED}{kind="${definition.kind}"`
-      // For a while after a split, there are entries of the other part, and marks of removed ones.
-      const visit: Count['visit'] = ({ key, value }) => {
-        const isOwn = region.contains(actorOfEntry(keyText(key).slice(prefix.length)))
-        if (isOwn && value.length === 0) this.#add(name, 1)
-      }
-      this.#add(name, 0)
-      yield { range: { from: prefix + id + from, to: prefix + id + to }, visit }
-    }
+  /** A split leaves all counts with the left part, so only the sum over the whole cluster means something. */
+  #addParked(): void {
+    const counts = this.#options.counts()
+    for (const { kind, role } of this.#options.code.kinds.values())
+      if (role === 'workflow')
+        this.#add(`${PARKED}{kind="${kind}"`, counts.get(`${kind}/${STATUS_INDEX}/parked`) ?? 0)
   }
 }

@@ -4,15 +4,14 @@
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
-import type { Batch, LoadedActor } from '../../../core/durable/batch.ts'
+import type { LoadedActor } from '../../../core/durable/batch.ts'
 import { sweep } from '../../../core/durable/collections.ts'
 import { lastReply } from '../../../core/durable/deferred.ts'
 import { hasDroppedEntries, sweepHistory } from '../../../core/durable/history.ts'
-import { overflowRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
 import { canRefill, enqueue, placeSends, refill } from '../../../core/durable/outbox.ts'
-import { overflowRecord } from '../../../core/durable/record.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
-import type { HostEnvironment } from './environment.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
+import type { Job } from './active-actor.ts'
 
 /** Each loads up to a page of rows. */
 const MAX_ACTORS = 16
@@ -20,12 +19,12 @@ const MAX_ACTORS = 16
 const SWEEP_ROWS = 224
 
 export class Chores {
-  readonly #environment: HostEnvironment
+  readonly #limits: DurableLimits
   readonly #submit: (job: Job) => void
   readonly #actors = new Set<KeyText>()
 
-  constructor(environment: HostEnvironment, submit: (job: Job) => void) {
-    this.#environment = environment
+  constructor(limits: DurableLimits, submit: (job: Job) => void) {
+    this.#limits = limits
     this.#submit = submit
   }
 
@@ -33,45 +32,34 @@ export class Chores {
   offer({ row, record }: LoadedActor): void {
     const actors = this.#actors
     const hasGarbage = record.sweepFrom !== undefined || hasDroppedEntries(record)
-    if (!hasGarbage && !canRefill(record, this.#environment.limits)) return
+    if (!hasGarbage && !canRefill(record, this.#limits)) return
     if (actors.has(row) || actors.size === MAX_ACTORS) return
     actors.add(row)
     this.#submit({
       actor: row,
       bytes: 0,
-      run: (batch, actor) => this.#step(batch, actor),
+      run: (actor) => actor.transact(doNextChore),
       done: () => void actors.delete(row),
     })
   }
+}
 
-  #step(batch: Batch, actor: ActiveActor): void {
-    const { limits } = this.#environment
-    const { record, rows } = actor
-    if (canRefill(record, limits)) {
-      const row = overflowRow(actor.row, record.overflowFrom)
-      const value = rows.get(row)
-      // It is not loaded yet, or a newer host has moved it.
-      if (value === undefined) return
-      rows.set(row, undefined)
-      batch.setRecord(
-        actor,
-        refill(actor.row, record, overflowRecord.decode(value), this.#environment),
-      )
-    } else if (hasDroppedEntries(record)) {
-      batch.setRecord(actor, sweepHistory(record, SWEEP_ROWS, this.#environment))
-    } else {
-      const sweepFrom = sweep(actor.row, record, rows, Math.min(SWEEP_ROWS, limits.pageRows))
-      if (rows.hasMissed) return
-      const replies = [...rows.changes()].flatMap(([row, old]) =>
-        old ? lastReply(actor.row, row, old) : [],
-      )
-      if (placeSends(record, replies, false, this.#environment) !== 'outbox') {
-        rows.rollback()
-        return
-      }
-      this.#environment.mark('durable.rows-swept')
-      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, this.#environment))
-    }
-    rows.commit(batch.write)
+function doNextChore(tx: ActorTransaction): void {
+  if (canRefill(tx.record, tx.host.limits)) refill(tx)
+  else if (hasDroppedEntries(tx.record)) sweepHistory(tx, SWEEP_ROWS)
+  else sweepRows(tx)
+}
+
+/** Deletes a page of garbage. A deferred request among it is owed a reply, so the page waits if the outbox is full. */
+function sweepRows(tx: ActorTransaction): void {
+  const { host, rows } = tx
+  const unswept = tx.savepoint()
+  const deleted = sweep(tx, Math.min(SWEEP_ROWS, host.limits.pageRows))
+  const replies = deleted.flatMap(({ key, value }) => lastReply(rows.actor, key, value))
+  if (placeSends(tx.record, replies, false, host) !== 'outbox') {
+    tx.rollBackTo(unswept)
+    return
   }
+  host.mark('durable.rows-swept')
+  enqueue(tx, replies)
 }

@@ -4,7 +4,6 @@
  */
 
 import { type Bytes, equalBytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import type { Batch } from '../../../core/durable/batch.ts'
 import { type Counters, emptied, isFinished } from '../../../core/durable/floors.ts'
 import { hasEntries } from '../../../core/durable/history.ts'
 import { actorOfRow, eventRow, historyRow, numberOf, parseRow } from '../../../core/durable/keys.ts'
@@ -18,13 +17,14 @@ import {
   taskRecord,
 } from '../../../core/durable/record.ts'
 import { readTask, replaceTask } from '../../../core/durable/tasks.ts'
+import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { LowWatermark } from '../../../core/flaredb/region/watermarks.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import type { WatermarkReply } from '../../flaredb/placement-driver/protocol.ts'
 import type { UserCode } from '../code/invoke.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, scanPages } from './scan.ts'
@@ -121,8 +121,14 @@ export class Collector {
 
   #visit({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
     const { region, environment, submit } = this.#options
-    const add = (actor: KeyText, run: Job['run']): void =>
-      submit({ actor, bytes: 0, isBackground: true, run, done: addWork() })
+    const add = (actor: KeyText, change: (tx: ActorTransaction) => void): void =>
+      submit({
+        actor,
+        bytes: 0,
+        isBackground: true,
+        run: (loaded) => loaded.transact(change),
+        done: addWork(),
+      })
     const cursors = new Map<KeyText, KeyText[]>()
     for (const row of rows) {
       const parsed = parseRow(row.key)
@@ -133,15 +139,14 @@ export class Collector {
         const record = actorRecord.decode(row.value)
         this.#noteOutbox(actor, record)
         if ((isFinished(record) || this.#isUnstartedRun(actor, record)) && this.#isOld(row))
-          add(actor, (batch, loaded) => this.#empty(batch, loaded, record))
+          add(actor, (tx) => this.#empty(tx, record))
       } else if (type === 'cursor' && this.#isPassed(row.value)) {
         cursors.set(actor, cursors.get(actor) ?? [])
         cursors.get(actor)?.push(key)
       } else if (type === 'task' && this.#isOld(row) && isEndless(row.value))
-        add(actor, (batch, loaded) => this.#abandon(batch, loaded, numberOf(key)))
+        add(actor, (tx) => this.#abandon(tx, numberOf(key)))
     }
-    for (const [actor, keys] of cursors)
-      add(actor, (batch, loaded) => this.#deleteCursors(batch, loaded, keys))
+    for (const [actor, keys] of cursors) add(actor, (tx) => this.#deleteCursors(tx, keys))
     if (cursors.size > 0) environment.mark('durable.cursor-collected')
     return next && (/\0[ct]/.test(next) ? next : skipRows(next, region.from))
   }
@@ -174,8 +179,9 @@ export class Collector {
   }
 
   /** The batch deletes a record that is empty. */
-  #empty(batch: Batch, actor: ActiveActor, scanned: ActorRecord): void {
-    const { record, row, rows } = actor
+  #empty(tx: ActorTransaction, scanned: ActorRecord): void {
+    const { record } = tx
+    const row = tx.rows.actor
     if (!equalBytes(actorRecord.encode(record), actorRecord.encode(scanned))) return
     if (this.#options.hasAudience(row)) return
     // A record guards its history and its events until those have expired, also in a backup.
@@ -183,28 +189,23 @@ export class Collector {
       ...(hasEntries(record) ? [historyRow(row, (record.history?.next ?? 1) - 1)] : []),
       ...(record.lastEvent > 0 ? [eventRow(row, record.lastEvent)] : []),
     ]
-    if (newest.some((each) => rows.get(each) !== undefined) || rows.hasMissed) return
+    if (tx.readTogether((rows) => newest.some((each) => rows.get(each) !== undefined))) return
     this.#options.environment.mark('durable.record-collected')
-    batch.setRecord(actor, emptied(record))
-    actor.state = undefined
+    tx.record = emptied(record)
+    tx.keepState({ before: record, broadcasts: [] })
   }
 
   /** A message may have moved one since the scan. */
-  #deleteCursors(batch: Batch, { rows }: ActiveActor, keys: readonly KeyText[]): void {
-    const cursors = keys.map((key) => [key, rows.get(key)] as const)
-    if (rows.hasMissed) return
-    for (const [key, value] of cursors) if (value && this.#isPassed(value)) rows.set(key, undefined)
-    rows.commit(batch.write)
+  #deleteCursors(tx: ActorTransaction, keys: readonly KeyText[]): void {
+    const cursors = tx.readTogether((rows) => keys.map((key) => ({ key, value: rows.get(key) })))
+    for (const { key, value } of cursors)
+      if (value && this.#isPassed(value)) tx.rows.set(key, undefined)
   }
 
   /** Before cluster version 23, a deletion did not make its requests time out. */
-  #abandon(batch: Batch, actor: ActiveActor, id: number): void {
-    const { record, rows, ownRows } = actor
-    const task = isFormer(record, id) ? readTask(record, ownRows, id) : undefined
-    if (task?.type !== 'request') return
-    const dueMs = this.#options.environment.nowMs
-    batch.setRecord(actor, replaceTask(record, ownRows, task, { ...task, dueMs }))
-    rows.commit(batch.write)
+  #abandon(tx: ActorTransaction, id: number): void {
+    const task = isFormer(tx.record, id) ? readTask(tx, id) : undefined
+    if (task?.type === 'request') replaceTask(tx, task, { ...task, dueMs: tx.nowMs })
   }
 
   /** Retries until the floors are committed. */
@@ -213,7 +214,7 @@ export class Collector {
     const retry = () => this.#commit(counters, low, next)
     submit({
       bytes: 0,
-      run(batch) {
+      run({ batch }) {
         batch.floors = batch.floors?.raise(counters, low)
       },
       done: (error) =>

@@ -1,6 +1,6 @@
 /** Logs what goes wrong in users' code, once per second for each phrase and handler. */
 
-import type { Invocation } from '../../../core/durable/run.ts'
+import type { Invocation } from '../../../core/durable/invocation.ts'
 import type { HostContext } from './host-context.ts'
 
 const INTERVAL_MS = 1000

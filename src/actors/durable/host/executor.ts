@@ -13,7 +13,8 @@
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { Heap } from '../../../base/heap.ts'
 import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
-import { countsAfter } from '../../../core/durable/counts.ts'
+import type { Counts } from '../../../core/durable/counts.ts'
+import { countsAfter, decodeCounts } from '../../../core/durable/counts.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
 import { countsRow, floorRow, headerRow } from '../../../core/durable/keys.ts'
 import {
@@ -22,6 +23,7 @@ import {
   NEW_RECORD,
   numberRecord,
 } from '../../../core/durable/record.ts'
+import { Transactor } from '../../../core/durable/transactor.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
@@ -42,12 +44,7 @@ const MAX_READY_WHEN_FULL = 16
 export interface ExecutorOptions {
   readonly context: Context
   readonly region: Pick<RegionClient, 'from' | 'load' | 'confirm' | 'write'>
-  readonly environment: Pick<
-    HostEnvironment,
-    'limits' | 'floors' | 'hasClusterVersion' | 'run' | 'endBatch'
-  > & {
-    readonly reports: Pick<HostEnvironment['reports'], 'endQueries'>
-  }
+  readonly environment: HostEnvironment
   readonly scheduler: Pick<
     Scheduler,
     'jobBytes' | 'addJob' | 'removeJob' | 'wake' | 'remove' | 'fits' | 'charge' | 'yieldTurn'
@@ -97,11 +94,18 @@ export class Executor implements Runnable {
   /** `loaded`: the jobs get a turn before the next load. */
   #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
   #isDraining = false
+  /** The batch whose outcome is not known yet. */
+  #committing: Batch | undefined
 
   constructor(options: ExecutorOptions) {
     this.#options = options
     this.#headerVersion = options.headerVersion
     this.#counts = options.storedCounts
+  }
+
+  /** The region's share of the cluster's counts, as committed. */
+  get counts(): Counts {
+    return new Map(decodeCounts(this.#counts).counts)
   }
 
   get queuedJobs(): number {
@@ -145,7 +149,7 @@ export class Executor implements Runnable {
       status: 'waiting',
       misses: undefined,
       loadedBytes: 0,
-      replay: undefined,
+      rerun: undefined,
       hasLostRows: false,
       runsAlone: false,
     }
@@ -168,6 +172,7 @@ export class Executor implements Runnable {
   /** Fails all jobs. The context must be closed too. */
   close(): void {
     const { scheduler, cache } = this.#options
+    this.#committing?.end(false)
     for (const queued of this.#jobs) {
       this.#end(queued, queued.status === 'finished' ? UNDETERMINED : NOT_READY)
     }
@@ -243,9 +248,10 @@ export class Executor implements Runnable {
     if (job.loadsAhead && lacksSmallCollections(actor))
       queued.misses = { rows: new Set(), scans: [] }
     else {
-      const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
+      const us = scheduler.charge(actor, () => {
+        queued.misses = Transactor.run(environment, queued, batch, job.run)
+      })
       onWork(actor.row, us)
-      queued.misses = actor.usedRows?.takeMisses()
     }
     queued.loadedBytes = 0
     if (queued.misses !== undefined) this.#repeating.add(queued)
@@ -287,7 +293,8 @@ export class Executor implements Runnable {
     const changes = jobs.filter(({ job }) => !job.isQuery)
     const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before, writes) === true
     const end = (error: RegionWriteError | undefined): void => {
-      environment.endBatch(error === undefined)
+      this.#committing = undefined
+      environment.endBatch(batch, error === undefined)
       for (const actor of used) actor.usedRows?.endBatch(error === undefined)
       if (error !== undefined) this.#unload(used)
       const isShort = error?.reason === 'no-space' || error?.reason === 'quota'
@@ -298,6 +305,7 @@ export class Executor implements Runnable {
       if (error === undefined) onCommitted(batch)
     }
     this.#phase = 'committing'
+    this.#committing = batch
     // Duplicates and rejections repeat what is committed, or promise nothing.
     if (writes.size === 0 && watermarks === undefined) {
       end(undefined)
@@ -363,7 +371,7 @@ export class Executor implements Runnable {
     error: RegionWriteError | undefined,
   ): void {
     const { scheduler, cache, environment } = this.#options
-    environment.reports.endQueries(error === undefined)
+    environment.handlers.reports.endQueries(error === undefined)
     for (const queued of queries) this.#end(queued, error)
     const present = [...used].filter((actor) => this.actors.get(actor.row) === actor)
     for (const actor of present) cache.touch(actor, this.actors)
@@ -383,7 +391,7 @@ export class Executor implements Runnable {
     for (const queued of this.#repeating) {
       if (queued.actor === oldest?.actor || !emptied.has(queued.actor)) continue
       queued.hasLostRows = true
-      if (queued.replay) queued.replay.runs = 0
+      if (queued.rerun) queued.rerun.runs = 0
     }
     this.#phase = 'idle'
     if (this.#jobs.size === 0) return

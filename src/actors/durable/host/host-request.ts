@@ -5,7 +5,7 @@
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
-import type { Batch } from '../../../core/durable/batch.ts'
+import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Timer } from '../../../runtime/index.ts'
 import type { ActiveActor, Job, QueuedJob } from './active-actor.ts'
@@ -28,8 +28,8 @@ export interface Item<Result> {
   /** Replaces `run` for an item that needs no data of its actor. */
   readonly immediate?: (() => Result) | undefined
   readonly isHeld?: NonNullable<Job['isHeld']>
-  /** Returns undefined if it has missed rows. */
-  run(batch: Batch, actor: ActiveActor): Result | undefined
+  /** Does the work. It returns undefined if the item is left out of the reply, so that it is sent again. */
+  run(actor: Transactor<ActiveActor>): Result | undefined
 }
 
 export type RequestCaller<Result> = Caller<readonly (Result | undefined)[], RegionWriteError>
@@ -120,8 +120,8 @@ export class HostRequest<Result> {
     const queued = this.#executor.submit({
       ...item,
       bytes: item.user === undefined ? item.bytes : 0,
-      run(batch, actor) {
-        result = item.run(batch, actor)
+      run(actor) {
+        result = item.run(actor)
       },
       done(error) {
         if (id !== undefined) shared?.delete(id)

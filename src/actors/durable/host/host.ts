@@ -1,6 +1,7 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import { applyDelivery } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { decodeCounts } from '../../../core/durable/counts.ts'
 import type { Floors } from '../../../core/durable/floors.ts'
@@ -13,6 +14,7 @@ import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 import type { ReportOutcome, RoutedReport } from '../../../core/durable/queues.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
 import { type AttemptReport, applyReport } from '../../../core/durable/run-tasks.ts'
+import type { Transactor } from '../../../core/durable/transactor.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   RegionDescriptor,
@@ -24,12 +26,11 @@ import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
 import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { Backlog } from '../effects/backlog.ts'
-import { Claims } from '../effects/claims.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
 import { Offers } from '../effects/offers.ts'
 import { WorkerReports } from '../effects/worker-reports.ts'
 import type { HostProtocol } from '../protocol.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { Job } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
 import { CallItems, ITEM_BYTES } from './call-items.ts'
 import type { CensusGauges } from './census.ts'
@@ -42,7 +43,6 @@ import { Executor } from './executor.ts'
 import type { SharedJob } from './host-request.ts'
 import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
 import { IndexBuilder } from './index-builder.ts'
-import { runDelivery } from './jobs.ts'
 import { MessageSender } from './message-sender.ts'
 import { NOT_READY, type RegionClient } from './region-client.ts'
 import { ResponseSize } from './response-size.ts'
@@ -96,14 +96,12 @@ export interface HostOptions extends HostServices {
 export class Host {
   readonly leases: Leases
   readonly #options: HostOptions
-  readonly #environment: HostEnvironment
   readonly #executor: Executor
   readonly #index: WakeIndex
   readonly #sender: MessageSender
   readonly #chores: Chores
   readonly #backlog: Backlog
   readonly #census: Census
-  readonly #claims: Claims
   readonly #audiences: Audiences
   readonly #builder: IndexBuilder
   readonly #collector: Collector
@@ -114,15 +112,13 @@ export class Host {
 
   /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
   constructor(options: HostOptions) {
-    const { context, region, header, effects, code } = options
+    const { context, region, header, code } = options
     const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
     this.#options = options
     const offers = new Offers(context, region.descriptor)
     this.#backlog = new Backlog({ ...options, offers, environment: () => environment, submit })
-    this.#claims = new Claims(effects, this.#backlog)
-    const environment: HostEnvironment = new HostEnvironment(context, options, this.#claims)
+    const environment: HostEnvironment = new HostEnvironment(context, options, this.#backlog)
     const parts = { ...options, environment, submit }
-    this.#environment = environment
     this.#calls = new CallItems(context, environment, code)
     this.#audiences = new Audiences(parts)
     this.leases = new Leases({ ...parts, audiences: this.#audiences })
@@ -143,7 +139,7 @@ export class Host {
       ...parts,
       backlog: this.#backlog,
       firstWakeRow: () => this.#index.first,
-      entryRows: () => this.#builder.entryRows,
+      counts: () => this.#executor.counts,
     })
     this.#sender = new MessageSender({
       ...parts,
@@ -153,7 +149,7 @@ export class Host {
         return actor?.isLoaded ? actor : undefined
       },
     })
-    this.#chores = new Chores(environment, submit)
+    this.#chores = new Chores(options.limits, submit)
     this.#executor = new Executor({
       ...parts,
       firstWrites: this.#builder.firstWrites,
@@ -181,8 +177,7 @@ export class Host {
       const row = actorRow(delivery.to)
       const cursor = cursorRow(row, delivery.from)
       const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
-      const run = (batch: Batch, actor: ActiveActor) =>
-        runDelivery(this.#environment, batch, actor, delivery)
+      const run = (actor: Transactor) => applyDelivery(actor, delivery)
       const id = `${cursor} ${delivery.messages.at(-1)?.sequence}`
       return { id, actor: row, bytes: bytes + cursor.length, run }
     })
@@ -197,12 +192,7 @@ export class Host {
         actor: actorRow(report.actor),
         bytes: ITEM_BYTES + report.text.length + (report.saved?.json.length ?? 0),
         immediate: report.chunks && (() => this.#audiences.publish(report)),
-        run: (batch, actor) => {
-          const after = applyReport(actor.record, report, this.#environment)
-          batch.needsSpace ||= report.saved !== undefined
-          if (after !== undefined) batch.setRecord(actor, after.record)
-          return after?.isWanted
-        },
+        run: (actor) => actor.transact((tx) => applyReport(tx, report)),
       }),
     )
     this.#serve({ caller, items, shared: this.#reports })
@@ -219,12 +209,8 @@ export class Host {
   }
 
   reportWork(report: RoutedReport, caller: RequestCaller<ReportOutcome>): void {
-    const run: Item<ReportOutcome>['run'] = (batch, actor) => {
-      const after = this.#workers.apply(actor.record, report)
-      if (after !== undefined) batch.setRecord(actor, after.record)
-      batch.needsSpace ||= report.type === 'save' && after?.outcome.type === 'accepted'
-      return after?.outcome
-    }
+    const run: Item<ReportOutcome>['run'] = (actor) =>
+      actor.transact((tx) => this.#workers.apply(tx, report))
     const item = { actor: actorRow(report.id.actor), bytes: ITEM_BYTES + report.body.length, run }
     this.#serve({ caller, items: [item], withdraws: true })
   }
@@ -240,7 +226,6 @@ export class Host {
     this.leases.close()
     this.#backlog.close()
     this.#census.close()
-    this.#claims.endBatch(false)
     this.#collector.close()
     this.#executor.close()
   }

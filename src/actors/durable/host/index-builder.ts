@@ -32,7 +32,7 @@ import { exceptionOf } from '../code/exception.ts'
 import { entriesOf, indexesOf } from '../code/index-entries.ts'
 import { checkVersion, loadState, type UserCode } from '../code/invoke.ts'
 import type { DurableActor } from '../definition.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { HostTransaction, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, scanPages } from './scan.ts'
@@ -142,7 +142,10 @@ export class IndexBuilder {
       if (actorRecord.decode(value).stateVersion === 0) continue
       const row = keyText(key)
       let runs = 0
-      const run: Job['run'] = (batch, actor) => this.#index(batch, actor, ++runs)
+      const run: Job['run'] = (actor) => {
+        actor.transact((tx) => this.#index(tx, ++runs))
+        actor.batch.writeAllEntries(actor)
+      }
       const stored = this.#changed?.has(row) ? undefined : value
       this.#options.submit(
         { actor: row, bytes: 0, isBackground: true, run, done: addWork() },
@@ -153,23 +156,22 @@ export class IndexBuilder {
     return next && skipRows(next, this.#options.region.from)
   }
 
-  #index(batch: Batch, actor: ActiveActor, runs: number): void {
-    const { record } = actor
-    const definition = this.#options.code.kinds.get(actorOfRow(actor.row).kind)
+  #index(tx: HostTransaction, runs: number): void {
+    const { record } = tx
+    const definition = this.#options.code.kinds.get(actorOfRow(tx.rows.actor).kind)
     const hasEntries = definition?.indexes !== undefined && record.stateVersion > 0
     let indexed = hasEntries ? record.indexed : undefined
     if (hasEntries && indexed?.signature !== indexesOf(definition).signature)
-      indexed = this.#compute(definition, actor, runs)
-    if (actor.usedRows?.hasMissed) return
-    if (indexed !== record.indexed) batch.setRecord(actor, { ...record, indexed })
-    batch.writeAllEntries(actor)
-    batch.needsSpace ||= indexed !== undefined
+      indexed = this.#compute(tx, definition, runs)
+    if (indexed !== record.indexed) tx.update({ indexed })
+    tx.needsSpace ||= indexed !== undefined
   }
 
   /** An actor has no entries in an index that fails for it, so that it does not keep the others from being found. */
-  #compute(definition: DurableActor, actor: ActiveActor, runs: number): ActorRecord['indexed'] {
+  #compute(tx: HostTransaction, definition: DurableActor, runs: number): ActorRecord['indexed'] {
     const { context, code } = this.#options
-    const { record } = actor
+    const { record } = tx
+    const { actor } = tx.work
     const label = { ...actorOfRow(actor.row), handler: 'indexes' }
     const newer = checkVersion(definition, label.key, record)
     if (newer !== undefined) this.#outdated.add(label.kind)
@@ -181,13 +183,15 @@ export class IndexBuilder {
     }
     const compute = () =>
       entriesOf(definition, record, loadState(definition, record), actor, onError)
-    let indexed: ActorRecord['indexed']
-    try {
-      if (error === undefined) indexed = code.run(label, compute)
-    } catch (thrown) {
-      onError(thrown)
-    }
-    if (error === undefined || actor.usedRows?.hasMissed) return indexed
+    const indexed = tx.readTogether(() => {
+      try {
+        if (error === undefined) return code.run(label, compute)
+      } catch (thrown) {
+        onError(thrown)
+      }
+      return undefined
+    })
+    if (error === undefined) return indexed
     context.meter.count(`plasma_actor_reported_errors_total{kind="${label.kind}"}`)
     if (!this.#hasLogged) context.log.warn({ ...label, error }, 'actor cannot be indexed')
     this.#hasLogged = true
@@ -229,7 +233,7 @@ export class IndexBuilder {
       pauseMs: Math.ceil(limit * SWEEP_MS_PER_ROW),
       visit({ rows, next }, addWork) {
         for (const row of rows.map(({ key }) => keyText(key)).filter((row) => !isOwn(row)))
-          submit({ bytes: 0, run: (batch) => batch.write(row, undefined), done: addWork() })
+          submit({ bytes: 0, run: ({ batch }) => batch.write(row, undefined), done: addWork() })
         return next
       },
       onEnd: () => this.#storeBuilt({ ...this.#built, isSwept: true }),
@@ -258,6 +262,6 @@ export class IndexBuilder {
       onCommitted()
       this.#timer.start(0)
     }
-    submit({ bytes: 0, run: (batch) => batch.write(row, value), done })
+    submit({ bytes: 0, run: ({ batch }) => batch.write(row, value), done })
   }
 }

@@ -75,8 +75,8 @@ class Round implements Load {
 
   addJob(queued: QueuedJob): boolean {
     if (!this.#hasSpace) return false
-    const { actor, misses, replay } = queued
-    const runs = replay?.runs ?? 0
+    const { actor, misses, rerun } = queued
+    const runs = rerun?.runs ?? 0
     const { from, to } = workRange(actor.row)
     this.jobs.push(queued)
     if (actor.isCold) {

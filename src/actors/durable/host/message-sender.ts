@@ -15,6 +15,7 @@ import {
   type Delivery,
   hasOverflow,
   nextMessages,
+  withoutAcknowledged,
 } from '../../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
@@ -22,7 +23,6 @@ import type { Context } from '../../../runtime/index.ts'
 import { hostedRegion } from '../protocol.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import { type BatchItem, BatchSender } from './batch-sender.ts'
-import { runAcknowledgement } from './jobs.ts'
 
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
@@ -133,8 +133,10 @@ export class MessageSender {
     this.#submit({
       actor: transfer.sender,
       bytes: 0,
-      run(_, actor) {
-        loaded = stored.map((message) => withInput(message, actor.ownRows))
+      run(actor) {
+        loaded = actor.transact((tx) =>
+          tx.readTogether((rows) => stored.map((message) => withInput(message, rows))),
+        )
       },
       done: (error) => {
         const messages = loaded.filter((each) => each !== undefined)
@@ -156,14 +158,14 @@ export class MessageSender {
     const loaded = this.#loaded(actor)
     const { sequence: last } = delivery.messages.at(-1) as OutboxMessage
     if (transfer.isLast && last <= applied && loaded !== undefined && !hasOverflow(loaded.record)) {
-      loaded.record = acknowledge(loaded.record, delivery.to, last, loaded.ownRows)
+      loaded.record = withoutAcknowledged(loaded.record, delivery.to, last)
       this.#release(transfer)
       return true
     }
     this.#submit({
       actor,
       bytes: 0,
-      run: (batch, sender) => runAcknowledgement(batch, sender, delivery.to, applied),
+      run: (sender) => sender.transact((tx) => acknowledge(tx, delivery.to, applied)),
       done: () => this.#release(transfer),
     })
     return true

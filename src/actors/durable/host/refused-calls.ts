@@ -4,7 +4,7 @@ import type { KeyText } from '../../../base/bytes.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallPlace } from '../../../core/durable/order.ts'
-import type { Applied } from '../../../core/durable/run.ts'
+import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 
 /** The client makes no further attempt after these. */
 const REFUSALS = ['invalid', 'denied', 'key-reused']
@@ -24,7 +24,7 @@ export class RefusedCalls {
   }
 
   /** `run` gets the call in the place of the refused one before it. */
-  apply(given: RoutedCall, run: (call: RoutedCall) => Applied['outcome']): Applied['outcome'] {
+  apply(given: RoutedCall, run: (call: RoutedCall) => CallOutcome): CallOutcome {
     const call = this.#refused.size > 0 ? this.#moveUp(given) : given
     const outcome = run(call)
     if (outcome.type === 'rejected' && REFUSALS.includes(outcome.code)) this.#add(call)

@@ -29,6 +29,7 @@ import type {
   Coprocessor,
 } from '../../flaredb/region/coprocessor.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import type { ForwardedKind } from '../protocol.ts'
 import {
   type HostProtocol,
   hostActor,
@@ -47,16 +48,7 @@ const MAX_PENDING_BYTES = 16 * 1024 * 1024
 const RESERVE_FACTOR = 8
 const ITEM_BYTES = 256
 
-type Forwarded = MessageOf<
-  HostProtocol,
-  | 'call-actors'
-  | 'deliver-messages'
-  | 'report-attempts'
-  | 'change-attachments'
-  | 'await-pushes'
-  | 'take-attempts'
-  | 'report-work'
->
+type Forwarded = MessageOf<HostProtocol, ForwardedKind | 'deliver-messages'>
 type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
 type AnyCaller = Replier<never>
 type DeliveryCaller = Replier<ReplyOf<LinkProtocol, 'send-messages'>>

@@ -2,7 +2,7 @@
 
 import type { Meter } from '../../../base/ports.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
-import type { Invocation, InvocationResult } from '../../../core/durable/run.ts'
+import type { HandlerRun, Invocation } from '../../../core/durable/invocation.ts'
 import { counterName, RunNotes } from '../code/run-notes.ts'
 import type { UserLog } from '../logger.ts'
 
@@ -17,16 +17,12 @@ export interface RunReport {
   readonly invocation: Invocation
   readonly notes: RunNotes
   readonly span: Span | undefined
-  result?: InvocationResult
 }
 
 export class RunReports {
   readonly #telemetry: Telemetry
-  readonly #changes: RunReport[] = []
-  /** They count once the host has confirmed that it still leads. */
-  readonly #queries: RunReport[] = []
-  /** The run whose changes are not settled yet. */
-  #current: RunReport | undefined
+  /** Each function publishes a query's report. Queries count once the host has confirmed that it still leads. */
+  readonly #queries: (() => void)[] = []
 
   readonly #meter: Meter
   /** The names of each kind's counters. */
@@ -37,58 +33,39 @@ export class RunReports {
     this.#telemetry = telemetry
   }
 
-  /** The trace context of that run. */
-  get trace(): string | undefined {
-    return this.#current?.span?.trace
-  }
-
   begin(invocation: Invocation): RunReport {
     const { userLog, tracer } = this.#telemetry
     const { kind, handler, trace, isRepeating } = invocation
     const isTraced = trace !== undefined || isRepeating
     const span = isTraced ? tracer?.start(`${kind}.${handler}`, trace) : undefined
     const notes = new RunNotes(userLog?.level ?? 'debug', span !== undefined)
-    this.#current = { invocation, notes, span }
-    return this.#current
+    return { invocation, notes, span }
   }
 
-  end(report: RunReport, result: InvocationResult, isQuery: boolean): void {
+  /**
+   * Returns a function that publishes the run's report after its commit, or undefined if there is nothing to publish. A query
+   * has no commit, so its report is kept until `endQueries`.
+   */
+  hold(report: RunReport, result: HandlerRun['result'], isQuery: boolean): HandlerRun['publish'] {
     const { notes, span } = report
-    notes.isClosed = true
-    span?.stop()
-    if (result.type === 'missed' || result.type === 'rejected') return
+    if (result.type === 'rejected') return undefined
     const hasLines = notes.lines.length > 0 && this.#telemetry.userLog !== undefined
-    if (span === undefined && notes.counts === undefined && !hasLines) return
-    report.result = result
-    const held = isQuery ? this.#queries : this.#changes
-    held.push(report)
-  }
-
-  /** A handler that has returned is undone only if it must wait, or is refused. */
-  settle(isUndone: boolean): void {
-    const current = this.#current
-    this.#current = undefined
-    if (isUndone && current?.result?.type === 'returned') this.discard(current.invocation)
-  }
-
-  /** Forgets the latest run, if it is that of this invocation. */
-  discard(invocation: Invocation): void {
-    if (this.#changes.at(-1)?.invocation === invocation) this.#changes.pop()
-  }
-
-  endBatch(isCommitted: boolean): void {
-    for (const report of this.#changes.splice(0)) if (isCommitted) this.#publish(report)
+    if (span === undefined && notes.counts === undefined && !hasLines) return undefined
+    const publish = () => this.#publish(report, result)
+    if (!isQuery) return publish
+    this.#queries.push(publish)
+    return undefined
   }
 
   endQueries(isConfirmed: boolean): void {
-    for (const report of this.#queries.splice(0)) if (isConfirmed) this.#publish(report)
+    for (const publish of this.#queries.splice(0)) if (isConfirmed) publish()
   }
 
-  #publish({ invocation, notes, span, result }: RunReport): void {
+  #publish({ invocation, notes, span }: RunReport, result: HandlerRun['result']): void {
     const { kind, key, handler, source } = invocation
     const origin = { kind, key, handler, traceId: traceIdOf(span?.trace) }
     this.#telemetry.userLog?.write(origin, notes.lines, notes.droppedLines)
-    const error = result?.type === 'threw' ? result.message : undefined
+    const error = result.type === 'threw' ? result.message : undefined
     span?.finish({ kind, key, handler, source }, error, error === undefined ? notes.steps : [])
     if (error === undefined && notes.counts !== undefined) this.#count(kind, notes.counts)
   }

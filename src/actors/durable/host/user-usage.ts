@@ -79,19 +79,29 @@ export class UserUsage {
   /** Like `run`, but refuses nothing. */
   charge<T>(request: Request, work: () => T): T {
     if (request.user === undefined) return work()
-    const { result, us } = this.measure(work)
-    this.addTime(request, us)
-    return result
+    const stop = this.#startStopwatch()
+    try {
+      return work()
+    } finally {
+      // Work that misses rows ends with an exception, and has taken its time all the same.
+      this.addTime(request, stop())
+    }
   }
 
-  /** Its time does not count towards the work around it. */
+  /** Returns the result of `work` and its microseconds, which do not count towards the work around it unless it throws. */
   measure<T>(work: () => T): { readonly result: T; readonly us: number } {
+    const stop = this.#startStopwatch()
+    return { result: work(), us: stop() }
+  }
+
+  #startStopwatch(): () => number {
     const context = this.#context
     const startUs = context.stopwatchUs() - this.#measuredUs
-    const result = work()
-    const us = context.stopwatchUs() - this.#measuredUs - startUs
-    this.#measuredUs += us
-    return { result, us }
+    return () => {
+      const us = context.stopwatchUs() - this.#measuredUs - startUs
+      this.#measuredUs += us
+      return us
+    }
   }
 
   addTime(request: Request, us: number): void {

@@ -8,6 +8,7 @@
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import { applyWakeUp } from '../../../core/durable/apply.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
 import { addCounts, countsOf, decodeCounts } from '../../../core/durable/counts.ts'
 import {
@@ -26,7 +27,6 @@ import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
-import { runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, lower, scanPages } from './scan.ts'
 
@@ -86,9 +86,9 @@ export class WakeIndex {
     this.#options.submit({
       actor: row,
       bytes: 0,
-      run(batch, actor) {
+      run(actor) {
         // The batch replaces an entry that is used up.
-        if (actor.record.wakeMs !== undefined) batch.wake(actor, actor.record.wakeMs, false)
+        if (actor.record.wakeMs !== undefined) actor.endWakeUp(actor.record.wakeMs, false)
       },
       done() {},
     })
@@ -158,7 +158,7 @@ export class WakeIndex {
         bytes: 0,
         isBackground: true,
         loadsAhead: true,
-        run: (batch, loaded) => runWakeUp(environment, batch, loaded, dueMs),
+        run: (loaded) => applyWakeUp(loaded, dueMs),
         done,
       })
     }
@@ -200,7 +200,8 @@ export class WakeIndex {
     if (row.type === 'record') {
       const record = actorRecord.decode(value)
       if (!record.isCounted && countsOf(row.actor, record).length > 0) {
-        const run: Job['run'] = (batch, actor) => batch.setRecord(actor, { ...actor.record })
+        // The batch counts every record that it writes, so writing this one unchanged is enough.
+        const run: Job['run'] = (actor) => actor.transact((tx) => tx.update({}))
         submit({ actor: row.actor, bytes: 0, isBackground: true, run, done: addWork() })
       }
       const backlog = backlogEntries(region.from, row.actor, record)
@@ -214,7 +215,7 @@ export class WakeIndex {
     if (!('start' in row)) return 0
     if (row.start === region.from && (!('actor' in row) || region.contains(row.actor))) return 0
     if (row.type === 'counts') {
-      const run: Job['run'] = (batch) => {
+      const run: Job['run'] = ({ batch }) => {
         addCounts(batch.counts, decodeCounts(value).counts)
         batch.write(keyText(key), undefined)
       }
@@ -246,7 +247,7 @@ export class WakeIndex {
     }
     this.#options.submit({
       bytes: 0,
-      run(batch) {
+      run({ batch }) {
         for (const [row, value] of writes) batch.write(row, value)
         batch.countedVersion ??= countedVersion
       },

@@ -1,5 +1,6 @@
 /** Tracks how far each other replica may lag behind this one, and when to repair it next. */
 
+import { backoffMs } from '../../../../base/backoff.ts'
 import type { NodeName, PeerId } from '../../../../base/ids.ts'
 import {
   MAX_REPAIR_BACKOFF_MS,
@@ -171,10 +172,7 @@ export class PeerTracker {
   /** Exponential backoff with jitter. */
   #backoffMs({ failures }: TrackedPeer): number {
     if (failures === 0) return this.#jitterMs() >> 2
-    const baseMs = Math.min(
-      MAX_REPAIR_BACKOFF_MS,
-      REPAIR_BACKOFF_MS * 2 ** Math.min(failures - 1, 10),
-    )
+    const baseMs = backoffMs(REPAIR_BACKOFF_MS, MAX_REPAIR_BACKOFF_MS, failures - 1)
     return (baseMs >> 1) + this.#context.random(baseMs)
   }
 }

@@ -1,29 +1,29 @@
 /** Runs the asynchronous code of effects, outside of any actor. Workers use it too, and so does the simulator, with fakes. */
 
-import { exceptionOf } from '../../actors/durable/code/exception.ts'
-import { parseWith } from '../../actors/durable/code/prototypes.ts'
-import { boundedJson, checkedJson, parseInput } from '../../actors/durable/code/values.ts'
-import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
-import {
-  type Claim,
-  encodeOutput,
-  idempotencyKeyOf,
-  type StartAttempt,
-  unstorable,
-} from '../../actors/durable/effects/attempt.ts'
-import { createLogger, type Logger, type UserLog } from '../../actors/durable/logger.ts'
-import { parseJson, stringifyJson } from '../../base/json.ts'
-import { traceIdOf, traceparentOf } from '../../base/tracer.ts'
-import { causesOf } from '../../core/durable/causes.ts'
-import type { ChunkLog } from '../../core/durable/chunk-log.ts'
-import { abbreviate, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
-import type { Task } from '../../core/durable/record.ts'
-import { NOTHING_SAVED } from '../../core/durable/saved.ts'
-import type { AttemptResult, RunUserCode } from '../../core/durable/types.ts'
+import { encodeOutput, idempotencyKeyOf, unstorable } from '../actors/durable/code/effect-values.ts'
+import { exceptionOf } from '../actors/durable/code/exception.ts'
+import { parseWith } from '../actors/durable/code/prototypes.ts'
+import { boundedJson, checkedJson, parseInput } from '../actors/durable/code/values.ts'
+import type { Effect, EffectContext } from '../actors/durable/effect.ts'
+import { createLogger, type Logger, type UserLog } from '../actors/durable/logger.ts'
+import { parseJson, stringifyJson } from '../base/json.ts'
+import { traceIdOf, traceparentOf } from '../base/tracer.ts'
+import { causesOf } from '../core/durable/causes.ts'
+import type { ChunkLog } from '../core/durable/chunk-log.ts'
+import { abbreviate, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../core/durable/limits.ts'
+import type { Task } from '../core/durable/record.ts'
+import { NOTHING_SAVED, type SavedValues } from '../core/durable/saved.ts'
+import type { ActorId, AttemptResult, RunUserCode } from '../core/durable/types.ts'
 import { type Commit, Progress, Unsavable } from './progress.ts'
 import { Secrets } from './secrets.ts'
 
-export interface Attempt extends Pick<Claim, 'effect' | 'actor' | 'saved' | 'trace'> {
+/** One attempt of an effect. On a node, it is the host's `Claim`. A worker builds it with `attemptOf`. */
+export interface Attempt {
+  readonly effect: Effect
+  readonly actor: ActorId
+  readonly saved?: SavedValues | undefined
+  /** The trace context of the attempt's own span. */
+  readonly trace?: string | undefined
   readonly task: Pick<Task, 'id' | 'attempts' | 'input' | 'queue'>
   readonly chunks?: Pick<ChunkLog, 'isRead' | 'append'> | undefined
   /** Of a worker's. Its host applies the schemas to the output and the chunks. */
@@ -61,7 +61,7 @@ export function runAttempt(
   claim: Attempt,
   link: AttemptLink,
   thread: EffectThread,
-): ReturnType<StartAttempt> {
+): (reason: keyof typeof REASONS) => void {
   const controller = new AbortController()
   const label = {
     ...claim.actor,

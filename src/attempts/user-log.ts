@@ -1,8 +1,8 @@
 /** Writes the lines of a thread's handlers and effects to the node's log, at a bounded rate. */
 
-import type { LogLine, UserLog } from '../../actors/durable/logger.ts'
-import { LogLimit } from '../../base/log-limit.ts'
-import type { Log, LogLevel } from '../../base/ports.ts'
+import type { LogLine, UserLog } from '../actors/durable/logger.ts'
+import { LogLimit } from '../base/log-limit.ts'
+import type { Log, LogLevel } from '../base/ports.ts'
 
 const WINDOW_MS = 1000
 /** Half of what the thread may log, so that users' lines leave space for its warnings. */

@@ -1,11 +1,11 @@
 /** What one attempt of an effect has saved, and what the attempts before it have. */
 
-import type { EffectContext } from '../../actors/durable/effect.ts'
-import { uuidOf } from '../../base/crypto.ts'
-import { parseJson, strictJson } from '../../base/json.ts'
-import { messageOf } from '../../core/durable/causes.ts'
-import { abbreviate } from '../../core/durable/limits.ts'
-import { checkSaved, type SavedValues } from '../../core/durable/saved.ts'
+import type { EffectContext } from '../actors/durable/effect.ts'
+import { uuidOf } from '../base/crypto.ts'
+import { parseJson, strictJson } from '../base/json.ts'
+import { messageOf } from '../core/durable/causes.ts'
+import { abbreviate } from '../core/durable/limits.ts'
+import { checkSaved, type SavedValues } from '../core/durable/saved.ts'
 import type { Secrets } from './secrets.ts'
 
 /** Resolves once the value is committed. It is not called again before then. */

@@ -1,15 +1,19 @@
 /** A worker's request for attempts from one line. The first actors of the line take a turn each, and claim its places. */
 
 import { traceparentOf } from '../../../base/tracer.ts'
-import type { Taker } from '../../../core/durable/effects.ts'
+import { renewed } from '../../../core/durable/effects.ts'
+import type { ActorHost } from '../../../core/durable/host.ts'
 import { type DurableLimits, utf8Length } from '../../../core/durable/limits.ts'
 import {
   formatAttemptId,
   type LeasedTask,
   RENEWALS_PER_LEASE,
 } from '../../../core/durable/queues.ts'
+import type { Task } from '../../../core/durable/record.ts'
 import { member } from '../../../core/durable/tasks.ts'
-import { type Claim, idempotencyKeyOf } from './attempt.ts'
+import { idempotencyKeyOf } from '../code/effect-values.ts'
+import type { Effect } from '../effect.ts'
+import type { Claim } from './attempt.ts'
 
 /** The reply ends with the attempt that reaches this size. */
 const REPLY_BYTES = 512 * 1024
@@ -22,19 +26,29 @@ export const renewMsOf = (
 ): number =>
   Math.max(1, Math.min(Math.ceil(leaseMs / RENEWALS_PER_LEASE), worker.deadlineMs - nowMs))
 
-export class Take {
-  readonly taker: Taker
+export class Poll {
   /** The places that are neither claimed nor kept for an actor whose turn is to come. */
   free: number
-  readonly #limits: DurableLimits
+  readonly #poller: Pick<LeasedTask['worker'], 'name' | 'queue'>
+  readonly #host: ActorHost
   /** As JSON text. */
   readonly #assignments = new Map<Claim, string>()
   #bytes = 0
 
-  constructor(taker: Taker, free: number, limits: DurableLimits) {
-    this.taker = taker
+  constructor(name: string, queue: string, free: number, host: ActorHost) {
+    this.#poller = { name, queue }
     this.free = free
-    this.#limits = limits
+    this.#host = host
+  }
+
+  /** Returns the task with its latest attempt leased to this poll's worker. */
+  lease(task: Task, { timeoutMs }: Effect): LeasedTask {
+    const { nowMs } = this.#host
+    const times = { startedMs: nowMs, deadlineMs: nowMs + timeoutMs, renewedMs: nowMs }
+    return renewed(
+      { ...task, worker: { ...this.#poller, ...times, isWaiting: undefined } },
+      this.#host,
+    )
   }
 
   /** An array of `Assignment`s. */
@@ -48,7 +62,7 @@ export class Take {
     // A suspect is handed out by itself.
     const [first] = this.#assignments.keys()
     if (first !== undefined && (first.task.lost || claim.task.lost)) return false
-    const text = assignmentOf(claim, this.#limits)
+    const text = assignmentOf(claim, this.#host.limits)
     this.free--
     this.#bytes += utf8Length(text)
     this.#assignments.set(claim, text)

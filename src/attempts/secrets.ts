@@ -1,6 +1,7 @@
 /** The secrets of an effect, which must not be stored. A message is edited; a value is never changed. */
 
-import { explainMissing } from './environment.ts'
+/** Plasma's config and credentials, and those with which `etcdctl` reaches it. Windows ignores the case. */
+export const RESERVED_VARIABLE = /^(?:PLASMA|ETCDCTL)_/i
 
 /** A shorter secret is often a part of an ID by chance, so it does not count next to a letter or a digit. */
 const MIN_UNIQUE_LENGTH = 12
@@ -55,6 +56,20 @@ export class Secrets {
     if (!value) return []
     return [...new Set([value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)])]
   }
+}
+
+/** Why an actor process lacks a variable, and the fix. */
+export function explainMissing(name: string): { problem: string; remedy: string } {
+  const prefix = RESERVED_VARIABLE.exec(name)?.[0]
+  return prefix === undefined
+    ? {
+        problem: 'is not set on every node, or it holds the cluster secret',
+        remedy: "give it a value of its own in the nodes' environment, and restart them",
+      }
+    : {
+        problem: `is withheld from actor code, like every variable that begins with ${prefix}`,
+        remedy: 'use another name, in the effect and in the environment of every node',
+      }
 }
 
 function contains(text: string, secret: string): boolean {

@@ -1,0 +1,28 @@
+/** Extracts the stack frames of users' code from an exception, in the form that is stored and shown. */
+
+import { abbreviate, MAX_STACK_BYTES, utf8Length } from '../core/durable/limits.ts'
+
+/** The directory that deployed sources appear to be in. */
+export const DEPLOYED_ROOT = '/deployed/'
+
+const DEPLOYED_FRAME = new RegExp(`([( ])(?:file://)?${DEPLOYED_ROOT}`, 'g')
+
+/** The frames of an exception, down to where the node has called users' code. */
+export function stackOf(error: unknown): string {
+  let stack = ''
+  try {
+    if (error instanceof Error) stack = String(error.stack)
+  } catch {
+    // A getter of the user has thrown.
+  }
+  const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
+  const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
+  const text = frames
+    .slice(0, end < 0 ? undefined : end)
+    .join('\n')
+    .replaceAll(DEPLOYED_FRAME, '$1')
+  return abbreviate(
+    text,
+    utf8Length(text) === text.length ? MAX_STACK_BYTES - 2 : MAX_STACK_BYTES / 3,
+  )
+}
