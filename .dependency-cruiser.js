@@ -46,7 +46,12 @@ const LAYERS = {
     'src/actors/durable/effect.ts',
     'src/actors/durable/logger.ts',
   ],
-  'src/workflows': ['src/base/assert.ts', 'src/base/backoff.ts', 'src/actors/index.ts'],
+  'src/workflows': [
+    'src/base/assert.ts',
+    'src/base/backoff.ts',
+    'src/base/properties.ts',
+    'src/actors/index.ts',
+  ],
   'src/rpc': ['src/base'],
   'src/formats': ['src/base', 'src/core', GENERATED],
   'src/api': ['src/base', 'src/core', 'src/rpc', 'src/formats', RUNTIME_API, ...PROTOCOLS],

@@ -222,7 +222,7 @@ function goalTable({ goals }: Report): Table {
     return [level, row, subject, formatRatio(minimum), ...cells]
   })
   const header = ['Goal', 'Row', 'Compares', 'At least', ...systems]
-  return { title: 'Floors and targets', rows: [header, ...rows] }
+  return { title: 'GcWatermarks and targets', rows: [header, ...rows] }
 }
 
 function growthCurves({ results }: Report) {

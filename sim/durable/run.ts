@@ -66,7 +66,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     | 'retentionMs'
     | 'waitGraceMs'
     | 'codeWaitMs'
-    | 'attachmentBytes'
+    | 'subscriptionBytes'
     | 'keepsHistory'
     | 'sharedEntriesMs'
     | 'userMsPerSecond'
@@ -75,8 +75,8 @@ function generateLimits(random: RandomStream): DurableLimits {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
     rowCacheBytes: 1,
-    queueBytes: 4096,
-    actorQueueBytes: 1024,
+    threadMailboxBytes: 4096,
+    actorMailboxBytes: 1024,
     deliveryBytes: 1024,
     sliceHandlers: random.between(1, 3),
     pageRows: 2,
@@ -272,7 +272,7 @@ export class DurableSuite extends UserSuite<undefined> {
       if (!actor || actor.tasks + actor.timers + actor.messages + actor.sweeps === 0) return false
       const dates = nodes.map(({ setup }) => setup.clock.wallMs()).sort((a, b) => a - b)
       const nowMs = dates[dates.length >> 1] ?? 0
-      const { wakeMs = 0, timers, queues } = actor.record
+      const { wakeMs = 0, timers, taskIndexes: queues } = actor.record
       const dueTimesMs = [wakeMs, ...timers.map((t) => t.dueMs), ...queues.map((q) => q.wakeMs)]
       return dueTimesMs.some((ms) => ms > nowMs + MAX_DELAY_MS && ms < nowMs + MAX_SKEW_MS)
     }

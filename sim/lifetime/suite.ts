@@ -33,7 +33,7 @@ const BACKUP_PACE = { restUs: 1_000_000, firstPauseUs: 0 }
 /** A few rounds of heartbeats. */
 const COLLECTION_MS = 20_000
 /** Those that last, or that FlareDB lets expire. */
-const KEPT = ['header', 'floor', 'built', 'counts', 'event']
+const KEPT = ['header', 'gc-watermark', 'built', 'counts', 'event']
 
 /** What the second cluster starts with. */
 interface Restored {

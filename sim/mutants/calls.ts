@@ -6,32 +6,32 @@ export const CALLS = [
   mutant(
     'calls-early-runs',
     'a call waits for the one before it',
-    edit('core/durable/order.ts', "if (last < place.after) return 'early'", ''),
+    edit('core/durable/order.ts', "if (last < position.after) return 'early'", ''),
   ),
   mutant(
     'calls-passed-runs',
     'a call that was passed never applies',
-    edit('core/durable/order.ts', "last < place.sequence ? 'due' : 'over'", "'due'"),
+    edit('core/durable/order.ts', "last < position.sequence ? 'due' : 'over'", "'due'"),
   ),
   mutant(
     'calls-query-passes-unrecorded',
     'a query sees every earlier call that applies',
-    edit('core/durable/order.ts', 'place.passes = true', 'place.passes = false'),
+    edit('core/durable/order.ts', 'position.passes = true', 'position.passes = false'),
   ),
   mutant(
     'calls-query-runs-early',
     'a query waits for the call before it',
     edit(
       'core/durable/apply-call.ts',
-      "if (turn === 'early') return EARLY\n  if (turn === 'expired')",
-      "if (turn === 'expired')",
+      "if (order === 'early') return EARLY\n  if (order === 'expired')",
+      "if (order === 'expired')",
     ),
   ),
   mutant(
     'calls-new-session-passes',
     'only a call in the same session passes one that was given up',
     edit(
-      'client/actors/call-line.ts',
+      'client/actors/call-pipeline.ts',
       'call.session ?? this.#givenUp?.session ?? waiter?.current',
       'call.session ?? waiter?.current',
     ),
@@ -64,23 +64,27 @@ export const CALLS = [
     'calls-left-wait-stays',
     'the wait of a client that has gone is withdrawn',
     edit(
-      'actors/durable/audience/waits.ts',
-      'if (!this.#answered.has(member)) this.expect(wait.row, wait.id)',
+      'actors/durable/subscriptions/waits.ts',
+      'if (!this.#answered.has(subscriber)) this.expect(wait.row, wait.id)',
       '',
     ),
   ),
   mutant(
     'calls-wait-not-swept',
     'a new host withdraws the waits that no client follows',
-    edit('actors/durable/audience/leases.ts', 'audiences.waits.expect(row, id)', 'void id'),
+    edit(
+      'actors/durable/subscriptions/leases.ts',
+      'subscriptions.waits.expect(row, id)',
+      'void id',
+    ),
   ),
   mutant(
     'calls-deletion-unnoticed',
     'a wait fails when its actor is deleted',
     edit(
       'core/durable/waits.ts',
-      'isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN',
-      "isFormer(record, numberOf(id)) ? { type: 'deferred', wait: id } : WAIT_WITHDRAWN",
+      'isBeforeDeletion(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN',
+      "isBeforeDeletion(record, numberOf(id)) ? { type: 'deferred', wait: id } : WAIT_WITHDRAWN",
     ),
   ),
 ]

@@ -100,7 +100,7 @@ export const DURABLE = [
     'a query sees no change whose commit fails',
     edit(
       'actors/durable/host/executor.ts',
-      'queued.job.isQuery && batch.changed.has(actor)',
+      'queued.item.isQuery && batch.changed.has(actor)',
       'false',
     ),
   ),
@@ -169,8 +169,8 @@ export const DURABLE = [
     'a thread keeps to the concurrency of an effect',
     edit(
       'actors/durable/effects/effect-runner.ts',
-      ': pool.resumed) >= effect.concurrency',
-      ': pool.resumed) > effect.concurrency',
+      ': pool.dispatched) >= effect.concurrency',
+      ': pool.dispatched) > effect.concurrency',
     ),
   ),
   mutant(
@@ -219,7 +219,7 @@ export const DURABLE = [
     'actor-event-notice-lost',
     'a subscriber that waits gets the next event',
     edit(
-      'actors/durable/audience/audience.ts',
+      'actors/durable/subscriptions/actor-subscribers.ts',
       'this.#pushEvents(round, round.lastEvent)',
       'void 0',
     ),

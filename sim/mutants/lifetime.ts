@@ -1,8 +1,8 @@
-/** Mutants of the collection of actors' remains: one or more for each step in `core/durable/floors.ts`. */
+/** Mutants of the collection of actors' remains: one or more for each step in `core/durable/gc-watermarks.ts`. */
 
 import { edit, mutant } from './mutant.ts'
 
-const FLOORS = 'core/durable/floors.ts'
+const FLOORS = 'core/durable/gc-watermarks.ts'
 const COLLECTOR = 'actors/durable/host/collector.ts'
 const WATERMARKS = 'core/flaredb/region/watermarks.ts'
 
@@ -27,8 +27,8 @@ export const LIFETIME = [
     'a floor is committed before its cursors are deleted',
     edit(
       'actors/durable/host/executor.ts',
-      'floors === environment.floors ? undefined : floors.watermarks',
-      'floors === environment.floors ? undefined : { low: floors.low, floors: [] }',
+      'gc === environment.gc ? undefined : gc.watermarks',
+      'gc === environment.gc ? undefined : { low: gc.low, floors: [] }',
     ),
   ),
   mutant(
@@ -48,14 +48,14 @@ export const LIFETIME = [
   mutant(
     'collection-receiver-ignores-floor',
     'a late message is not applied again after its cursor was deleted',
-    edit('core/durable/apply.ts', 'host.floors.lastMessage', '0'),
+    edit('core/durable/apply.ts', 'host.gc.lastMessage', '0'),
   ),
   mutant(
     'collection-deletes-any-cursor',
     'only cursors up to the floor are deleted',
     edit(
       COLLECTOR,
-      'numberRecord.decode(cursor) <= this.#options.environment.floors.lastMessage',
+      'numberRecord.decode(cursor) <= this.#options.environment.gc.lastMessage',
       'numberRecord.decode(cursor) > 0',
     ),
   ),
@@ -77,7 +77,7 @@ export const LIFETIME = [
   mutant(
     'collection-reuses-events',
     'the events of a key are never numbered alike',
-    edit(FLOORS, 'eventFloor: stored.event || undefined', 'eventFloor: undefined'),
+    edit(FLOORS, 'eventWatermark: stored.event || undefined', 'eventWatermark: undefined'),
   ),
   mutant(
     'collection-reuses-tasks',

@@ -7,23 +7,27 @@ export const REALTIME = [
     'realtime-grant-outlasts-commit',
     'a watch does not show the commit that removes its user',
     edit(
-      'actors/durable/audience/audience.ts',
-      '!isNew && this.#changes.holds(member.grant)',
+      'actors/durable/subscriptions/actor-subscribers.ts',
+      '!isNew && this.#changes.holds(subscriber.grant)',
       '!isNew',
     ),
   ),
   mutant(
     'realtime-batch-checked-once',
     'a user gets nothing that was said while it was shut out, however briefly',
-    edit('actors/durable/audience/audience.ts', 'if (!this.#needsCheck) return', 'return'),
+    edit(
+      'actors/durable/subscriptions/actor-subscribers.ts',
+      'if (!this.#needsCheck) return',
+      'return',
+    ),
   ),
   mutant(
     'realtime-events-unguarded',
     'a removed user gets no further event',
     edit(
-      'actors/durable/audience/audience.ts',
-      "member.request.type === 'watch' || this.#keptGrant(member, round) === undefined",
-      "member.request.type === 'watch' || (member.request.type === 'subscribe' ? round.joined.has(member) : this.#keptGrant(member, round) === undefined)",
+      'actors/durable/subscriptions/actor-subscribers.ts',
+      "subscriber.request.type === 'watch' || this.#keptGrant(subscriber, round) === undefined",
+      "subscriber.request.type === 'watch' || (subscriber.request.type === 'subscribe' ? round.joined.has(subscriber) : this.#keptGrant(subscriber, round) === undefined)",
     ),
   ),
   mutant(
@@ -34,12 +38,16 @@ export const REALTIME = [
   mutant(
     'realtime-lease-never-ends',
     'the connections of a dead node end',
-    edit('actors/durable/audience/leases.ts', '++lease.silentTicks <=', 'lease.silentTicks <='),
+    edit(
+      'actors/durable/subscriptions/leases.ts',
+      '++lease.silentTicks <=',
+      'lease.silentTicks <=',
+    ),
   ),
   mutant(
     'realtime-connection-not-swept',
     'a new host ends the connections that nobody declares',
-    edit('actors/durable/audience/leases.ts', 'audiences.disconnect(row, id)', ''),
+    edit('actors/durable/subscriptions/leases.ts', 'subscriptions.disconnect(row, id)', ''),
   ),
   mutant(
     'realtime-chunks-repeated',

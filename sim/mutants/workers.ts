@@ -25,13 +25,17 @@ export const WORKERS = [
   mutant(
     'worker-late-report-counts',
     'a report of an attempt that was replaced changes nothing',
-    edit('core/durable/queues.ts', 'task.attempts === id.attempt', 'true'),
-    edit('core/durable/queues.ts', 'task.worker.startedMs === id.startedMs', 'true'),
+    edit('core/durable/task-queues.ts', 'task.attempts === id.attempt', 'true'),
+    edit('core/durable/task-queues.ts', 'task.worker.startedMs === id.startedMs', 'true'),
   ),
   mutant(
     'worker-any-queue-reports',
     "a worker's credential reaches only its queues",
-    edit('core/durable/queues.ts', 'task?.worker?.queue === queue', 'task?.worker !== undefined'),
+    edit(
+      'core/durable/task-queues.ts',
+      'task?.worker?.queue === queue',
+      'task?.worker !== undefined',
+    ),
   ),
   mutant(
     'worker-choice-ignored',
@@ -57,7 +61,7 @@ export const WORKERS = [
     'the matcher can be lost at any time',
     edit(
       'actors/durable/effects/offers.ts',
-      'for (const line of this.#waiting) this.update(line)',
+      'for (const partition of this.#waiting) this.update(partition)',
       '',
     ),
   ),

@@ -165,7 +165,7 @@ export class Calendar {
     for (const [actor, { record }] of this.#options.committed.busy) {
       for (const { name, dueMs } of record.timers)
         all.push({ name: `the timer ${name} of ${actor}`, inMs: dueMs - dateMs })
-      for (const { wakeMs } of record.queues)
+      for (const { wakeMs } of record.taskIndexes)
         all.push({ name: `a retry or timeout of ${actor}`, inMs: wakeMs - dateMs })
     }
     return all

@@ -3,7 +3,7 @@
 import { describeIssues } from '../../src/actors/durable/code/values.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
-import type { Claim, StartAttempt } from '../../src/actors/durable/effects/attempt.ts'
+import type { ReservedAttempt, StartAttempt } from '../../src/actors/durable/effects/attempt.ts'
 import { type AttemptLink, runAttempt } from '../../src/attempts/effects.ts'
 import { formatTime, show } from '../../src/formats/history.ts'
 import { linkToHost } from '../../src/node/actors/host-link.ts'
@@ -87,7 +87,7 @@ export class Fakes<Shared> {
     return this.start(claim, linkToHost({ external, onSaved }, claim, host, token), thread)
   }
 
-  start(claim: Claim, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
+  start(claim: ReservedAttempt, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
     const { microtasks } = sim.world
     this.#options.onAttempt(claim.effect.name)
@@ -105,7 +105,12 @@ export class Fakes<Shared> {
     }
   }
 
-  async #attempt(claim: Claim, input: unknown, context: Context, saves: Saves): Promise<unknown> {
+  async #attempt(
+    claim: ReservedAttempt,
+    input: unknown,
+    context: Context,
+    saves: Saves,
+  ): Promise<unknown> {
     const { tasks, faults, journal, runs } = this.#options
     const { effect, task } = claim
     const { name } = effect
@@ -173,7 +178,12 @@ export class Fakes<Shared> {
     throw new Error('the connection was reset')
   }
 
-  async #run(claim: Claim, id: number, input: unknown, context: Context): Promise<unknown> {
+  async #run(
+    claim: ReservedAttempt,
+    id: number,
+    input: unknown,
+    context: Context,
+  ): Promise<unknown> {
     const { sim, tasks, journal, runs, fakes, onEnd } = this.#options
     const { name } = claim.effect
     const { scheduler, randomness } = sim.world
@@ -244,9 +254,9 @@ export class Fakes<Shared> {
   }
 }
 
-const laneOf = ({ effect }: Claim): string => `effect ${effect.name}`
+const laneOf = ({ effect }: ReservedAttempt): string => `effect ${effect.name}`
 
-const stepOf = ({ effect, actor }: Claim, name: string): UserStep => ({
+const stepOf = ({ effect, actor }: ReservedAttempt, name: string): UserStep => ({
   name,
   invariant: `effect.${effect.name}`,
   evidence: () => ({ keys: [nameOf(actor)] }),

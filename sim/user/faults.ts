@@ -1,6 +1,6 @@
 /** Decides which calls, messages, timers and effects the faults of a user's simulation strike, and for how long. */
 
-import { findQueue } from '../../src/core/durable/tasks.ts'
+import { findTaskIndex } from '../../src/core/durable/tasks.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { EPOCH_MS } from '../engine/world/clock.ts'
@@ -104,7 +104,7 @@ export class Faults {
     const us = spanUs(random, Math.min(MAX_DELAY_US, this.maxUs))
     if (!isAimed) return us
     const records = [...this.#options.committed.busy.values()].map(({ record }) => record)
-    const requests = records.flatMap((record) => findQueue(record, '')?.firstMs ?? [])
+    const requests = records.flatMap((record) => findTaskIndex(record, '')?.firstMs ?? [])
     const timesUs = [...this.timersUs(actor), ...this.#untilUs(requests), timeoutUs].filter(
       (each) => each > 0 && each <= Math.min(MAX_AIM_US, this.maxUs),
     )

@@ -5,7 +5,7 @@ import type {
   ActorTransport,
   ClientClock,
   Message,
-  OpenAttachment,
+  OpenSubscription,
   TransportOutcome,
   TransportReplies,
 } from '../../src/client/actors/transport.ts'
@@ -119,7 +119,7 @@ export class FaultyTransport implements ActorTransport {
       ? (this.#call(request as CallRequest, leftMs) as Promise<never>)
       : this.#route.connection.request(name, request, leftMs)
 
-  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment {
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenSubscription {
     const { faults, journal, tasks } = this.#services
     const actor = nameOf(request)
     const attachment = this.#route.socket.attach(request, (message) => {

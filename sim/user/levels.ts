@@ -97,7 +97,7 @@ export function actorLevel(options: LevelOptions): Level {
     pushUs: PUSH_US.model,
     onUpgraded() {
       model.wakeStalled()
-      for (const actor of model.actors.values()) actor.attachments.declareAgain()
+      for (const actor of model.actors.values()) actor.clients.declareAgain()
     },
     dateMs: () => modelDateMs(scheduler, exported?.timeMs),
     wakeStalled: () => model.wakeStalled(),

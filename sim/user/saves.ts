@@ -1,6 +1,6 @@
 /** The saved values of one attempt of a fake. A fault can make it run twice, or stop it at a save. */
 
-import type { Claim } from '../../src/actors/durable/effects/attempt.ts'
+import type { ReservedAttempt } from '../../src/actors/durable/effects/attempt.ts'
 import type { AttemptLink } from '../../src/attempts/effects.ts'
 import { Progress, type ProgressMethods } from '../../src/attempts/progress.ts'
 import { Secrets } from '../../src/attempts/secrets.ts'
@@ -20,7 +20,7 @@ export class Saves {
   #run = 0
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor({ effect, saved }: Claim, link: Pick<AttemptLink, 'save'>) {
+  constructor({ effect, saved }: ReservedAttempt, link: Pick<AttemptLink, 'save'>) {
     this.#link = link
     this.#secrets = new Secrets(effect.secrets, MADE_UP_SECRETS)
     this.#values = new Map(saved)

@@ -65,7 +65,7 @@ class Committed {
 
   /** Includes the timers that wait for a retry. */
   get tasks(): number {
-    const { timers, tasks, queues } = this.record
+    const { timers, tasks, taskIndexes: queues } = this.record
     // Those of a former life are only in the queues.
     const queued = queues.reduce((sum, { count }) => sum + count, 0)
     return Math.max(tasks, queued) + timers.filter(({ attempts }) => attempts > 0).length

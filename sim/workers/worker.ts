@@ -11,7 +11,7 @@ import type {
   RemoteAttempt,
   WorkerTransport,
 } from '../../src/client/workers/remote-attempt.ts'
-import type { Assignment } from '../../src/core/durable/queues.ts'
+import type { Assignment } from '../../src/core/durable/task-queues.ts'
 
 const CONCURRENCY = 3
 const THREAD = { runUserCode: <T>(_: unknown, run: () => T) => run(), environment: {} }

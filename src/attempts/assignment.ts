@@ -1,7 +1,7 @@
 /** Makes an attempt of what a worker has got from its poll. The simulator's workers use it too. */
 
 import type { Effect } from '../actors/durable/effect.ts'
-import type { Assignment } from '../core/durable/queues.ts'
+import type { Assignment } from '../core/durable/task-queues.ts'
 import type { Attempt } from './effects.ts'
 
 const textOf = (value: unknown): string => JSON.stringify(value) ?? ''

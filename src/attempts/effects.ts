@@ -7,6 +7,7 @@ import { boundedJson, checkedJson, parseInput } from '../actors/durable/code/val
 import type { Effect, EffectContext } from '../actors/durable/effect.ts'
 import { createLogger, type Logger, type UserLog } from '../actors/durable/logger.ts'
 import { parseJson, stringifyJson } from '../base/json.ts'
+import { propertiesOf } from '../base/properties.ts'
 import { traceIdOf, traceparentOf } from '../base/tracer.ts'
 import { causesOf } from '../core/durable/causes.ts'
 import type { ChunkLog } from '../core/durable/chunk-log.ts'
@@ -190,7 +191,7 @@ function failureOf(error: unknown, secrets: Secrets, { stackOf }: EffectThread):
 
 function isApplicationError(error: unknown): boolean {
   try {
-    return Object(error).isApplicationError === true
+    return propertiesOf(error).isApplicationError === true
   } catch {
     return false
   }

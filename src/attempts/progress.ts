@@ -3,6 +3,7 @@
 import type { EffectContext } from '../actors/durable/effect.ts'
 import { uuidOf } from '../base/crypto.ts'
 import { parseJson, strictJson } from '../base/json.ts'
+import { propertiesOf } from '../base/properties.ts'
 import { messageOf } from '../core/durable/causes.ts'
 import { abbreviate } from '../core/durable/limits.ts'
 import { checkSaved, type SavedValues } from '../core/durable/saved.ts'
@@ -19,7 +20,7 @@ export class Unsavable extends TypeError {
 
   /** Unlike `instanceof`, it runs no code of the thrown value. */
   static is(thrown: unknown): thrown is Unsavable {
-    return #brand in Object(thrown)
+    return #brand in propertiesOf(thrown)
   }
 }
 

@@ -237,15 +237,15 @@ const AMPLE_HEAP_BYTES = 512 * 1024 * 1024
 function durableLimits(config: NodeConfig): DurableLimits {
   const { debug, users } = config
   const scale = Math.min(1, heapSizesOf(actorMemoryOf(config)).oldBytes / AMPLE_HEAP_BYTES)
-  const scaled = (name: `${'cache' | 'rowCache' | 'queue' | 'attachment'}Bytes`) =>
+  const scaled = (name: `${'cache' | 'rowCache' | 'threadMailbox' | 'subscription'}Bytes`) =>
     Math.floor(scale * DURABLE_LIMITS[name])
   const retentionMs = 1000 * debug.retentionSeconds
   return {
     ...DURABLE_LIMITS,
     cacheBytes: scaled('cacheBytes'),
     rowCacheBytes: scaled('rowCacheBytes'),
-    queueBytes: scaled('queueBytes'),
-    attachmentBytes: scaled('attachmentBytes'),
+    threadMailboxBytes: scaled('threadMailboxBytes'),
+    subscriptionBytes: scaled('subscriptionBytes'),
     keepsHistory: debug.history,
     ...(retentionMs > 0 && withRetention(retentionMs)),
     ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),

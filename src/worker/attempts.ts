@@ -10,7 +10,7 @@ import {
 import { stackOf } from '../attempts/stack.ts'
 import { NodeUserLog } from '../attempts/user-log.ts'
 import type { Log } from '../base/ports.ts'
-import type { Assignment } from '../core/durable/queues.ts'
+import type { Assignment } from '../core/durable/task-queues.ts'
 import type { Implementation } from './implement.ts'
 import { type Claim, type ToThread, winClaim } from './messages.ts'
 

@@ -3,7 +3,7 @@
 import type { LogLevel } from '../base/ports.ts'
 import type { Problem } from '../client/actors/transport.ts'
 import type { ConnectOptions } from '../client/connect.ts'
-import type { Assignment } from '../core/durable/queues.ts'
+import type { Assignment } from '../core/durable/task-queues.ts'
 import type { AttemptResult } from '../core/durable/types.ts'
 
 export interface ThreadData extends Pick<ConnectOptions, 'endpoints' | 'tls' | 'user'> {

@@ -8,7 +8,7 @@ import { Endpoints } from '../client/endpoints.ts'
 import { Isolation } from '../client/workers/isolation.ts'
 import { QueueWorker } from '../client/workers/queue-worker.ts'
 import type { Abort, RemoteAttempt } from '../client/workers/remote-attempt.ts'
-import type { Assignment } from '../core/durable/queues.ts'
+import type { Assignment } from '../core/durable/task-queues.ts'
 import { newClaim, type ThreadData, type ToMain, type ToThread, winClaim } from './messages.ts'
 
 /** An attempt goes back to its queue if the main thread has not begun it within this share of its timeout, or within `maxMs`. */

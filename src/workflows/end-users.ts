@@ -3,7 +3,7 @@
 import type { Operation } from 'plasma-cluster/actors'
 import { RETRY_RUN, type RunContext, type RunState } from './state.ts'
 import type { RunError } from './status.ts'
-import { hashOf, hasMembers, type Members } from './values.ts'
+import { hashOf, hasProperties, type Members } from './values.ts'
 
 type Run = Pick<RunState, 'status' | 'error' | 'startedMs'>
 
@@ -28,11 +28,11 @@ export const forEndUsers =
     const { name, input } = operation
     // Force skips the compensations, and steps have the inputs and results of effects.
     if (name === 'resume' || name === 'steps' || name === RETRY_RUN) return false
-    if (name === 'cancel' && hasMembers(input) && input.force === true) return false
+    if (name === 'cancel' && hasProperties(input) && input.force === true) return false
     // It tells nothing that `status` does not.
     if (name === 'result') return authorize(withOperation(request, callOf('status')))
     return name === 'startWith'
-      ? mayStartWith(authorize, request, hasMembers(input) ? input : {})
+      ? mayStartWith(authorize, request, hasProperties(input) ? input : {})
       : authorize(request)
   }
 
@@ -49,9 +49,9 @@ function mayStartWith(authorize: Authorize, request: Request, options: Members):
   if (reuse !== 'never' || id !== undefined) return false
   if (authorize(withOperation(request, callOf('start', input))) !== true) return false
   if (signal === undefined) return true
-  if (!hasMembers(signal)) return false
+  if (!hasProperties(signal)) return false
   const { name, value } = signal
-  const isNew = hasMembers(request.state) && request.state.status === 'none'
+  const isNew = hasProperties(request.state) && request.state.status === 'none'
   const state = isNew ? { status: 'running', startedBy: request.user.id } : request.state
   return typeof name === 'string' && authorize(withOperation(request, callOf(name, value), state))
 }

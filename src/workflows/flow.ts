@@ -37,7 +37,7 @@ import type {
   Step,
   Workflow,
 } from './types.ts'
-import { byteLength, copyJson, describeIssue, hasMembers, store } from './values.ts'
+import { byteLength, copyJson, describeIssue, hasProperties, store } from './values.ts'
 
 /** How the function has ended, or the input with which it starts again. */
 export type Ending = Outcome | { readonly checkpoint: unknown }
@@ -171,7 +171,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const isValid = key !== undefined || hasOnlyInput(keyOrOptions)
     this.#require(isValid, name, 'needs { input }, or a key and an input')
     this.#requireOtherRun(name, workflow, key)
-    const input = this.#copy(name, hasMembers(keyOrOptions) ? keyOrOptions.input : value)
+    const input = this.#copy(name, hasProperties(keyOrOptions) ? keyOrOptions.input : value)
     return this.#step(name, () => this.#child(name, workflow, key, input), true)
   }
 
@@ -490,14 +490,14 @@ export class RunFlow implements Record<keyof Flow, unknown> {
 }
 
 const isStep = (value: unknown): value is Step<unknown> =>
-  hasMembers(value) && Symbol.iterator in value && !('length' in value)
+  hasProperties(value) && Symbol.iterator in value && !('length' in value)
 
 /** Tells whether a branch is one step that runs none of the user's code. */
-const isSingleStep = (branch: unknown): boolean => hasMembers(branch) && branch.isSingle === true
+const isSingleStep = (branch: unknown): boolean => hasProperties(branch) && branch.isSingle === true
 
 /** Returns the methods of a defined or declared actor by name, or undefined if the user has passed something else. */
 const methodsOf = (actor: unknown): unknown =>
-  hasMembers(actor) ? (actor.handlers ?? actor.inputs) : undefined
+  hasProperties(actor) ? (actor.handlers ?? actor.inputs) : undefined
 
 const hasOnlyInput = (options: unknown): boolean =>
   typeof options === 'object' &&

@@ -38,7 +38,7 @@ import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
 import { SupersededSteps } from './superseded-steps.ts'
 import type { StartOptions } from './types.ts'
-import { hasMembers } from './values.ts'
+import { hasProperties } from './values.ts'
 
 /** A call of `result` is kept for its repeat only while the run has fewer waiters than this. */
 const MAX_KEPT_WAITERS = 1000
@@ -213,7 +213,12 @@ function onStartChild(
     )
   const requester = context.defer()
   const { rawInput } = context
-  const request = { given: hasMembers(rawInput) ? rawInput.input : undefined, input, id, lineage }
+  const request = {
+    given: hasProperties(rawInput) ? rawInput.input : undefined,
+    input,
+    id,
+    lineage,
+  }
   startChild(workflow, state, context, request, { ...requester, ...position })
   addWaiter(state, context, requester)
   if (isLive(state)) advance(workflow, state, context)

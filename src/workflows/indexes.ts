@@ -8,7 +8,7 @@ import { isLive, type RunRows, type RunState } from './state.ts'
 import type { RunError } from './status.ts'
 import { stepNamesOf } from './step-names.ts'
 import type { RunIndex } from './types.ts'
-import { hasMembers, jsonOf, load, shorten } from './values.ts'
+import { hasProperties, jsonOf, load, shorten } from './values.ts'
 
 type Index = (state: RunState, context: RunRows) => Indexed
 
@@ -104,7 +104,7 @@ export function valuesOf(workflow: Settings, state: RunState, context: RunRows) 
       count += values.length
       byName.set(name, indexed)
     } catch (error) {
-      const { message = error, stack = '' } = hasMembers(error) ? error : {}
+      const { message = error, stack = '' } = hasProperties(error) ? error : {}
       throw Object.assign(new TypeError(`the index ${name} has failed: ${message}`), { stack })
     }
   }

@@ -7,7 +7,7 @@ import type { Settings } from './settings.ts'
 import type { Fault, RunContext, RunState } from './state.ts'
 import { type RunError, STEP_FAULT } from './status.ts'
 import { INPUT_CHANGED, KeyConflict } from './step-keys.ts'
-import { hasMembers, shorten } from './values.ts'
+import { hasProperties, shorten } from './values.ts'
 
 export const MAX_MESSAGE_LENGTH = 1000
 /** A parked run is tried again after this share of the time that it has waited. */
@@ -81,7 +81,7 @@ export const causesInRun = (error: unknown): Cause[] => causesOf(error, { stackO
 
 /** Without those of this library, and of what has called it. */
 function userFrames(error: unknown): string {
-  const stack = hasMembers(error) ? error.stack : undefined
+  const stack = hasProperties(error) ? error.stack : undefined
   const frames = `${stack ?? ''}`.split('\n').filter((frame) => /^( {4})?at /.test(frame))
   const end = frames.findIndex((frame) => /RunFlow\.main|#advance|#proceed/.test(frame))
   const own = frames.slice(0, end < 0 ? undefined : end)

@@ -28,7 +28,7 @@ import {
 } from './schedule-backlog.ts'
 import type { RunOutcome } from './status.ts'
 import type { Workflow } from './types.ts'
-import { byteLength, hasMembers } from './values.ts'
+import { byteLength, hasProperties } from './values.ts'
 
 export interface ScheduleOptions<Input = unknown> {
   /** Unique among workflows and actors. */
@@ -101,7 +101,7 @@ const MAX_KEY_BYTES = 480
 const scheduleOptions = z.strictObject({
   kind: z.string(),
   workflow: z.custom(
-    (value) => hasMembers(value) && value.role === 'workflow',
+    (value) => hasProperties(value) && value.role === 'workflow',
     'use defineWorkflow',
   ),
   input: z.custom((value) => typeof value === 'function', 'it must be a function').optional(),

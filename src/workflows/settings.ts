@@ -4,7 +4,7 @@ import { type Effect, z } from 'plasma-cluster/actors'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
 import { onEffect } from './state.ts'
 import type { RunIndex, SignalOptions, Workflow, WorkflowOptions } from './types.ts'
-import { hasMembers, storingOutput } from './values.ts'
+import { hasProperties, storingOutput } from './values.ts'
 
 export interface Settings extends Omit<WorkflowOptions, 'signals' | 'effects'> {
   readonly keepMs: number
@@ -29,7 +29,7 @@ const RUN_INDEXES: readonly RunIndex[] = [
 ]
 
 const isSchema = (value: unknown): value is z.ZodType =>
-  hasMembers(value) && typeof value.safeParse === 'function'
+  hasProperties(value) && typeof value.safeParse === 'function'
 const schemaOption = z.custom(isSchema, 'it must be a schema; use z.void() for no value')
 const functionOption = (of: string) =>
   z.custom((value) => typeof value === 'function', `it must be a function of ${of}`)
@@ -72,7 +72,7 @@ const workflowOptions = z.strictObject({
   iam: z.unknown().optional(),
   authorize: z.unknown().optional(),
   run: z.custom(
-    (run) => hasMembers(run) && run.constructor.name === 'GeneratorFunction',
+    (run) => hasProperties(run) && run.constructor.name === 'GeneratorFunction',
     'it must be a generator without async, as in *run(input, flow) { … }',
   ),
 })

@@ -14,9 +14,7 @@ export const isObject = (value: unknown): value is Members =>
   value !== null &&
   Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null
 
-/** Tells whether a value from a user can have members: it is any object, including an array or a function. */
-export const hasMembers = (value: unknown): value is Members =>
-  (typeof value === 'object' && value !== null) || typeof value === 'function'
+export { hasProperties } from '../base/properties.ts'
 
 const encoder = new TextEncoder()
 

@@ -7,7 +7,7 @@ import type { Problem } from '../../src/client/actors/transport.ts'
 import { Isolation } from '../../src/client/workers/isolation.ts'
 import { QueueWorker } from '../../src/client/workers/queue-worker.ts'
 import type { RemoteAttempt, WorkerTransport } from '../../src/client/workers/remote-attempt.ts'
-import type { Assignment, WorkerReport } from '../../src/core/durable/queues.ts'
+import type { Assignment, WorkerReport } from '../../src/core/durable/task-queues.ts'
 import { recordingLog } from '../support/recording-log.ts'
 
 const ASSIGNMENT: Assignment = {

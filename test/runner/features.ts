@@ -94,14 +94,14 @@ export const FEATURES: Readonly<Record<string, readonly string[]>> = {
   workers: [
     'src/worker',
     'src/client/workers',
-    'src/core/durable/queues.ts',
+    'src/core/durable/task-queues.ts',
     'src/actors/durable/matcher',
     'src/actors/durable/effects/{claims,offers,take,worker-reports}.ts',
     'src/api/durable/queue-router.ts',
   ],
   realtime: [
     'src/core/durable/{attachments,connections,events,chunk-log}.ts',
-    'src/actors/durable/audience',
+    'src/actors/durable/subscriptions',
     'src/api/durable/{*attachment*,subscription,event-reader,port}.ts',
     'src/api/durable/socket',
     'src/client/browser',

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { EffectRunner } from '../../src/actors/durable/effects/effect-runner.ts'
-import type { WaitingQueues } from '../../src/actors/durable/effects/reservations.ts'
+import type { BlockedActors } from '../../src/actors/durable/effects/reservations.ts'
 import { ActiveActor } from '../../src/actors/durable/host/active-actor.ts'
 import {
   type EnvironmentOptions,
@@ -25,7 +25,7 @@ import { unused } from './unused.ts'
 export function environmentOf(
   context: HostContext,
   { limits = DURABLE_LIMITS, ...options }: Partial<EnvironmentOptions> = {},
-  addToBacklog: WaitingQueues['add'] = unused,
+  addToBacklog: BlockedActors['add'] = unused,
 ): HostEnvironment {
   const all = {
     code: codeOf(),

@@ -64,7 +64,7 @@ export class RaftChecker {
   observe(node: ObservedNode, group: string, member: Member, nowUs: number): void {
     const name = `${group} ${member.raft.core.self}`
     if (this.#runsOnWipedDisk(node, name)) return
-    this.#checkMember(node.name, group, name, member, nowUs)
+    this.#checkSubscriber(node.name, group, name, member, nowUs)
     this.#situations.observe(node, group, member.raft.core)
   }
 
@@ -112,7 +112,7 @@ export class RaftChecker {
     return (first ?? wipes) !== wipes
   }
 
-  #checkMember(
+  #checkSubscriber(
     node: string,
     group: string,
     name: string,

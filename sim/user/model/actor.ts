@@ -4,10 +4,10 @@
  */
 
 import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
-import type { Claim } from '../../../src/actors/durable/effects/attempt.ts'
+import type { ReservedAttempt } from '../../../src/actors/durable/effects/attempt.ts'
 import { Backlog } from '../../../src/actors/durable/effects/backlog.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
-import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
+import { ActiveActor, type WorkItem } from '../../../src/actors/durable/host/active-actor.ts'
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
 import { RefusedCalls } from '../../../src/actors/durable/host/refused-calls.ts'
@@ -29,7 +29,11 @@ import {
   type OutboxMessage,
 } from '../../../src/core/durable/record.ts'
 import type { RowScan } from '../../../src/core/durable/row-cache.ts'
-import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
+import {
+  type AttemptReport,
+  applyDueTasks,
+  applyReport,
+} from '../../../src/core/durable/run-tasks.ts'
 import { expireSessions } from '../../../src/core/durable/session-rows.ts'
 import { BLOCKED } from '../../../src/core/durable/tasks.ts'
 import type { ActorTransaction } from '../../../src/core/durable/transaction.ts'
@@ -39,15 +43,15 @@ import { withdrawWait } from '../../../src/core/durable/withdrawals.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
-import { ModelAttachments } from './attachments.ts'
 import { ModelContext } from './context.ts'
+import { ModelSubscriptions } from './subscriptions.ts'
 
 const YEAR_MS = 365 * 86_400_000
 /** No process is lost, so renewing leases would only cost time. A fault may pause a client for days before its retry. */
 const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS, resultsMs: YEAR_MS }
 /** The backlog of one actor fits in memory. */
 const REGION = { from: '', scan() {} }
-const ONE_HANDLER_PER_JOB = { fits: () => false, countHandler() {} }
+const ONE_HANDLER_PER_ITEM = { fits: () => false, countHandler() {} }
 
 /** What the actors of a model share. */
 export interface ModelServices extends Omit<UserCode, 'kinds'> {
@@ -57,7 +61,10 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
   /** The code that runs an actor's next job. */
   kindsOf(actor: ActorId, record: ActorRecord): UserCode['kinds']
   /** Returns a function that aborts the attempt. */
-  startAttempt(claim: Claim, link: AttemptLink): (reason: 'timeout' | 'cancelled') => void
+  startAttempt(
+    reserved: ReservedAttempt,
+    link: AttemptLink,
+  ): (reason: 'timeout' | 'cancelled') => void
   /** The promise of a save has been settled. */
   onSaved(): void
   onCommit(actor: ModelActor, writes: RowWrites): void
@@ -66,7 +73,7 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
 export class ModelActor {
   readonly id: ActorId
   readonly active: ActiveActor
-  readonly attachments: ModelAttachments
+  readonly clients: ModelSubscriptions
   readonly onPausesChanged: () => void
   readonly #services: ModelServices
   readonly #context: ModelContext
@@ -84,9 +91,9 @@ export class ModelActor {
   constructor(id: ActorId, services: ModelServices, random: RandomStream) {
     const { run, stackOf, intercept, onAuthorizeThrew, pauses } = services
     const context = new ModelContext(services.scheduler, random, services.startMs)
-    const start = (claim: Claim, _: unknown, token: number) => {
+    const start = (reserved: ReservedAttempt, _: unknown, token: number) => {
       let number = 0
-      return services.startAttempt(claim, {
+      return services.startAttempt(reserved, {
         end: (result) => context.later(() => effects.onEnded(token, result)),
         onPublished: () => context.later(() => effects.onPublished(token)),
         save: (name, json) =>
@@ -112,8 +119,8 @@ export class ModelActor {
       { pauses },
     )
     this.onPausesChanged = () => effects.onPausesChanged()
-    const submit = (job: Pick<Job, 'run' | 'done'>): unknown =>
-      context.later(() => this.#run(job.run, () => job.done(undefined)))
+    const submit = (item: Pick<WorkItem, 'run' | 'done'>): unknown =>
+      context.later(() => this.#run(item.run, () => item.done(undefined)))
     this.id = id
     this.#services = services
     this.#context = context
@@ -130,7 +137,7 @@ export class ModelActor {
       code: this.#code,
       limits: LIMITS,
       usage: new UserUsage(context, LIMITS),
-      scheduler: ONE_HANDLER_PER_JOB,
+      scheduler: ONE_HANDLER_PER_ITEM,
       hasClusterVersion: () => true,
       codeAgeMs: () => YEAR_MS,
       effects,
@@ -146,14 +153,14 @@ export class ModelActor {
     })
     this.#environment = new HostEnvironment(context, shared, backlog)
     this.#chores = new Chores(LIMITS, submit)
-    this.attachments = new ModelAttachments({
+    this.clients = new ModelSubscriptions({
       context,
       environment: this.#environment,
       code: this.#code,
       submit,
     })
     this.#wakeUp = context.createTimer(() => {
-      const due = this.record.queues.filter(({ wakeMs }) => wakeMs <= context.wallMs)
+      const due = this.record.taskIndexes.filter(({ wakeMs }) => wakeMs <= context.wallMs)
       this.wake(due[random.below(due.length + Number(this.isStalled) || 1)]?.name)
     })
     this.active = new ActiveActor(actorRow(id))
@@ -179,10 +186,10 @@ export class ModelActor {
 
   /** Takes what an export has of a new actor. Its pending work waits for its next commit. */
   load(record: ActorRecord, rows: ReadonlyMap<KeyText, Bytes>): void {
-    const queues = record.queues.map((each) =>
+    const queues = record.taskIndexes.map((each) =>
       each.wakeMs === BLOCKED ? { ...each, wakeMs: each.firstMs } : each,
     )
-    this.active.record = { ...record, queues }
+    this.active.record = { ...record, taskIndexes: queues }
     for (const [row, value] of rows) this.active.rows.load(row, value)
   }
 
@@ -219,14 +226,14 @@ export class ModelActor {
       actor.transact(expireSessions)
       const before = actor.record
       if (queue === undefined) applyTimers(actor)
-      else applyQueue(actor, queue)
+      else applyDueTasks(actor, queue)
       actor.endWakeUp(wakeMs, actor.record === before)
     })
   }
 
   /** Returns whether the effect had no outcome yet. */
   report(report: AttemptReport): boolean | undefined {
-    if (report.chunks !== undefined) return this.attachments.audiences.publish(report)
+    if (report.chunks !== undefined) return this.clients.subscriptions.publish(report)
     return this.#transact((tx) => applyReport(tx, report))
   }
 
@@ -246,7 +253,7 @@ export class ModelActor {
     return this.#run((actor) => actor.transact(change))
   }
 
-  #run<T>(job: (actor: Transactor<ActiveActor>) => T, done?: () => void): T {
+  #run<T>(item: (actor: Transactor<ActiveActor>) => T, done?: () => void): T {
     const actor = this.active
     const nowMs = this.#context.wallMs
     const { lastEvent } = actor.record
@@ -260,7 +267,7 @@ export class ModelActor {
       { actor, rerun: undefined },
       batch,
       (transactor) => {
-        result = job(transactor)
+        result = item(transactor)
       },
     )
     assert(misses === undefined, 'the model has all rows in memory')
@@ -289,7 +296,7 @@ export class ModelActor {
     if (wakeMs === undefined) this.#wakeUp.cancel()
     else if (wakeMs !== this.#wakeMs) this.#wakeUp.start(wakeMs - nowMs)
     this.#wakeMs = wakeMs
-    this.attachments.audiences.onCommitted(batch)
+    this.clients.subscriptions.onCommitted(batch)
     this.#chores.offer(actor)
     this.#services.onCommit(this, writes)
     return result

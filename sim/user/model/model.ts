@@ -3,14 +3,14 @@
  * order for each sender and receiver. It has no nodes, and nothing happens while it is idle.
  */
 
-import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
+import type { OnPush, Subscription } from '../../../src/api/durable/router-subscriptions.ts'
 import { must } from '../../../src/base/assert.ts'
-import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import type { RowWrites } from '../../../src/core/durable/batch.ts'
 import { actorRow } from '../../../src/core/durable/keys.ts'
 import { withInput } from '../../../src/core/durable/large-messages.ts'
 import { nextMessages } from '../../../src/core/durable/outbox.ts'
 import type { OutboxMessage } from '../../../src/core/durable/record.ts'
+import type { SubscriptionRequest } from '../../../src/core/durable/subscriptions.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import type { Randomness } from '../../engine/world/random.ts'
 import { ModelActor, type ModelServices } from './actor.ts'
@@ -32,7 +32,7 @@ export class Model {
   readonly #services: ModelServices
   /** The senders and receivers that have a message in flight. */
   readonly #pairs = new Set<string>()
-  #lastAttachment = 0
+  #lastSubscription = 0
 
   constructor(options: ModelOptions) {
     this.#options = options
@@ -49,8 +49,8 @@ export class Model {
     return actor
   }
 
-  attach(request: AttachmentRequest, onPush: OnPush): Attachment {
-    return this.actor(request.actor).attachments.open(++this.#lastAttachment, request, onPush)
+  attach(request: SubscriptionRequest, onPush: OnPush): Subscription {
+    return this.actor(request.actor).clients.open(++this.#lastSubscription, request, onPush)
   }
 
   /** Call it when timers that were postponed may run. */

@@ -3,7 +3,6 @@
 import { entriesOf, indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
 import { loadState } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
-import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
 import type { ActorRouter } from '../../../src/api/durable/contracts.ts'
 import type { EventRange } from '../../../src/api/durable/event-reader.ts'
 import { eventRowsOf, pageOf } from '../../../src/api/durable/event-reader.ts'
@@ -16,13 +15,13 @@ import type { ClientCall } from '../../../src/api/durable/requests.ts'
 import {
   accessOf,
   checkActor,
-  checkAttachment,
   checkCall,
+  checkSubscription,
   routedCall,
 } from '../../../src/api/durable/requests.ts'
+import type { OnPush, Subscription } from '../../../src/api/durable/router-subscriptions.ts'
 import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
-import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import { checkProjectKey } from '../../../src/core/durable/iam.ts'
 import type { SearchPage, SearchRequest } from '../../../src/core/durable/indexes.ts'
 import { actorOfRow, toUtf8 } from '../../../src/core/durable/keys.ts'
@@ -30,6 +29,7 @@ import type { ActorRecord } from '../../../src/core/durable/record.ts'
 import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
 import { HISTORY } from '../../../src/core/durable/reserved-names.ts'
 import { Search } from '../../../src/core/durable/search.ts'
+import type { SubscriptionRequest } from '../../../src/core/durable/subscriptions.ts'
 import type {
   ActorId,
   ActorOutcome,
@@ -85,10 +85,10 @@ export class ModelRouter implements ActorRouter {
     done(value.type === 'rejected' ? problem(value.code, value.text) : { ok: true, value })
   }
 
-  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
+  attach(request: SubscriptionRequest, onPush: OnPush, done: Done<Subscription>): void {
     const { actor, user } = request
     const definition = this.#kinds.get(actor.kind)
-    const error = this.#checkRead(actor) ?? checkAttachment(request)
+    const error = this.#checkRead(actor) ?? checkSubscription(request)
     const access = accessOf(request, definition)
     if (error !== undefined) done(problem('invalid', error))
     else if (definition === undefined && user === undefined)

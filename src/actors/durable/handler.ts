@@ -1,6 +1,7 @@
 /** The handlers of durable actors, and what they may use. */
 
 import { z } from 'zod'
+import { propertiesOf } from '../../base/properties.ts'
 import type { Requester } from '../../core/durable/deferred.ts'
 import type {
   ActorId,
@@ -439,7 +440,7 @@ export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown
     }),
   ])
   const input = z.preprocess(
-    (json) => ({ data: undefined, value: undefined, ...Object(json) }),
+    (json) => ({ data: undefined, value: undefined, ...propertiesOf(json) }),
     result,
   )
   return Object.assign(declare('result', input, run), { effect, data })

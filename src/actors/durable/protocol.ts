@@ -19,16 +19,6 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import {
-  type AttachmentChange,
-  type AttachmentRequest,
-  MAX_CHANGES,
-  MAX_PUSH_BYTES,
-  MAX_PUSHED_EVENTS,
-  MAX_PUSHES,
-  MAX_RECEIVERS,
-  type Push,
-} from '../../core/durable/attachments.ts'
 import { MAX_CAUSES_BYTES } from '../../core/durable/causes.ts'
 import { type ChunkRange, MAX_CHUNKS } from '../../core/durable/chunk-log.ts'
 import { MAX_PERMISSION_LENGTH, type RoutedCall } from '../../core/durable/iam.ts'
@@ -46,7 +36,6 @@ import {
 } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
 import type { CallOutcome } from '../../core/durable/outcomes.ts'
-import { REPORT_TYPES, type ReportOutcome, type RoutedReport } from '../../core/durable/queues.ts'
 import {
   actorIdSchema,
   callResults,
@@ -64,6 +53,21 @@ import {
 } from '../../core/durable/record.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import type { SavedValue } from '../../core/durable/saved.ts'
+import {
+  MAX_CHANGES,
+  MAX_PUSH_BYTES,
+  MAX_PUSHED_EVENTS,
+  MAX_PUSHES,
+  MAX_RECEIVERS,
+  type Push,
+  type SubscriptionChange,
+  type SubscriptionRequest,
+} from '../../core/durable/subscriptions.ts'
+import {
+  REPORT_TYPES,
+  type ReportOutcome,
+  type RoutedReport,
+} from '../../core/durable/task-queues.ts'
 import type { ActorErrorCode, AttemptResult } from '../../core/durable/types.ts'
 import {
   commandResult,
@@ -83,7 +87,7 @@ import { watermarks } from '../../core/flaredb/region/watermarks.ts'
 import { declareActor, type MessageOf, message, request } from '../../runtime/index.ts'
 import { watermarkReply } from '../flaredb/placement-driver/protocol.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
-import { lineSchema, workerSchema } from './matcher/protocol.ts'
+import { partitionSchema, workerSchema } from './matcher/protocol.ts'
 
 const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool }))
 const principal = optional(text(MAX_PRINCIPAL_BYTES))
@@ -104,7 +108,7 @@ const call = struct<RoutedCall>({
   deployment: optional(count),
   user: added(user),
   trace: added(traceSchema),
-  place: added(struct({ session: timestamp, sequence: count, after: count, passes: bool })),
+  position: added(struct({ session: timestamp, sequence: count, after: count, passes: bool })),
   withdraws: added(waitSchema),
   onlyIf: added(struct({ generation: nameSchema, where: inputSchema })),
 })
@@ -194,10 +198,10 @@ const reportOutcome: Schema<ReportOutcome> = union('type', {
   rejected: struct({ code: errorCode, text: errorSchema }),
 })
 
-const attachmentChange: Schema<AttachmentChange> = union('change', {
+const subscriptionChange: Schema<SubscriptionChange> = union('change', {
   attach: struct({
     id: count,
-    request: struct<AttachmentRequest>({
+    request: struct<SubscriptionRequest>({
       actor: actorIdSchema,
       type: oneOf('connect', 'subscribe', 'watch', 'stream', 'wait'),
       name: nameSchema,
@@ -240,7 +244,7 @@ const clock = optional(regionClock)
 const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
 /** For each report, whether its effect still had no outcome, or its chunks fit. Undefined if the report must be sent again. */
 const wanted = { reply: list(optional(bool), MAX_DELIVERIES_PER_REQUEST), error: writeError }
-const take = { line: lineSchema, queue: queueSchema, worker: workerSchema, max: count }
+const poll = { partition: partitionSchema, queue: queueSchema, worker: workerSchema, max: count }
 /** As JSON text. The last may have the largest input and saved values. */
 const assignments = { reply: text(4 * MAX_INPUT_BYTES), error: writeError }
 /** It has one outcome, unless the report must be sent again. */
@@ -248,7 +252,7 @@ const reported = { reply: list(optional(reportOutcome), 1), error: writeError }
 
 /** A router numbers its leases. It asks for a new one after any failure, so no request is ever repeated. */
 const lease = { router: timestamp, lease: count }
-const changes = { ...lease, isFirst: bool, changes: list(attachmentChange, MAX_CHANGES) }
+const changes = { ...lease, isFirst: bool, changes: list(subscriptionChange, MAX_CHANGES) }
 /** False or undefined if the host does not know the lease. */
 const accepted = { reply: bool, error: writeError }
 const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
@@ -267,7 +271,7 @@ function hostRequests<Address extends object>(address: Fields<Address>) {
     /** A long poll, which renews the lease. */
     'await-pushes': request(addressed({ ...lease, waitMs: count }), pushes),
     /** From a worker's node. The attempts of a reply that is lost begin again after their leases. */
-    'take-attempts': request(addressed(take), assignments),
+    'take-attempts': request(addressed(poll), assignments),
     'report-work': request(addressed({ report: workerReport }), reported),
   }
 }

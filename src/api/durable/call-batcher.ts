@@ -6,10 +6,10 @@
  * not begun by then. They have certainly not been applied, and end as `overloaded` if their time runs out.
  */
 
-import { isLarge } from '../../core/durable/inline.ts'
 import { hostedRegion } from '../../actors/durable/protocol.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
-import {  MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
+import { isLarge } from '../../core/durable/inline.ts'
+import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
 import type { CallOutcome } from '../../core/durable/outcomes.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import { type Batch, Batcher, type BatchLimit } from '../batcher.ts'

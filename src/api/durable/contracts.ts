@@ -7,9 +7,9 @@ import type { Pause, PauseReply, PauseRequest } from '../../core/durable/pauses.
 import type { ActorIam, ClientIdentity } from '../../core/durable/types.ts'
 import type { CallTrace } from '../../rpc/grpc/service.ts'
 import type { UserAccount } from '../access/gate.ts'
-import type { Attachment } from './attachments.ts'
 import type { KeyFilter } from './list.ts'
 import type { DurableRouter } from './router.ts'
+import type { Subscription } from './router-subscriptions.ts'
 
 /** The service's way to the actors: a `DurableRouter`, or the simulator's model. */
 export interface ActorRouter
@@ -60,6 +60,6 @@ export interface Sink {
   readonly isCongested: boolean
 }
 
-export interface Attached extends Attachment {
+export interface Attached extends Subscription {
   drained(): void
 }

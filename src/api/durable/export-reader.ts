@@ -41,7 +41,16 @@ type Kinds = ReadonlyMap<string, KindAccess & Pick<KindManifest, 'details'>>
 type Row = ExportActorsResponse['rows'][number]
 
 /** Events need another permission, and a simulation has no use for the other rows. */
-const EXPORTED = ['record', 'cursor', 'dead-letter', 'message', 'overflow', 'queue', 'row', 'task']
+const EXPORTED = [
+  'record',
+  'cursor',
+  'dead-letter',
+  'message',
+  'overflow',
+  'task-index',
+  'row',
+  'task',
+]
 const SCAN = { limit: 1000, reverse: false, keysOnly: false }
 const TOO_OLD = 'the export took so long that its snapshot was collected; export fewer actors'
 

@@ -119,7 +119,7 @@ export class IndexReader {
     const [from, to] = [keyText(region.descriptor.from), keyText(region.descriptor.to)]
     const lacksOthers = otherIds.some((each) => roleOfRegion(state, version, each) === 'building')
     const role = lacksOthers ? 'building' : roleOfRegion(state, version, id)
-    const prefix = entriesPrefix(from, state.built?.generation ?? 0) + id
+    const prefix = entriesPrefix(from, state.built?.buildVersion ?? 0) + id
     const positionOf = (row: Uint8Array): KeyText => keyText(row).slice(prefix.length)
     const bounds = { from: keyBytes(prefix + range.from), to: keyBytes(prefix + range.to) }
     const query = {

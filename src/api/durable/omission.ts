@@ -1,6 +1,7 @@
 /** Hides from operators the members that a kind names in `history.omit`. */
 
 import { parseJson } from '../../base/json.ts'
+import { propertiesOf } from '../../base/properties.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 import type { HistoryEntry } from '../../core/durable/history-entry.ts'
 import { HISTORY } from '../../core/durable/reserved-names.ts'
@@ -28,7 +29,7 @@ export function withoutOmitted(
     if (role === 'workflow' && collection === 'journal') return hideLines(`${value}`, names)
     if (collection === HISTORY)
       return describeEntry(hideEntry(parseJson(JSON.stringify(value)), names))
-    const isNamed = collection === savedRows.name && names.includes(Object(key)[1])
+    const isNamed = collection === savedRows.name && Array.isArray(key) && names.includes(key[1])
     return isNamed ? OMITTED : hide(value, names)
   }
   const hidePage = ({ rows, ...rest }: Page) =>
@@ -57,8 +58,10 @@ function hideEntry(value: unknown, names: readonly string[]): HistoryEntry {
     return { ...entry, error, causes: hide(entry.causes, names) as typeof entry.causes }
   }
   const hideIn = <Part extends object>(part: Part): Part => {
-    const { path = '', name, handler } = Object(part)
-    const isNamed = [name, handler, ...path.split(/[.[\]']/)].some((each) => names.includes(each))
+    const { path = '', name, handler } = propertiesOf(part)
+    const isNamed = [name, handler, ...`${path}`.split(/[.[\]']/)].some(
+      (each) => typeof each === 'string' && names.includes(each),
+    )
     const members = Object.entries(part).map(([member, each]) => {
       if (!VALUES.includes(member)) return [member, each]
       return [member, isNamed ? OMITTED : hide(each, names)]

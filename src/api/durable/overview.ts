@@ -6,7 +6,7 @@ import { callableHandlers, type KindAccess } from '../../core/durable/iam.ts'
 import { abbreviate } from '../../core/durable/limits.ts'
 import type { LoadedKind } from '../../core/durable/operations.ts'
 import { PAUSE_SCOPES, type PauseRequest } from '../../core/durable/pauses.ts'
-import { checkQueue } from '../../core/durable/queues.ts'
+import { checkQueue } from '../../core/durable/task-queues.ts'
 import type { Origin } from './contracts.ts'
 import type { Sum } from './count-reader.ts'
 

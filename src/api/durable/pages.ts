@@ -62,7 +62,7 @@ export function selectRows(
     const last = after === '' ? undefined : (parseStrictJson(after, 'after') as RowKey)
     if (collection === TASKS || collection === DEAD_LETTERS) {
       const rowOf = collection === TASKS ? taskRow : deadLetterRow
-      const first = Math.max(idOf(last), record.formerLife?.lastSequence ?? 0) + 1
+      const first = Math.max(idOf(last), record.previousGeneration?.lastSequence ?? 0) + 1
       const range = { from: rowOf(actor, first), to: rowOf(actor, 2 ** 53) }
       const task = collection === TASKS ? record.inlineTask : undefined
       const inline = task && task.id >= first ? showTask(task) : undefined

@@ -66,8 +66,8 @@ export class PendingCall {
 
   /** The eviction of a session from the future would expire all sessions until then. */
   start(): void {
-    const { id, place = id } = this.#call
-    const session = laterTs(id.session, place.session)
+    const { id, position = id } = this.#call
+    const session = laterTs(id.session, position.session)
     const fail = (failure: Failure): void =>
       failure.problem.reason === 'invalid' ? this.#done(FUTURE_SESSION) : this.#fail(failure)
     this.#deps.clients.timestamps.validate(session, this.#backoff, fail, this.#locate)

@@ -162,7 +162,7 @@ class CallOrigin implements Origin {
 }
 
 /** An attachment that the gate has admitted, or is looking at. */
-export interface GatedAttachment extends Attached, Exchange {
+export interface GatedSubscription extends Attached, Exchange {
   readonly stream: GatedStream
 }
 
@@ -252,7 +252,7 @@ export class ActorPort {
   }
 
   /** The sink may get pushes before it returns. */
-  attach(request: AttachRequest, client: Client, sink: Sink): GatedAttachment {
+  attach(request: AttachRequest, client: Client, sink: Sink): GatedSubscription {
     const { kind, key, type, name } = request
     const isCall = type !== 'subscribe' && type !== 'stream'
     const asked = isCall

@@ -26,7 +26,7 @@ export class ProxyWait {
   /** The call, as the request that withdraws its wait. */
   readonly #call: CallRequest
   readonly #done: Answer<CallAnswer>
-  #attachment: Pick<Attached, 'close'> | undefined
+  #subscription: Pick<Attached, 'close'> | undefined
   #retry: NodeJS.Timeout | undefined
   #isOver = false
 
@@ -49,7 +49,7 @@ export class ProxyWait {
     const { kind, key, handler: name, input, withdraws: wait } = this.#call
     const sink = { push: (push: ClientPush) => this.#onPush(push), isCongested: false }
     const request = { kind, key, type: 'wait', name, input, wait } as const
-    this.#attachment = this.#port.attach(request, sink)
+    this.#subscription = this.#port.attach(request, sink)
   }
 
   #onPush(push: ClientPush): void {
@@ -73,6 +73,6 @@ export class ProxyWait {
   #stop(): void {
     this.#isOver = true
     clearTimeout(this.#retry)
-    this.#attachment?.close()
+    this.#subscription?.close()
   }
 }

@@ -22,7 +22,7 @@ import {
   type ReportReply,
   type RoutedReport,
   type WorkerReport,
-} from '../../core/durable/queues.ts'
+} from '../../core/durable/task-queues.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import { Backoff } from '../backoff.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
@@ -34,7 +34,7 @@ import { type Done, failWith, problem } from './outcome.ts'
 /** Short, because nothing ends the poll of a node that has died, or of a revoked credential. */
 const POLL_MS = 5000
 /** What a poll keeps of its time for the commit of its attempts. */
-const TAKE_MS = 1500
+const HOST_POLL_MS = 1500
 const MATCHER_MS = 1000
 const RETRY_MS = 20
 
@@ -82,7 +82,7 @@ export class QueueRouter {
     const { clients, timeoutMs } = this.#options
     const error = checkPoll(request)
     if (error !== undefined) return void done(problem('invalid', error))
-    const waitMs = Math.min(POLL_MS, Math.max(timeoutMs / 2, timeoutMs - TAKE_MS))
+    const waitMs = Math.min(POLL_MS, Math.max(timeoutMs / 2, timeoutMs - HOST_POLL_MS))
     const backoff = new Backoff(clients.external, waitMs)
     this.#match({ request, backoff, untilMs: clients.external.nowMs() + waitMs, isClosed, done })
   }
@@ -127,28 +127,28 @@ export class QueueRouter {
       principal,
     } as const
     external.ask(this.#matcher, message, waitMs + MATCHER_MS, (result) => {
-      if (result.ok) return result.value ? this.#take(poll, result.value) : done(NO_ATTEMPTS)
+      if (result.ok) return result.value ? this.#pollHost(poll, result.value) : done(NO_ATTEMPTS)
       if (result.reason === 'rejected' && result.error === 'overloaded')
         return done(TOO_MANY_WORKERS)
       backoff.retry(RETRY_MS, NO_MATCHER, () => this.#match(poll, failed), done)
     })
   }
 
-  #take(poll: OpenPoll, source: Source): void {
+  #pollHost(poll: OpenPoll, source: Source): void {
     const { external } = this.#options.clients
     const { request, untilMs, isClosed, done } = poll
-    const { node, region, epoch, line } = source
+    const { node, region, epoch, partition } = source
     // If the worker has gone, this still makes the host offer its work again.
     const max = isClosed() ? 0 : request.max
     const message = {
       kind: 'take-attempts',
       epoch,
-      line,
+      partition,
       queue: request.queue,
       worker: request.worker,
       max,
     } as const
-    const timeoutMs = TAKE_MS + Math.min(TAKE_MS, Math.max(0, untilMs - external.nowMs()))
+    const timeoutMs = HOST_POLL_MS + Math.min(HOST_POLL_MS, Math.max(0, untilMs - external.nowMs()))
     external.ask(hostedRegion.ref(node, `${region}`), message, Math.ceil(timeoutMs), (result) => {
       if (result.ok && result.value !== NO_ATTEMPTS.value) done(result)
       else if (isClosed() || external.nowMs() >= untilMs) done(NO_ATTEMPTS)

@@ -1,7 +1,6 @@
 /** Checks calls and attachments, and makes of them what a host gets. Of a value, it looks only at the size. */
 
 import { shortDigest } from '../../base/crypto.ts'
-import type { AttachmentRequest } from '../../core/durable/attachments.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
 import type { CallAccess, KindAccess, RoutedCall } from '../../core/durable/iam.ts'
 import {
@@ -10,7 +9,7 @@ import {
   isCallable,
   isRepair,
   permissionOf,
-  permissionOfAttachment,
+  permissionOfSubscription,
   roleOf,
 } from '../../core/durable/iam.ts'
 import { checkActorKey, checkKind } from '../../core/durable/keys.ts'
@@ -24,8 +23,9 @@ import {
   MAX_PRINCIPAL_BYTES,
 } from '../../core/durable/limits.ts'
 import type { AttachRequest } from '../../core/durable/operations.ts'
-import { placeOf } from '../../core/durable/order.ts'
+import { positionOf } from '../../core/durable/order.ts'
 import { RETRY } from '../../core/durable/reserved-names.ts'
+import type { SubscriptionRequest } from '../../core/durable/subscriptions.ts'
 import type {
   ActorCall,
   ActorId,
@@ -96,12 +96,12 @@ export function routedCall(call: ClientCall, definition: KindAccess | undefined)
   const permission = definition && permissionOf(definition, handler)
   const access = permission === undefined ? undefined : { permission, lacksProject }
   const once = onceOf(call, clientNameOf(call))
-  const place = order && placeOf(order, (name) => takesTurn(definition, name))
-  return { actor, handler, input, id, access, principal, user, once, place, withdraws, onlyIf }
+  const position = order && positionOf(order, (name) => isOrdered(definition, name))
+  return { actor, handler, input, id, access, principal, user, once, position, withdraws, onlyIf }
 }
 
 /** A query takes none, and neither does a call that this node would refuse. */
-function takesTurn(definition: KindAccess | undefined, handler: string): boolean {
+function isOrdered(definition: KindAccess | undefined, handler: string): boolean {
   if (definition === undefined || isRepair(handler)) return true
   const name = handlerOf(definition, handler)
   return isCallable(definition, name) && roleOf(definition, name) !== 'query'
@@ -124,7 +124,7 @@ export function attachRequestOf(
   return { kind, key, type, name, input, wait: type === 'wait' ? wait : undefined }
 }
 
-export function checkAttachment(request: AttachmentRequest): string | undefined {
+export function checkSubscription(request: SubscriptionRequest): string | undefined {
   const { type, name, input, wait = '', principal = '' } = request
   if (name.length > MAX_NAME_LENGTH || !(/^[\w-]*$/.test(name) || name === RETRY))
     return 'the name of the query or the effect is invalid'
@@ -140,9 +140,9 @@ export function checkAttachment(request: AttachmentRequest): string | undefined 
 
 /** How this node has authorized an attachment to a kind with the `iam` option. */
 export function accessOf(
-  request: AttachmentRequest,
+  request: SubscriptionRequest,
   definition: KindAccess | undefined,
 ): CallAccess | undefined {
-  const permission = definition && permissionOfAttachment(definition, request)
+  const permission = definition && permissionOfSubscription(definition, request)
   return permission === undefined ? undefined : { permission, lacksProject: false }
 }

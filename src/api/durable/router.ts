@@ -5,7 +5,6 @@
 
 import { keyBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { AttachmentRequest } from '../../core/durable/attachments.ts'
 import { closedToUsers } from '../../core/durable/end-users.ts'
 import {
   checkProjectKey,
@@ -20,6 +19,7 @@ import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namesp
 import type { ActorRecord } from '../../core/durable/record.ts'
 import { actorRecord, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
 import { HISTORY } from '../../core/durable/reserved-names.ts'
+import type { SubscriptionRequest } from '../../core/durable/subscriptions.ts'
 import type {
   ActorId,
   ActorPage,
@@ -36,7 +36,6 @@ import { type Clients, createClients } from '../flaredb/router/clients.ts'
 import { andThen, type OnFailure } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
-import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
 import { readCounts, type Sum } from './count-reader.ts'
@@ -51,7 +50,13 @@ import { type CallDeps, PendingCall } from './pending-call.ts'
 import { QueueRouter } from './queue-router.ts'
 import { RegionReader } from './region-reader.ts'
 import type { ClientCall } from './requests.ts'
-import { accessOf, checkActor, checkAttachment, checkCall, routedCall } from './requests.ts'
+import { accessOf, checkActor, checkCall, checkSubscription, routedCall } from './requests.ts'
+import {
+  endedBy,
+  type OnPush,
+  RouterSubscriptions,
+  type Subscription,
+} from './router-subscriptions.ts'
 import { readSearch } from './search-reader.ts'
 
 export interface DurableRouterOptions {
@@ -71,7 +76,7 @@ interface Shared extends CallDeps {
   hasNewFormats(): boolean
   known(): KnownKinds<Kind>
   readonly events: EventReader
-  readonly attachments: Attachments
+  readonly subscriptions: RouterSubscriptions
 }
 
 export class DurableRouter {
@@ -99,9 +104,9 @@ export class DurableRouter {
       () => new Reader(clients, ACTORS_NAMESPACE_ID, 'strong', new Backoff(external, timeoutMs)),
     )
     const batcher = new CallBatcher(clients, hasNewFormats)
-    const attachments = new Attachments(clients)
+    const subscriptions = new RouterSubscriptions(clients)
     return new DurableRouter(
-      { node, clients, catalog, known, batcher, events, attachments, hasNewFormats },
+      { node, clients, catalog, known, batcher, events, subscriptions, hasNewFormats },
       timeoutMs,
     )
   }
@@ -205,14 +210,14 @@ export class DurableRouter {
   }
 
   /** The caller must close it. */
-  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
+  attach(request: SubscriptionRequest, onPush: OnPush, done: Done<Subscription>): void {
     const { actor, name, user } = request
-    const error = this.#checkRead(actor) ?? checkAttachment(request)
+    const error = this.#checkRead(actor) ?? checkSubscription(request)
     const access = accessOf(request, this.#kinds.get(actor.kind))
     const isPermitted = this.#watchPermission(actor.kind, name)
     const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
     this.#beginStream(actor.kind, user, error, done, () => {
-      done({ ok: true, value: this.#shared.attachments.open({ ...request, access }, checked) })
+      done({ ok: true, value: this.#shared.subscriptions.open({ ...request, access }, checked) })
     })
   }
 

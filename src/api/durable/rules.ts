@@ -11,8 +11,8 @@ import {
   parseProjectKey,
   STEPS,
 } from '../../core/durable/iam.ts'
-import { checkQueue } from '../../core/durable/queues.ts'
 import { BULK, RETRY } from '../../core/durable/reserved-names.ts'
+import { checkQueue } from '../../core/durable/task-queues.ts'
 import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import { idPrefixOf } from '../../core/iam/policy/records.ts'

@@ -41,7 +41,7 @@ import type {
 } from '../../core/durable/types.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorCallTrace } from './call-trace.ts'
-import { ClientAttachment } from './client-attachment.ts'
+import { ClientSubscription } from './client-subscription.ts'
 import { outcomeFor } from './concealment.ts'
 import type { ActorRouter, Answer, Attached, Origin, PauseService, Sink } from './contracts.ts'
 import { pageOfCounts, statusesOf } from './count-reader.ts'
@@ -152,12 +152,17 @@ export class ActorService {
     const release =
       input.length > MAX_DATA_BYTES ? origin.account?.beginCall(input.length) : undefined
     const isRefused = release instanceof Status
-    const attachment = new ClientAttachment(request, origin, sink, () => isRefused || release?.(0))
-    if (isRefused) attachment.end(problemOf(release))
-    else if (router === undefined) attachment.end(DISABLED)
-    else if (!Number.isSafeInteger(after) || after < 0) attachment.end(INVALID_AFTER.problem)
-    else attachment.open(router)
-    return attachment
+    const subscription = new ClientSubscription(
+      request,
+      origin,
+      sink,
+      () => isRefused || release?.(0),
+    )
+    if (isRefused) subscription.end(problemOf(release))
+    else if (router === undefined) subscription.end(DISABLED)
+    else if (!Number.isSafeInteger(after) || after < 0) subscription.end(INVALID_AFTER.problem)
+    else subscription.open(router)
+    return subscription
   }
 
   get #hasNewFormats(): boolean {
@@ -236,12 +241,12 @@ export class ActorService {
     if (signed === '' && sequence === 0 && order === undefined) return undefined
     const verify = (text: string) => this.#options.sessions.verify(text, clientNameOf(identity))
     const session = verify(signed)
-    const place = order?.session === undefined ? session : verify(order.session)
-    if (session === undefined || place === undefined) return 'foreign'
+    const position = order?.session === undefined ? session : verify(order.session)
+    if (session === undefined || position === undefined) return 'foreign'
     return {
       id: { session, sequence, ackedBelow },
       order: order && {
-        session: place,
+        session: position,
         sequence: order.sequence ?? sequence,
         earlier: order.earlier,
       },
@@ -291,16 +296,16 @@ export class ActorService {
       if (isDone) return
       isDone = true
       this.#held.delete(line)
-      attachment.close()
+      subscription.close()
       done(answer)
     }
     const push = (each: ClientPush): void => finish(resultIn(each) ?? deferred)
     const request = { ...actor, type: 'wait', name, input, wait: deferred.wait } as const
-    const attachment = new ClientAttachment(request, origin, { push, isCongested: false })
+    const subscription = new ClientSubscription(request, origin, { push, isCongested: false })
     const release = (): void => finish(deferred)
     this.#held.get(line)?.()
     if (id !== undefined) this.#held.set(line, release)
-    if (router.after(HOLD_MS, release)) attachment.open(router)
+    if (router.after(HOLD_MS, release)) subscription.open(router)
     else release()
   }
 

@@ -10,7 +10,7 @@ import { checkName, encodeValue } from './arguments.ts'
 import { invalid } from './error.ts'
 import type { Follower } from './follower.ts'
 import { Inbox } from './inbox.ts'
-import type { OpenAttachment } from './transport.ts'
+import type { OpenSubscription } from './transport.ts'
 
 /** Yields the broadcasts to one reader. If that is 1024 behind, the oldest are dropped. It throws if the actor ends the connection. */
 export interface ActorConnection<A extends DurableActor = DurableActor>
@@ -31,7 +31,7 @@ export class JoinedActor implements ActorConnection {
   readonly #signal: AbortSignal
   /** An error, or undefined, is the last one. */
   readonly #inbox = new Inbox<{ readonly broadcast?: unknown; readonly error?: unknown }>()
-  #attachment: OpenAttachment | undefined
+  #subscription: OpenSubscription | undefined
 
   constructor(follower: Follower, signal: AbortSignal | undefined) {
     this.#follower = follower
@@ -41,8 +41,8 @@ export class JoinedActor implements ActorConnection {
   /** Keeps it connected, also if nobody reads it. Resolves to the reason for its end. */
   async run(request: AttachRequest, onJoined: () => void): Promise<unknown> {
     const { items } = this.#inbox
-    const onAttached = (attachment: OpenAttachment): void => {
-      this.#attachment = attachment
+    const onAttached = (subscription: OpenSubscription): void => {
+      this.#subscription = subscription
     }
     const following = { request: () => request, signal: this.#signal, onAttached }
     try {
@@ -65,7 +65,7 @@ export class JoinedActor implements ActorConnection {
 
   broadcast(name: string, data: unknown): void {
     const body = encodeValue(data, 'data')
-    this.#attachment?.broadcast(checkName(name), body)
+    this.#subscription?.broadcast(checkName(name), body)
   }
 
   close(): void {

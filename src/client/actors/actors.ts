@@ -3,7 +3,7 @@
 import type { ClusterCounts } from '../../core/durable/counts.ts'
 import type { RequestName, Requests } from '../../core/durable/operations.ts'
 import type { Pause, PauseReply, PauseTarget } from '../../core/durable/pauses.ts'
-import type { QueueStatus } from '../../core/durable/queues.ts'
+import type { QueueStatus } from '../../core/durable/task-queues.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { ActorClient } from './client.ts'
 import { notApplied } from './error.ts'

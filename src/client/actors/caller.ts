@@ -6,8 +6,8 @@ import { SESSION_MS } from '../../core/durable/limits.ts'
 import type { CallRequest } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import { Admission } from './admission.ts'
-import type { OpenCall } from './call-line.ts'
-import { CallLine } from './call-line.ts'
+import type { OpenCall } from './call-pipeline.ts'
+import { CallPipeline } from './call-pipeline.ts'
 import { ActorError, BEHIND_OTHERS, errorOf, invalid, notApplied } from './error.ts'
 import { leftMs, withRetries } from './retries.ts'
 import type {
@@ -48,7 +48,7 @@ export interface Delivery {
 /** One call, between its attempts. */
 interface Sending extends Delivery {
   readonly plain: PlainCall
-  readonly line: CallLine
+  readonly pipeline: CallPipeline
   readonly call: OpenCall
   readonly ackedBelow: number
   readonly deadlineMs: number
@@ -59,7 +59,7 @@ interface Sending extends Delivery {
 }
 
 /** The actors for which the client remembers a call that it has given up, besides those with open calls. */
-const MAX_IDLE_LINES = 10_000
+const MAX_IDLE_PIPELINES = 10_000
 
 const BEHIND = { ok: false, problem: { code: 'early', text: BEHIND_OTHERS } } as const
 const NOT_ADMITTED = {
@@ -79,9 +79,9 @@ export class Caller {
   readonly #spareMs: number
   readonly #sequencer = new Sequencer()
   readonly #admission: Admission
-  readonly #lines = new Map<string, CallLine>()
+  readonly #pipelines = new Map<string, CallPipeline>()
   /** Oldest first. */
-  readonly #idleLines = new Set<string>()
+  readonly #idlePipelines = new Set<string>()
   #session: { readonly id: string; readonly sinceMs: number } | undefined
   #opening: Promise<TransportOutcome<string>> | undefined
 
@@ -98,8 +98,8 @@ export class Caller {
     const name = `${plain.kind}/${plain.key}`
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs
     return this.#sequencer.run(name, async ({ sequence, ackedBelow }) => {
-      const line = this.#lines.get(name) ?? new CallLine()
-      const call = line.add(plain, sequence, delivery.isQuery)
+      const pipeline = this.#pipelines.get(name) ?? new CallPipeline()
+      const call = pipeline.add(plain, sequence, delivery.isQuery)
       const { isQuery, repeats, signal, retryOf } = delivery
       const sending: Sending = {
         isQuery,
@@ -107,7 +107,7 @@ export class Caller {
         signal,
         retryOf,
         plain,
-        line,
+        pipeline,
         call,
         ackedBelow,
         deadlineMs,
@@ -115,36 +115,36 @@ export class Caller {
         pending: repeats,
         expiries: 0,
       }
-      this.#lines.set(name, line)
-      this.#idleLines.delete(name)
+      this.#pipelines.set(name, pipeline)
+      this.#idlePipelines.delete(name)
       try {
         return await this.#send(sending)
       } finally {
         this.#admission.leave(call)
-        if (line.isIdle) this.#putAway(name, line)
+        if (pipeline.isIdle) this.#putAway(name, pipeline)
       }
     })
   }
 
   async #send(sending: Sending): Promise<Delivered> {
-    const { line, call } = sending
+    const { pipeline, call } = sending
     const outcome = await this.#admitAndAttempt(sending)
     const { pending, request } = sending
     if (outcome.ok || outcome.problem.code === 'threw') {
       this.#admission.onAnswer(call)
-      line.end(call, 'answered')
+      pipeline.end(call, 'answered')
       if (!outcome.ok) throw errorOf(outcome.problem)
       return { request: must(request, 'an answer follows a request'), answer: outcome.value }
     }
     const { problem } = outcome
     // Only the actor says `key-reused`, and it has looked for an earlier attempt first.
     if (pending === undefined || problem.code === 'key-reused') {
-      line.end(call, 'refused')
+      pipeline.end(call, 'refused')
       throw notApplied(problem)
     }
     // Later calls in this session would acknowledge the result that a repeat needs.
     this.#retire(pending.session)
-    line.end(call, problem.code === 'session-expired' ? 'refused' : 'given-up')
+    pipeline.end(call, problem.code === 'session-expired' ? 'refused' : 'given-up')
     throw undetermined(sending, pending, problem)
   }
 
@@ -156,17 +156,17 @@ export class Caller {
     const isAdmitted = this.#admission.tryEnter(call) || (await this.#admission.wait(call, untilMs))
     if (!isAdmitted) return NOT_ADMITTED
     const retriesUntil = (problem: Problem) => this.#retriesUntil(sending, problem)
-    return withRetries(this.#clock, () => this.#attemptInTurn(sending), retriesUntil)
+    return withRetries(this.#clock, () => this.#attemptInOrder(sending), retriesUntil)
   }
 
   /** A call that was early because of one that has ended since need not back off. */
-  async #attemptInTurn(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
+  async #attemptInOrder(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
     for (;;) {
-      const { ends } = sending.line
+      const { ends } = sending.pipeline
       const outcome = await this.#attempt(sending)
       const isEarly = !outcome.ok && outcome.problem.code === 'early'
       const hasTime = this.#clock.nowMs() < sending.deadlineMs
-      if (!isEarly || !hasTime || sending.line.ends === ends) return outcome
+      if (!isEarly || !hasTime || sending.pipeline.ends === ends) return outcome
     }
   }
 
@@ -178,13 +178,13 @@ export class Caller {
       : await this.#openSession(deadlineMs)
     if (!opened.ok)
       return opened.problem.code === 'undetermined' ? unavailable(opened.problem) : opened
-    const turn = this.#awaitTurn(sending, opened.value)
-    if (turn !== undefined && !(await turn)) return BEHIND
+    const earlierCalls = this.#awaitEarlierCalls(sending, opened.value)
+    if (earlierCalls !== undefined && !(await earlierCalls)) return BEHIND
     try {
       if (signal?.aborted) return ABORTED
       const request = requestOf(sending)
       const timeoutMs = leftMs(this.#clock, deadlineMs)
-      const isHeldBack = turn !== undefined || sending.request?.order?.earlier.length
+      const isHeldBack = earlierCalls !== undefined || sending.request?.order?.earlier.length
       sending.request = request
       const outcome = await this.#transport.request(
         'call',
@@ -199,30 +199,33 @@ export class Caller {
   }
 
   /** Returns undefined if it is the call's turn now, and otherwise whether that has come in time. */
-  #awaitTurn({ line, call, deadlineMs }: Sending, current: string): Promise<boolean> | undefined {
+  #awaitEarlierCalls(
+    { pipeline, call, deadlineMs }: Sending,
+    current: string,
+  ): Promise<boolean> | undefined {
     let resolve = (_: boolean): void => {}
-    line.awaitTurn(call, current, () => resolve(true))
+    pipeline.awaitEarlierCalls(call, current, () => resolve(true))
     if (call.isSent) return undefined
     return new Promise((settle) => {
       const cancel = this.#clock.after(leftMs(this.#clock, deadlineMs + this.#spareMs), () => {
-        line.stopWaiting(call)
+        pipeline.stopWaiting(call)
         settle(false)
       })
-      resolve = (hasTurn) => {
+      resolve = (mayBeSent) => {
         cancel()
-        settle(hasTurn)
+        settle(mayBeSent)
       }
     })
   }
 
   #onProblem(sending: Sending, { code }: Problem): void {
-    const { line, call, repeats, isQuery } = sending
+    const { pipeline, call, repeats, isQuery } = sending
     const session = must(call.session, 'an attempt has a session')
     if (code === 'undetermined' && !isQuery)
       sending.pending ??= { session, sequence: call.sequence }
     if (code !== 'session-expired') return
     this.#retire(session)
-    line.onExpired(session)
+    pipeline.onExpired(session)
     sending.expiries++
     if (sending.pending === repeats) call.session = undefined
   }
@@ -237,14 +240,14 @@ export class Caller {
     return (pending === undefined || (repeats !== undefined && expiries === 1)) && deadlineMs
   }
 
-  #putAway(name: string, line: CallLine): void {
-    if (this.#lines.get(name) !== line) return
-    if (line.hasGivenUp) this.#idleLines.add(name)
-    else this.#lines.delete(name)
-    if (this.#idleLines.size <= MAX_IDLE_LINES) return
-    const [oldest = ''] = this.#idleLines
-    this.#idleLines.delete(oldest)
-    this.#lines.delete(oldest)
+  #putAway(name: string, pipeline: CallPipeline): void {
+    if (this.#pipelines.get(name) !== pipeline) return
+    if (pipeline.hasGivenUp) this.#idlePipelines.add(name)
+    else this.#pipelines.delete(name)
+    if (this.#idlePipelines.size <= MAX_IDLE_PIPELINES) return
+    const [oldest = ''] = this.#idlePipelines
+    this.#idlePipelines.delete(oldest)
+    this.#pipelines.delete(oldest)
   }
 
   #currentSession(): string | undefined {
@@ -268,12 +271,12 @@ export class Caller {
   }
 }
 
-function requestOf({ plain, line, call, ackedBelow, repeats }: Sending): CallRequest {
+function requestOf({ plain, pipeline, call, ackedBelow, repeats }: Sending): CallRequest {
   const session = must(call.session, 'an attempt has a session')
   const { sequence } = call
-  const earlier = line.earlierThan(call)
+  const earlier = pipeline.earlierThan(call)
   if (repeats) return { ...plain, ...repeats, ackedBelow: 0, order: { earlier, session, sequence } }
-  const acked = Math.min(ackedBelow, line.keptFrom(session))
+  const acked = Math.min(ackedBelow, pipeline.keptFrom(session))
   const { kind, key, handler, input, idempotencyKey, traceparent } = plain
   return {
     kind,

@@ -12,6 +12,7 @@ import type {
   Watches,
 } from '../../actors/durable/definition.ts'
 import { parseJson } from '../../base/json.ts'
+import { propertiesOf } from '../../base/properties.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
 import type { DescribedEntry } from '../../core/durable/history-entry.ts'
 import type { EntryGroup, IndexEntry, SearchOptions } from '../../core/durable/indexes.ts'
@@ -207,7 +208,7 @@ export class ActorClient {
   ): AsyncGenerator<EventOf<A>, void, void> {
     if (after !== undefined && !Number.isSafeInteger(after))
       throw invalid('"after" must be the number of an event, or 0')
-    let request = { ...attachment('subscribe', of, key), after, isResumed: false }
+    let request = { ...subscription('subscribe', of, key), after, isResumed: false }
     for await (const { data } of this.#follower.follow({ request: () => request, signal })) {
       const { events, last } = data as { events: ActorEvent[]; last: number }
       for (const { number, name, data } of events) {
@@ -229,7 +230,7 @@ export class ActorClient {
   ): Watches<A> {
     const follower = this.#follower
     return methodsFor(undefined, async function* (name, input) {
-      const request = attachment('watch', of, key, name, input)
+      const request = subscription('watch', of, key, name, input)
       for await (const { data } of follower.follow({ request: () => request, signal })) yield data
     }) as Watches<A>
   }
@@ -241,7 +242,7 @@ export class ActorClient {
     effect: string,
     { signal }: FollowOptions = {},
   ): AsyncGenerator<StreamUpdate<Chunk>, void, void> {
-    const request = attachment('stream', of, key, effect)
+    const request = subscription('stream', of, key, effect)
     const pushes = this.#follower.follow({ request: () => request, signal })
     yield* updatesOf(pushes) as AsyncGenerator<StreamUpdate<Chunk>, void, void>
   }
@@ -255,7 +256,7 @@ export class ActorClient {
     return new Promise((resolve, reject) => {
       const connection = new JoinedActor(this.#follower, signal)
       const onJoined = (): void => resolve(connection as ActorConnection as ActorConnection<A>)
-      connection.run(attachment('connect', of, key), onJoined).then(reject)
+      connection.run(subscription('connect', of, key), onJoined).then(reject)
     })
   }
 
@@ -340,7 +341,7 @@ export class ActorClient {
   }
 }
 
-function attachment(
+function subscription(
   type: AttachRequest['type'],
   of: DurableActor | string,
   key: string,
@@ -380,7 +381,7 @@ function unlessAborted<T>(signal: AbortSignal | undefined, work: () => Promise<T
 function refuseUndefinedValues(conditions: NonNullable<SearchOptions['where']>): void {
   for (const [index, condition] of Object.entries(conditions)) {
     const isUnset = (name: 'equals' | 'prefix') =>
-      name in Object(condition) && condition[name] === undefined
+      name in propertiesOf(condition) && condition[name] === undefined
     if (condition === undefined || isUnset('equals') || isUnset('prefix'))
       throw invalid(`the condition for ${index} is undefined; give it a value, or leave it out`)
   }

@@ -5,7 +5,7 @@ import type { ActorError } from './error.ts'
 import { errorOf } from './error.ts'
 import { Inbox } from './inbox.ts'
 import { jitteredBackoffMs, sleep } from './retries.ts'
-import type { ActorTransport, Message, OpenAttachment, Problem } from './transport.ts'
+import type { ActorTransport, Message, OpenSubscription, Problem } from './transport.ts'
 import { CLOSED } from './transport.ts'
 
 export type Push = Exclude<Message, { problem: Problem }>
@@ -14,7 +14,7 @@ export interface Following {
   /** Is asked for each attempt. */
   request(): AttachRequest
   readonly signal: AbortSignal | undefined
-  onAttached?(attachment: OpenAttachment): void
+  onAttached?(subscription: OpenSubscription): void
 }
 
 const MAX_BACKOFF_MS = 2000
@@ -50,12 +50,12 @@ export class Follower {
   /** Returns the problem that has ended it, if any. */
   async *#attach({ request, signal, onAttached }: Following) {
     const inbox = new Inbox<Message>()
-    const attachment: OpenAttachment = this.#transport.attach(request(), (message) =>
-      keep(message, inbox, attachment),
+    const subscription: OpenSubscription = this.#transport.attach(request(), (message) =>
+      keep(message, inbox, subscription),
     )
-    const close = (): void => attachment.close()
+    const close = (): void => subscription.close()
     signal?.addEventListener('abort', close)
-    onAttached?.(attachment)
+    onAttached?.(subscription)
     try {
       for (;;) {
         const message = await inbox.take(signal)
@@ -72,12 +72,12 @@ export class Follower {
 }
 
 /** A WebSocket has no backpressure, so this bounds what waits for an application that reads slowly. */
-function keep(message: Message, inbox: Inbox<Message>, attachment: OpenAttachment): void {
+function keep(message: Message, inbox: Inbox<Message>, subscription: OpenSubscription): void {
   const { items } = inbox
   const isFull = items.length >= MAX_UNREAD
   if (message.type === 'value' && items.at(-1)?.type === 'value') items.pop()
   if (isFull && (message.type === 'events' || message.type === 'chunks')) {
-    attachment.close()
+    subscription.close()
     inbox.push({ type: 'error', problem: BEHIND })
   } else inbox.push(message)
 }

@@ -23,7 +23,7 @@ import { CallSender } from './call-sender.ts'
 import type {
   ActorTransport,
   Message,
-  OpenAttachment,
+  OpenSubscription,
   Problem,
   TransportOutcome,
   TransportReplies,
@@ -110,7 +110,7 @@ export class GrpcTransport implements ActorTransport {
     }
   }
 
-  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment {
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenSubscription {
     const closing = new AbortController()
     const { signal } = closing
     let write: ((request: AttachActorRequest) => void) | undefined

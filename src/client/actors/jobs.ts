@@ -1,5 +1,6 @@
 /** The client of jobs, which act on all actors of a kind that match a search. They run in the cluster, and are kept for a week. */
 
+import { propertiesOf } from '../../base/properties.ts'
 import {
   type BulkAction,
   checkSelection,
@@ -26,7 +27,7 @@ export class Jobs {
    * of the kind. Rejects with `invalid` if a condition is undefined or empty.
    */
   async start(action: BulkAction, kind: string, options: JobOptions): Promise<string> {
-    const error = checkSelection(Object(options))
+    const error = checkSelection(propertiesOf(options))
     if (error !== undefined) throw new ActorError('invalid', error)
     const id = `${(LAST_MS - Date.now()).toString(36)}${crypto.randomUUID().slice(0, 4)}/${action}/${kind}`
     await this.#client.call(BULK, id, 'start', options)

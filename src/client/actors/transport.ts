@@ -39,7 +39,7 @@ export type Message =
   | { readonly type: 'error'; readonly problem: Problem }
   | { readonly type: 'refused'; readonly problem: Problem }
 
-export interface OpenAttachment {
+export interface OpenSubscription {
   /** `data` is JSON text. */
   broadcast(name: string, data: string): void
   /** No message follows. */
@@ -67,7 +67,7 @@ export interface ActorTransport {
     leftMs: number,
   ): Promise<TransportOutcome<TransportReplies[Name]>>
   /** No message comes before it has returned. */
-  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenSubscription
 }
 
 /** Fails over from a node that is paused or partitioned. */

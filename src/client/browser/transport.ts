@@ -11,7 +11,7 @@ import { leftMs } from '../actors/retries.ts'
 import type {
   ActorTransport,
   Message,
-  OpenAttachment,
+  OpenSubscription,
   Problem,
   TransportReplies,
 } from '../actors/transport.ts'
@@ -70,7 +70,7 @@ export class SocketTransport implements ActorTransport {
     return { ok: true, value: value as TransportReplies[Name] } as const
   }
 
-  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenAttachment {
+  attach(request: AttachRequest, onMessage: (message: Message) => void): OpenSubscription {
     const { type, input, ...fields } = request
     const encoded = { header: { type, ...fields }, body: input }
     let open: { readonly socket: Socket; readonly id: number } | undefined

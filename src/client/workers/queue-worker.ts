@@ -1,7 +1,7 @@
 /** Polls one queue whenever it has room. It has no socket and no thread, so the simulator runs it too. */
 
 import { isTransient } from '../../core/durable/operations.ts'
-import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/queues.ts'
+import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/task-queues.ts'
 import { jitteredBackoffMs } from '../actors/retries.ts'
 import { ATTEMPT_MS, type Problem } from '../actors/transport.ts'
 import type { Isolation } from './isolation.ts'

@@ -9,7 +9,7 @@ import {
   type ReportReply,
   WAITING,
   type WorkerReport,
-} from '../../core/durable/queues.ts'
+} from '../../core/durable/task-queues.ts'
 import type { AttemptResult } from '../../core/durable/types.ts'
 import { sleep, withRetries } from '../actors/retries.ts'
 import {

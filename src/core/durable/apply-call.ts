@@ -1,6 +1,6 @@
 /** Applies a client's call to an actor's record: once, and in its turn. */
 
-import { deleteState, endLife, nextEvictMs } from './deletion.ts'
+import { deleteState, endGeneration, nextEvictMs } from './deletion.ts'
 import { denied, durableCallerOf, RESULT_NOT_KEPT } from './end-users.ts'
 import { eraseHistory, hasEntries } from './history.ts'
 import type { ActorHost } from './host.ts'
@@ -10,7 +10,7 @@ import { inlineBytes, isLarge } from './inline.ts'
 import type { Invocation } from './invocation.ts'
 import { hashOfCall, keyRow } from './keys.ts'
 import { LARGE_REPLY_MS, RETENTION_MS } from './limits.ts'
-import { EARLY, takeTurn, turnOf } from './order.ts'
+import { advanceOrder, EARLY, orderOf } from './order.ts'
 import type { CallOutcome, Rejected } from './outcomes.ts'
 import { generationOf, stillMatches } from './preconditions.ts'
 import type { SessionTable } from './record.ts'
@@ -61,22 +61,22 @@ const PASSED: Rejected = {
 const NOTHING_TO_DO: CallAnswer = { type: 'returned', reply: 'false' }
 
 /** A query that passes a call is recorded, so that the call has no effect after it. */
-export const onlyReads = ({ place, withdraws }: RoutedCall, isQuery: boolean): boolean =>
-  isQuery && !place?.passes && withdraws === undefined
+export const onlyReads = ({ position, withdraws }: RoutedCall, isQuery: boolean): boolean =>
+  isQuery && !position?.passes && withdraws === undefined
 
 /**
  * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
  * after the caller was told that the call had none. A query cannot take effect, and is not recorded.
  */
 export function applyCall(tx: ActorTransaction, call: RoutedCall, isQuery: boolean): CallOutcome {
-  const { id, place, withdraws } = call
+  const { id, position, withdraws } = call
   const { limits } = tx.host
   if (withdraws !== undefined) return withdraw(tx, call, withdraws)
   if (isQuery) return applyQuery(tx, call)
-  const table = tableWith(tx, place ? [id.session, place.session] : [id.session])
-  const turn = place && turnOf(table, place)
-  if (turn === 'early') return EARLY
-  const ordered = place && turn === 'due' ? takeTurn(table, place) : table
+  const table = tableWith(tx, position ? [id.session, position.session] : [id.session])
+  const order = position && orderOf(table, position)
+  if (order === 'early') return EARLY
+  const ordered = position && order === 'due' ? advanceOrder(table, position) : table
 
   const earlier = lookUpEarlier(tx, table, call)
   if (earlier !== undefined) {
@@ -84,10 +84,10 @@ export function applyCall(tx: ActorTransaction, call: RoutedCall, isQuery: boole
     if (ordered !== table && earlier.type !== 'rejected') storeTable(tx, ordered)
     return earlier
   }
-  if (turn === 'over') tx.host.mark('durable.call-passed')
-  if (turn === 'over') return PASSED
+  if (order === 'over') tx.host.mark('durable.call-passed')
+  if (order === 'over') return PASSED
   // The caller is checked only now, because a retry must get its result even if the call itself has removed its user.
-  const refusal = turn === 'expired' ? SESSION_EXPIRED : checkCaller(tx, call)
+  const refusal = order === 'expired' ? SESSION_EXPIRED : checkCaller(tx, call)
   if (refusal !== undefined) return refusal
 
   const apply = isRepair(call.handler) ? repair : runHandler
@@ -133,17 +133,17 @@ function invocationOf(call: RoutedCall, host: ActorHost): Invocation {
 }
 
 function applyQuery(tx: ActorTransaction, call: RoutedCall): CallOutcome {
-  const place = call.place?.after || call.place?.passes ? call.place : undefined
-  const table = tableWith(tx, place ? [place.session] : [])
-  const turn = place && turnOf(table, place)
-  if (turn === 'early') return EARLY
-  if (turn === 'expired') return SESSION_EXPIRED
+  const position = call.position?.after || call.position?.passes ? call.position : undefined
+  const table = tableWith(tx, position ? [position.session] : [])
+  const order = position && orderOf(table, position)
+  if (order === 'early') return EARLY
+  if (order === 'expired') return SESSION_EXPIRED
   const outcome =
     tx.host.usage.checkTime(call) ??
     checkCaller(tx, call) ??
     runQuery(tx, invocationOf(call, tx.host))
   // A retry stores the table too, because only the commit makes such a query linearizable.
-  if (place?.passes && outcome.type !== 'rejected') storeTable(tx, takeTurn(table, place))
+  if (position?.passes && outcome.type !== 'rejected') storeTable(tx, advanceOrder(table, position))
   return outcome
 }
 
@@ -255,10 +255,10 @@ function repair(tx: ActorTransaction, { handler, input }: Invocation): CallOutco
 
 function deleteActor(tx: ActorTransaction): CallOutcome {
   const before = tx.record
-  tx.host.audiences?.checkBeforeChange(tx)
+  tx.host.subscriptions?.checkBeforeChange(tx)
   tx.keepState({ before, broadcasts: [] })
   eraseHistory(tx)
   deleteState(tx)
-  endLife(tx)
+  endGeneration(tx)
   return { type: 'returned', reply: `${exists(before) || hasEntries(before)}` }
 }

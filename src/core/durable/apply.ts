@@ -9,9 +9,9 @@ import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
 import type { CallOutcome, Rejected } from './outcomes.ts'
 import { addOwnTask } from './own-tasks.ts'
 import type { PendingTimer } from './record.ts'
-import { isFormer, numberRecord } from './record.ts'
+import { isBeforeDeletion, numberRecord } from './record.ts'
 import { isFinal, runHandler } from './run.ts'
-import { applyOutcome, applyQueue, consume, setAside } from './run-tasks.ts'
+import { applyDueTasks, applyOutcome, consume, setAside } from './run-tasks.ts'
 import { expireSessions } from './session-rows.ts'
 import { NEW_TASK } from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
@@ -66,7 +66,7 @@ export function applyDelivery(actor: Transactor, delivery: Delivery): number {
   const { overflowTo } = actor.record
   const row = cursorRow(actor.row, delivery.from)
   const stored = actor.transact((tx) => tx.rows.get(row))
-  let applied = Math.max(stored ? numberRecord.decode(stored) : 0, host.floors.lastMessage)
+  let applied = Math.max(stored ? numberRecord.decode(stored) : 0, host.gc.lastMessage)
   for (const message of delivery.messages) {
     if (message.sequence <= applied) {
       host.mark('durable.duplicate-message')
@@ -97,10 +97,10 @@ function applyMessage(
     if (task !== 0) confirm(tx, from, task)
     return true
   }
-  const isFromFormerLife =
-    isFormer(before, sequence) && from.kind === to.kind && from.key === to.key
+  const isFromPreviousGeneration =
+    isBeforeDeletion(before, sequence) && from.kind === to.kind && from.key === to.key
   // What an actor has sent to itself before its deletion is treated like a reply, which only removes a request's task.
-  if (handler === '' || isFromFormerLife) {
+  if (handler === '' || isFromPreviousGeneration) {
     applyOutcome(tx, to, task, input)
     return true
   }
@@ -143,9 +143,9 @@ export function applyWakeUp(actor: Transactor, dueMs: number): void {
   const before = actor.record
   applyTimers(actor)
   const isStalled = actor.record === before
-  const due = actor.record.queues.filter(({ wakeMs }) => wakeMs <= actor.host.nowMs)
+  const due = actor.record.taskIndexes.filter(({ wakeMs }) => wakeMs <= actor.host.nowMs)
   for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs))
-    if (actor.flush()) applyQueue(actor, name)
+    if (actor.flush()) applyDueTasks(actor, name)
   if (actor.flush()) actor.transact(expireSessions)
   actor.endWakeUp(dueMs, isStalled)
 }

@@ -5,10 +5,9 @@
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
-import type { Broadcast } from './attachments.ts'
 import { addCounts, type Counts, countsOf } from './counts.ts'
-import type { Floors } from './floors.ts'
-import { isEmpty } from './floors.ts'
+import type { GcWatermarks } from './gc-watermarks.ts'
+import { isEmpty } from './gc-watermarks.ts'
 import { hasDroppedEntries } from './history.ts'
 import { type EntryRows, entriesPrefix, writeEntries } from './indexes.ts'
 import { presenceRow, wakeRow } from './keys.ts'
@@ -16,6 +15,7 @@ import type { DurableLimits } from './limits.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
+import type { Broadcast } from './subscriptions.ts'
 import { BLOCKED, backlogEntries, encodeBacklog } from './tasks.ts'
 import { isAttended } from './waits.ts'
 
@@ -69,7 +69,7 @@ export class Batch {
   /** For the rows whose keys do not tell when they expire. */
   readonly ttlsMs = new Map<KeyText, number>()
   /** The region's, once it is committed. Without them it deletes no record. */
-  floors: Floors | undefined
+  gc: GcWatermarks | undefined
   /** The side effects of its transactions, in order. `end` carries them out. */
   readonly sideEffects: SideEffect[] = []
   readonly #start: KeyText
@@ -80,8 +80,8 @@ export class Batch {
   #bytes = 0
 
   /** All are those of the region. */
-  constructor(start: KeyText, entryRows?: EntryRows, floors?: Floors) {
-    this.floors = floors
+  constructor(start: KeyText, entryRows?: EntryRows, gc?: GcWatermarks) {
+    this.gc = gc
     this.#entryRows = entryRows ?? { prefix: entriesPrefix(start, 0), storesRemovals: false }
     this.#start = start
   }
@@ -102,7 +102,7 @@ export class Batch {
     if (!this.before.has(actor)) this.before.set(actor, actor.record)
     if (isAttended(record) !== isAttended(actor.record))
       this.write(presenceRow(this.#start, actor.row), isAttended(record) ? EMPTY : undefined)
-    if (record.queues !== actor.record.queues) this.#updateBacklog(actor, record)
+    if (record.taskIndexes !== actor.record.taskIndexes) this.#updateBacklog(actor, record)
     if (record.indexed !== actor.record.indexed)
       writeEntries(this.#entryRows, actor.row, [actor.record.indexed, record.indexed], this.write)
     actor.record = record
@@ -161,13 +161,13 @@ export class Batch {
     for (const actor of this.changed.keys()) {
       const state = actor.state?.takeText()
       if (state !== undefined) actor.record = { ...actor.record, state }
-      if (this.floors !== undefined) this.#count(actor)
+      if (this.gc !== undefined) this.#count(actor)
       const dueMs = nextWakeMs(actor.record, nowMs, retryMs, this.#woken.get(actor) === true)
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
-      if (this.floors !== undefined && isEmpty(actor.record, nowMs, resultsMs))
-        this.#remove(actor, this.floors)
+      if (this.gc !== undefined && isEmpty(actor.record, nowMs, resultsMs))
+        this.#remove(actor, this.gc)
       else this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes
@@ -191,10 +191,10 @@ export class Batch {
     if (isCounted !== record.isCounted) actor.record = { ...record, isCounted }
   }
 
-  #remove(actor: LoadedActor, floors: Floors): void {
-    this.floors = floors.covering(actor.record)
+  #remove(actor: LoadedActor, gc: GcWatermarks): void {
+    this.gc = gc.covering(actor.record)
     this.#writes.set(actor.row, undefined)
-    actor.record = this.floors.absent
+    actor.record = this.gc.absent
   }
 
   #index(actor: LoadedActor, wakeMs: number): void {
@@ -224,8 +224,8 @@ function nextWakeMs(
   for (const { dueMs } of record.timers) {
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
-  for (const queue of record.queues)
-    if (queue.wakeMs !== BLOCKED) wakeMs = Math.min(wakeMs, queue.wakeMs)
+  for (const taskIndex of record.taskIndexes)
+    if (taskIndex.wakeMs !== BLOCKED) wakeMs = Math.min(wakeMs, taskIndex.wakeMs)
   return Math.min(wakeMs, expiryMsOf(record))
 }
 

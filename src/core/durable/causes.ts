@@ -1,5 +1,6 @@
 /** Copies a thrown value and its causes into plain data of bounded size. */
 
+import { propertiesOf } from '../../base/properties.ts'
 import { abbreviate, MAX_NAME_LENGTH, MAX_STACK_BYTES } from './limits.ts'
 
 /** A thrown value, or one that has caused it. */
@@ -29,7 +30,7 @@ export function causesOf(thrown: unknown, options: CauseOptions = {}): Cause[] {
   for (const value of values) {
     try {
       causes.push(copyOf(value, options))
-      const { cause, errors } = Object(value)
+      const { cause, errors } = propertiesOf(value)
       if (cause != null) values.add(cause)
       for (const each of Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : []) values.add(each)
     } catch {
@@ -41,7 +42,7 @@ export function causesOf(thrown: unknown, options: CauseOptions = {}): Cause[] {
 }
 
 function copyOf(value: unknown, { edit = (text) => text, stackOf }: CauseOptions): Cause {
-  const { name, code } = Object(value)
+  const { name, code } = propertiesOf(value)
   const label = (text: unknown): string => abbreviate(edit(String(text)), MAX_NAME_LENGTH)
   const stack = stackOf?.(value)
   return {

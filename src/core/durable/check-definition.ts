@@ -7,8 +7,8 @@ import { HISTORY_DEFAULTS } from './history-entry.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_INDEXES, MAX_NAME_LENGTH } from './limits.ts'
-import { checkQueue } from './queues.ts'
 import { RETRY } from './reserved-names.ts'
+import { checkQueue } from './task-queues.ts'
 
 /** The part of a zod schema that is used here. */
 interface StateSchema {

@@ -40,10 +40,10 @@ export function sweep(tx: ActorTransaction, limit: number) {
 
 /** The rows from `from` up to `to` are garbage, and more may be from `next` on. */
 function nextGarbage(actor: KeyText, record: ActorRecord, from: KeyText) {
-  const { collections, lastCollectionId, formerLife } = record
+  const { collections, lastCollectionId, previousGeneration } = record
   const first = collectionRange(actor, 0).from
   if (from < first)
-    return { to: deadLetterRow(actor, (formerLife?.lastSequence ?? 0) + 1), next: first }
+    return { to: deadLetterRow(actor, (previousGeneration?.lastSequence ?? 0) + 1), next: first }
   const live = collections
     .map(({ id }) => collectionRange(actor, id))
     .sort((a, b) => (a.from < b.from ? -1 : 1))

@@ -9,7 +9,7 @@ import { count, int, list, pair, struct, text } from '../../base/schema.ts'
 import { encodeValue } from './indexes.ts'
 import type { ActorRecord } from './record.ts'
 import { RUN_STATUSES } from './reserved-names.ts'
-import { BLOCKED, parseQueueName } from './tasks.ts'
+import { BLOCKED, parseTaskIndexName } from './tasks.ts'
 
 export const STATUS_INDEX = 'status'
 
@@ -44,7 +44,7 @@ const DIGEST_LENGTH = 8
 const VALUES = RUN_STATUSES.map((status) => [status, encodeValue(status)] as const)
 
 /** What an actor adds, once its record `isCounted`. */
-export function countsOf(actor: KeyText, { indexed, deadLetters, queues }: ActorRecord) {
+export function countsOf(actor: KeyText, { indexed, deadLetters, taskIndexes }: ActorRecord) {
   const kind = actor.slice(0, actor.indexOf('/') + 1)
   const counts: [name: string, count: number][] = []
   const index = `${kind}${STATUS_INDEX}/`
@@ -53,8 +53,9 @@ export function countsOf(actor: KeyText, { indexed, deadLetters, queues }: Actor
     VALUES.find(([, value]) => entry?.startsWith(value, index.length + DIGEST_LENGTH)) ?? []
   if (status !== undefined) counts.push([index + status, 1])
   if (deadLetters > 0) counts.push([`${kind}dead-letters`, deadLetters])
-  for (const { name, wakeMs, count } of queues)
-    if (wakeMs === BLOCKED) counts.push([`${kind}backlog/${parseQueueName(name).handler}`, count])
+  for (const { name, wakeMs, count } of taskIndexes)
+    if (wakeMs === BLOCKED)
+      counts.push([`${kind}backlog/${parseTaskIndexName(name).handler}`, count])
   return counts
 }
 

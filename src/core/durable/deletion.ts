@@ -22,15 +22,15 @@ export function deleteState(tx: ActorTransaction): void {
 }
 
 /** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
-export function endLife(tx: ActorTransaction): void {
+export function endGeneration(tx: ActorTransaction): void {
   abandonRequests(tx)
   const { record } = tx
-  const { overflowTo, lastEvent, formerLife } = record
+  const { overflowTo, lastEvent, previousGeneration } = record
   // A job tells the lives of an actor apart by this number, so it grows even if this life has sent nothing.
-  const lastSequence = Math.max(record.lastSequence, (formerLife?.lastSequence ?? -1) + 1)
+  const lastSequence = Math.max(record.lastSequence, (previousGeneration?.lastSequence ?? -1) + 1)
   tx.update({
     lastSequence,
-    formerLife: { lastSequence, overflowTo, lastEvent },
+    previousGeneration: { lastSequence, overflowTo, lastEvent },
     sweepFrom: record.deadLetters > 0 ? deadLetterRow(tx.rows.actor, 0) : record.sweepFrom,
     tasks: 0,
     deadLetters: 0,

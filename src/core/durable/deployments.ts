@@ -5,7 +5,7 @@ import { failure, type Outcome, success } from '../iam/outcome.ts'
 import type { KindAccess } from './iam.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
 import { pausesSchema } from './pauses.ts'
-import type { QueuedEffect } from './queues.ts'
+import type { QueuedEffect } from './task-queues.ts'
 
 /** A bundle is one ES module. Its size and hash are those of its compressed form. */
 export const MAX_BUNDLE_BYTES = 8 * 1024 * 1024

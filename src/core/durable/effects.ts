@@ -3,10 +3,17 @@
 import { VERSION_0_5 } from '../../base/versions.ts'
 import type { ActorHost } from './host.ts'
 import { lostAttempts } from './lost-attempts.ts'
-import type { LeasedTask } from './queues.ts'
 import type { Task } from './record.ts'
 import { mayHaveSaved } from './saved.ts'
-import { BLOCKED, findQueue, queueOf, readTask, replaceTask, setQueue } from './tasks.ts'
+import type { LeasedTask } from './task-queues.ts'
+import {
+  BLOCKED,
+  findTaskIndex,
+  readTask,
+  replaceTask,
+  taskIndexOf,
+  updateTaskIndex,
+} from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
 
@@ -40,7 +47,7 @@ export function renewed(task: LeasedTask, { nowMs, limits }: LeaseClock): Leased
 
 /** Stops the wake-ups of a queue. The host resumes the queue when a place is free. */
 export const block = (tx: ActorTransaction, name: string): void =>
-  setQueue(tx, name, { wakeMs: BLOCKED })
+  updateTaskIndex(tx, name, { wakeMs: BLOCKED })
 
 /** Reserves the first attempts of the effects that a handler has just created. One that cannot start now becomes due. */
 export function startEffects(
@@ -53,7 +60,7 @@ export function startEffects(
     const task = readTask(tx, id)
     // The same handler may have cancelled the effect.
     if (task?.type !== 'effect') continue
-    const isFirst = (findQueue(tx.record, queueOf(task))?.firstMs ?? Infinity) > nowMs
+    const isFirst = (findTaskIndex(tx.record, taskIndexOf(task))?.firstMs ?? Infinity) > nowMs
     const reservation =
       isFirst && !mayHaveSaved(tx.record, task)
         ? host.attempts.reserve(tx, { kind, key }, task)
@@ -63,6 +70,6 @@ export function startEffects(
       task,
       reservation?.type === 'reserved' ? reservation.task : { ...task, dueMs: nowMs },
     )
-    if (reservation?.type === 'blocked') block(tx, queueOf(task))
+    if (reservation?.type === 'blocked') block(tx, taskIndexOf(task))
   }
 }

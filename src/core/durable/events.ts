@@ -5,10 +5,10 @@
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import { MAX_PUSHED_EVENTS } from './attachments.ts'
 import { eventRow } from './keys.ts'
 import { SEQUENCES_PER_MS } from './outbox.ts'
 import { type ActorRecord, eventRecord } from './record.ts'
+import { MAX_PUSHED_EVENTS } from './subscriptions.ts'
 import type { ActorTransaction } from './transaction.ts'
 import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './types.ts'
 
@@ -16,8 +16,8 @@ import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './
 const JUMP = ''
 
 /** Every lost event has a number up to this one. `recoveredMs` is that of the region. */
-const floorOf = ({ eventFloor = 0 }: ActorRecord, recoveredMs = 0): number =>
-  Math.max(eventFloor, recoveredMs * SEQUENCES_PER_MS)
+const eventWatermarkOf = ({ eventWatermark = 0 }: ActorRecord, recoveredMs = 0): number =>
+  Math.max(eventWatermark, recoveredMs * SEQUENCES_PER_MS)
 
 /** The number of the last event, once `count` more are emitted. */
 export const lastEventAfter = (
@@ -25,16 +25,18 @@ export const lastEventAfter = (
   count: number,
   recoveredMs: number | undefined,
 ): number =>
-  count === 0 ? record.lastEvent : Math.max(record.lastEvent, floorOf(record, recoveredMs)) + count
+  count === 0
+    ? record.lastEvent
+    : Math.max(record.lastEvent, eventWatermarkOf(record, recoveredMs)) + count
 
 /** Writes a handler's events, and deletes those that are no longer kept. */
 export function writeEvents(tx: ActorTransaction, events: readonly Bytes[]): void {
   if (events.length === 0) return
   const { record, host } = tx
   const { actor } = tx.rows
-  const floor = floorOf(record, host.recoveredMs)
-  let lastEvent = Math.max(record.lastEvent, floor)
-  const beforeJump = record.lastEvent || (record.eventFloor ?? 0)
+  const watermark = eventWatermarkOf(record, host.recoveredMs)
+  let lastEvent = Math.max(record.lastEvent, watermark)
+  const beforeJump = record.lastEvent || (record.eventWatermark ?? 0)
   if (lastEvent > beforeJump) {
     const jump = eventRecord.encode({ name: JUMP, data: `${lastEvent}` })
     tx.writeBlind(eventRow(actor, beforeJump + 1), jump)
@@ -43,7 +45,7 @@ export function writeEvents(tx: ActorTransaction, events: readonly Bytes[]): voi
     const oldest = ++lastEvent - host.limits.keptEvents
     tx.writeBlind(eventRow(actor, lastEvent), event)
     // Those before a jump only expire.
-    if (oldest > floor) tx.writeBlind(eventRow(actor, oldest), undefined)
+    if (oldest > watermark) tx.writeBlind(eventRow(actor, oldest), undefined)
   }
   tx.update({ lastEvent })
 }
@@ -62,11 +64,11 @@ export const fellBehind = (reason: string): { ok: false; problem: ActorProblem }
 
 /** Where a subscription begins. It gets no event from before the actor's last deletion. */
 export function firstPosition(
-  { lastEvent, eventFloor = 0, formerLife }: ActorRecord,
+  { lastEvent, eventWatermark = 0, previousGeneration }: ActorRecord,
   { after = lastEvent, isResumed }: Pick<SubscribeRequest, 'after' | 'isResumed'>,
 ): ActorOutcome<number> {
-  const first = formerLife?.lastEvent ?? 0
-  if (after > 0 && after < eventFloor)
+  const first = previousGeneration?.lastEvent ?? 0
+  if (after > 0 && after < eventWatermark)
     return fellBehind('the actor was deleted, and its events with it')
   if (first === 0 || after >= first) return { ok: true, value: after }
   if (after === 0 && !isResumed) return { ok: true, value: first }

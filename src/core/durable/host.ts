@@ -6,7 +6,7 @@
 import type { KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
 import type { AccessRequest, Decision } from './end-users.ts'
-import type { Floors } from './floors.ts'
+import type { GcWatermarks } from './gc-watermarks.ts'
 import type { KeptHistory } from './history.ts'
 import type { RunEntry } from './history-entry.ts'
 import type { HandlerRun, Invocation, Observed } from './invocation.ts'
@@ -14,9 +14,9 @@ import type { DurableLimits } from './limits.ts'
 import type { Interruption } from './lost-attempts.ts'
 import type { Rejected, WaitChange } from './outcomes.ts'
 import type { RunIdentity } from './preconditions.ts'
-import type { LeasedTask } from './queues.ts'
 import type { PendingTimer, Task } from './record.ts'
 import type { SavedValues } from './saved.ts'
+import type { LeasedTask } from './task-queues.ts'
 import type { ActorTransaction, StateChange } from './transaction.ts'
 import type { ActorCall, ActorId, ClientIdentity } from './types.ts'
 
@@ -28,13 +28,13 @@ export interface ActorHost {
   /** The cluster time of the region's last restore or forced recovery, if it has had one. */
   readonly recoveredMs: number | undefined
   /** The region's GC watermarks, as committed. */
-  readonly floors: Floors
+  readonly gc: GcWatermarks
   readonly limits: DurableLimits
   readonly kinds: KindSettings
   readonly handlers: HandlerRunner
   readonly attempts: AttemptTracker
   readonly usage: UserBudgets
-  readonly audiences: AudienceHooks | undefined
+  readonly subscriptions: SubscriptionHooks | undefined
   /** Tells whether the formats of this cluster version may be written. */
   hasClusterVersion(version: number): boolean
   /** Tells whether the thread's current time slice has room for another handler. */
@@ -118,7 +118,7 @@ export interface UserBudgets {
 }
 
 /** Tells the clients that have subscribed to an actor about its changes. */
-export interface AudienceHooks {
+export interface SubscriptionHooks {
   /** Removes the end users whom the previous change has shut out, before another change can admit them again. */
   checkBeforeChange(tx: ActorTransaction): void
   /** Is called when a transaction that has changed the state commits into its batch. */

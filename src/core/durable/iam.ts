@@ -1,6 +1,6 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
-import type { CallPlace } from './order.ts'
+import type { CallPosition } from './order.ts'
 import type { Precondition } from './preconditions.ts'
 import type { ActorRecord } from './record.ts'
 import { DELETE, DISCARD, REPLAY, RETRY } from './reserved-names.ts'
@@ -47,7 +47,7 @@ export interface RoutedCall
   readonly deployment?: number | undefined
   /** The trace context of a sampled call. */
   readonly trace?: string | undefined
-  readonly place?: CallPlace | undefined
+  readonly position?: CallPosition | undefined
   /** Only a job sets this. If it does not hold, the call changes nothing and returns false. */
   readonly onlyIf?: Precondition | undefined
 }
@@ -82,7 +82,7 @@ export function permissionOf({ kind, iam }: KindAccess, handler: string): string
   return action && `${action} ${iam?.resource ?? kind}`
 }
 
-export function permissionOfAttachment(
+export function permissionOfSubscription(
   definition: KindAccess,
   { type, name }: { readonly type: string; readonly name: string },
 ): string | undefined {

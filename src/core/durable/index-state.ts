@@ -70,7 +70,7 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
   }
   if (built === undefined && host.wanted.length === 0) return { built, split: undefined }
   return {
-    built: { version, to, generation: version, ids: [], isSwept: false },
+    built: { version, to, buildVersion: version, ids: [], isSwept: false },
     split: host.isFirst ? { version, isLeft: false, ids: host.wanted } : undefined,
   }
 }

@@ -83,8 +83,8 @@ export const INDEX_DIGEST_LENGTH = 8
 export type IndexIds = Readonly<Record<string, string>>
 
 /** Begins the rows of a region's entries. */
-export const entriesPrefix = (start: KeyText, generation: number): KeyText =>
-  `${entriesRange(start).from}${generation}/`
+export const entriesPrefix = (start: KeyText, buildVersion: number): KeyText =>
+  `${entriesRange(start).from}${buildVersion}/`
 
 /** How a region writes its entries. */
 export interface EntryRows {

@@ -14,7 +14,7 @@ export function assertRecordInvariants(before: ActorRecord, after: ActorRecord):
   // Otherwise a call of an evicted session could run a second time.
   assert(after.evicted >= before.evicted, 'an evicted session stays evicted')
   assert(
-    Math.max(after.lastEvent, after.eventFloor ?? 0) >= before.lastEvent,
+    Math.max(after.lastEvent, after.eventWatermark ?? 0) >= before.lastEvent,
     'event numbers are never reused',
   )
   assert(
@@ -24,7 +24,7 @@ export function assertRecordInvariants(before: ActorRecord, after: ActorRecord):
   assert(after.stateVersion > 0 || after.timers.length === 0, 'a deleted actor has no timers')
   if (after.outbox !== before.outbox) assertOutbox(after)
   if (after.sessions !== before.sessions) assertSessions(after)
-  if (after.queues !== before.queues) assertTaskIndexes(after)
+  if (after.taskIndexes !== before.taskIndexes) assertTaskIndexes(after)
   if (after.collections !== before.collections) assertCollections(before, after)
   if (after.history !== before.history && after.history !== undefined) {
     const { swept, first, half, next } = after.history
@@ -49,9 +49,9 @@ function assertSessions({ sessions }: ActorRecord): void {
   assert(ids.size === sessions.length, 'a record has each session once')
 }
 
-function assertTaskIndexes({ queues, inlineTask }: ActorRecord): void {
+function assertTaskIndexes({ taskIndexes, inlineTask }: ActorRecord): void {
   const names = new Set<string>()
-  for (const { name, count, firstId } of queues) {
+  for (const { name, count, firstId } of taskIndexes) {
     assert(
       count > 0 && !names.has(name),
       'each task index is listed once, and only while it has tasks',

@@ -50,13 +50,13 @@ const TYPES = {
   l: 'history',
   m: 'message',
   o: 'overflow',
-  q: 'queue',
+  q: 'task-index',
   r: 'row',
   s: 'session',
   t: 'task',
 } as const
 const REGION_TYPES = {
-  f: 'floor',
+  f: 'gc-watermark',
   h: 'header',
   i: 'built',
   j: 'split',
@@ -122,10 +122,10 @@ export const sessionRow = (actor: KeyText, id: bigint): KeyText =>
 
 export const taskRow = (actor: KeyText, id: number): KeyText => `${actor}\0t${hex(id)}`
 
-export const queueRow = (actor: KeyText, name: string, dueMs: number, id: number): KeyText =>
+export const taskIndexRow = (actor: KeyText, name: string, dueMs: number, id: number): KeyText =>
   `${actor}\0q${name}\0${hex(dueMs)}${hex(id)}`
 
-export const parseQueueRow = (row: KeyText) => ({
+export const parseTaskIndexRow = (row: KeyText) => ({
   dueMs: Number.parseInt(row.slice(-2 * NUMBER_DIGITS, -NUMBER_DIGITS), 16),
   id: numberOf(row),
 })
@@ -163,7 +163,7 @@ export function afterGroup(row: KeyText): KeyText {
 
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
-export const floorRow = (start: KeyText): KeyText => `${start}\0f`
+export const gcWatermarkRow = (start: KeyText): KeyText => `${start}\0f`
 
 export const builtRow = (start: KeyText): KeyText => `${start}\0i`
 
@@ -179,23 +179,23 @@ export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText 
   `${start}\0w${hex(dueMs)}${actor}`
 
 /** A *line* is the kind and the name of a queue of effects. */
-export const lineOf = (actor: KeyText, queue: string): string =>
-  actor.slice(0, actor.indexOf('/') + 1) + queue
+export const partitionOf = (actor: KeyText, taskIndex: string): string =>
+  actor.slice(0, actor.indexOf('/') + 1) + taskIndex
 
 export const backlogRange = (start: KeyText) => ({ from: `${start}\0b`, to: `${start}\0c` })
 
-export function lineRange(start: KeyText, line: string) {
-  const prefix = backlogRange(start).from + line
+export function partitionRange(start: KeyText, partition: string) {
+  const prefix = backlogRange(start).from + partition
   return { from: `${prefix}\0`, to: `${prefix}\x01` }
 }
 
-export const backlogRow = (start: KeyText, actor: KeyText, queue: string, sinceMs: number) =>
-  lineRange(start, lineOf(actor, queue)).from + hex(sinceMs) + actor
+export const backlogRow = (start: KeyText, actor: KeyText, taskIndex: string, sinceMs: number) =>
+  partitionRange(start, partitionOf(actor, taskIndex)).from + hex(sinceMs) + actor
 
 export function parseBacklogRow(row: KeyText) {
-  const [start = '', line = '', rest = ''] = row.split('\0')
+  const [start = '', partition = '', rest = ''] = row.split('\0')
   const sinceMs = Number.parseInt(rest.slice(0, NUMBER_DIGITS), 16)
-  return { start, line: line.slice(1), sinceMs, actor: rest.slice(NUMBER_DIGITS) }
+  return { start, partition: partition.slice(1), sinceMs, actor: rest.slice(NUMBER_DIGITS) }
 }
 
 export const wakeRange = (start: KeyText) => ({ from: wakeRow(start, 0, ''), to: `${start}\0x` })
@@ -224,7 +224,7 @@ export function parseRow(key: Bytes): ParsedRow {
   const start = row.slice(0, end)
   const type = TYPES[row[end + 1] as keyof typeof TYPES] as (typeof TYPES)['c'] | undefined
   if (type !== undefined) return { type, actor: start }
-  const own = REGION_TYPES[row[end + 1] as keyof typeof REGION_TYPES] as 'floor' | undefined
+  const own = REGION_TYPES[row[end + 1] as keyof typeof REGION_TYPES] as 'gc-watermark' | undefined
   if (own !== undefined) return { type: own, start }
   if (row[end + 1] === 'b') return { type: 'backlog', start, actor: parseBacklogRow(row).actor }
   if (row[end + 1] === 'p') return { type: 'presence', start, actor: row.slice(end + 2) }

@@ -21,10 +21,10 @@ export function withoutInput(send: Send, id: number): Send {
 export function storeInputs(
   tx: ActorTransaction,
   sends: readonly Send[],
-  placed: readonly Send[],
+  storedSends: readonly Send[],
 ): void {
   const { rows } = tx
-  for (const [index, { stored }] of placed.entries()) {
+  for (const [index, { stored }] of storedSends.entries()) {
     if (stored === undefined) continue
     const { input } = sends[index] as Send
     rows.set(messageRow(rows.actor, stored.id), messageRecord.encode({ input }))

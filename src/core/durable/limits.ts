@@ -55,7 +55,7 @@ export const MAX_FAILURES = 8
 export const MAX_ERROR_LENGTH = 500
 export const MAX_STACK_BYTES = 1500
 /** The result handlers of one actor that have effects, once for each queue that it has chosen, and one for its other tasks. */
-export const MAX_QUEUES = 64
+export const MAX_TASK_INDEXES = 64
 /** How long events, and the results of calls with an idempotency key, are kept. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000
 /** How long any other large reply is kept for retries. */
@@ -101,8 +101,8 @@ export interface DurableLimits {
   /** An actor leaves the cache when it has not been used for this long. */
   readonly idleMs: number
   /** Calls and messages that wait for their turn, per thread and per actor. */
-  readonly queueBytes: number
-  readonly actorQueueBytes: number
+  readonly threadMailboxBytes: number
+  readonly actorMailboxBytes: number
   /** Messages that are being delivered, per region. */
   readonly deliveryBytes: number
   /** The handlers that one input runs, however little time they take. */
@@ -130,7 +130,7 @@ export interface DurableLimits {
   /** The latest events of one actor. */
   readonly keptEvents: number
   /** Per thread: the connections, watches and streams of clients, and as much again for what is pushed to them. */
-  readonly attachmentBytes: number
+  readonly subscriptionBytes: number
   /** An effect is started again, and a connection ends, if its thread has not reported on it for this long. */
   readonly leaseMs: number
   /** A wait is withdrawn if no client has followed it for this long, which is enough to reconnect. */
@@ -165,8 +165,8 @@ export const DURABLE_LIMITS: DurableLimits = {
   cacheBytes: 64 * MIB,
   rowCacheBytes: 32 * MIB,
   idleMs: 60_000,
-  queueBytes: 32 * MIB,
-  actorQueueBytes: MIB,
+  threadMailboxBytes: 32 * MIB,
+  actorMailboxBytes: MIB,
   deliveryBytes: 2 * MIB,
   sliceHandlers: 512,
   pageRows: 1024,
@@ -180,7 +180,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   taskBytes: 64 * MIB,
   keptEvents: 10_000,
   sharedEntriesMs: SPLIT_ROW_MS / 2,
-  attachmentBytes: 64 * MIB,
+  subscriptionBytes: 64 * MIB,
   leaseMs: 10_000,
   waitGraceMs: 15_000,
   retryMs: 1000,

@@ -7,8 +7,8 @@
  * A task that is lost three times in a row is given up, which parks a workflow's run.
  */
 
-import type { LeasedTask } from './queues.ts'
 import type { Task } from './record.ts'
+import type { LeasedTask } from './task-queues.ts'
 
 export const MAX_LOST_WORKERS = 3
 

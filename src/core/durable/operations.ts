@@ -1,11 +1,11 @@
 /** What clients ask of the service of actors, whatever protocol carries it. Values are JSON text. */
 
 import type { Result } from '../../base/result.ts'
-import type { AttachmentRequest } from './attachments.ts'
 import type { ClusterCounts } from './counts.ts'
 import type { SearchPage, SearchRequest } from './indexes.ts'
 import type { Pause, PauseReply, PauseRequest } from './pauses.ts'
-import type { PollRequest, QueueStatus, ReportReply, WorkerReport } from './queues.ts'
+import type { SubscriptionRequest } from './subscriptions.ts'
+import type { PollRequest, QueueStatus, ReportReply, WorkerReport } from './task-queues.ts'
 import type {
   ActorErrorCode,
   ActorId,
@@ -91,7 +91,7 @@ export type RequestName = keyof Requests
 
 /** The fields that its type does not use are empty. */
 export interface AttachRequest extends SubscribeRequest {
-  readonly type: AttachmentRequest['type']
+  readonly type: SubscriptionRequest['type']
   readonly name: string
   readonly input: string
   readonly wait?: string | undefined

@@ -13,7 +13,7 @@ import type { SessionTable } from './record.ts'
 import type { CallOrder } from './types.ts'
 
 /** A `CallOrder`, reduced to the earlier calls that take a turn. */
-export interface CallPlace {
+export interface CallPosition {
   readonly session: Timestamp
   readonly sequence: number
   /** The latest open one, or 0. */
@@ -28,33 +28,36 @@ export const EARLY: Rejected = {
   text: 'an earlier call of this client to the actor has not been applied yet',
 }
 
-export function placeOf(
+export function positionOf(
   { session, sequence, earlier }: CallOrder,
-  takesTurn: (handler: string) => boolean,
-): CallPlace {
-  const place = { session, sequence, after: 0, passes: false }
+  isOrdered: (handler: string) => boolean,
+): CallPosition {
+  const position = { session, sequence, after: 0, passes: false }
   for (const each of earlier) {
-    if (!takesTurn(each.handler)) continue
-    if (each.isGivenUp) place.passes = true
-    else place.after = Math.max(place.after, each.sequence)
+    if (!isOrdered(each.handler)) continue
+    if (each.isGivenUp) position.passes = true
+    else position.after = Math.max(position.after, each.sequence)
   }
-  return place
+  return position
 }
 
 /** `over`: this call or a later one has had its turn. `expired`: the session was evicted. */
-export function turnOf(
+export function orderOf(
   { sessions, evicted }: SessionTable,
-  place: CallPlace,
+  position: CallPosition,
 ): 'early' | 'due' | 'over' | 'expired' {
-  const session = sessions.findLast(({ id }) => id === place.session)
-  if (session === undefined && place.session <= evicted) return 'expired'
+  const session = sessions.findLast(({ id }) => id === position.session)
+  if (session === undefined && position.session <= evicted) return 'expired'
   const last = session?.last ?? 0
-  if (last < place.after) return 'early'
-  return last < place.sequence ? 'due' : 'over'
+  if (last < position.after) return 'early'
+  return last < position.sequence ? 'due' : 'over'
 }
 
 /** The session becomes the last of the table. */
-export function takeTurn(table: SessionTable, { session: id, sequence }: CallPlace): SessionTable {
+export function advanceOrder(
+  table: SessionTable,
+  { session: id, sequence }: CallPosition,
+): SessionTable {
   const known = table.sessions.findLast((each) => each.id === id)
   const last = Math.max(known?.last ?? 0, sequence)
   const others = table.sessions.filter((each) => each !== known)

@@ -64,7 +64,7 @@ export const hasOverflow = (record: ActorRecord): boolean => record.overflowFrom
  * anyway, and what it sends is stored in an overflow row. When those are full too, only the
  * failure of a message can end a deadlock. It waits much longer first, in case the receiver is only unavailable.
  */
-export function placeSends(
+export function destinationOf(
   record: ActorRecord,
   sends: readonly Send[],
   isMessage: boolean,
@@ -137,7 +137,7 @@ export function refill(tx: ActorTransaction): void {
     overflowBytes: record.overflowBytes - overflowRowBytes(sends),
   })
   // Messages from before a deletion get new numbers here, so those to the actor itself become replies, which nothing awaits.
-  const isBeforeDeletion = record.overflowFrom < (record.formerLife?.overflowTo ?? 0)
+  const isBeforeDeletion = record.overflowFrom < (record.previousGeneration?.overflowTo ?? 0)
   const harmless = sends.map((send) =>
     isBeforeDeletion && actorRow(send.to) === rows.actor
       ? { ...newSend(send.to, '', '{}', send.task), stored: send.stored }
@@ -156,7 +156,7 @@ export const nextSequence = ({ lastSequence }: ActorRecord, nowMs: number): numb
 /** About when the message with this number entered its outbox. */
 export const sentMsOf = (sequence: number): number => Math.floor(sequence / SEQUENCES_PER_MS)
 
-/** Adds new messages to the outbox. `placeSends` must have chosen it for them. */
+/** Adds new messages to the outbox. `destinationOf` must have chosen it for them. */
 export function enqueue(tx: ActorTransaction, sends: readonly Send[]): void {
   if (sends.length === 0) return
   assert(!hasOverflow(tx.record), 'no message overtakes those in overflow rows')
@@ -165,7 +165,7 @@ export function enqueue(tx: ActorTransaction, sends: readonly Send[]): void {
 
 function append(tx: ActorTransaction, sends: readonly Send[]): void {
   const { record, nowMs: sentMs } = tx
-  const { promiseMs, messagesMs } = tx.host.floors.counters
+  const { promiseMs, messagesMs } = tx.host.gc.counters
   let lastSequence = nextSequence(record, Math.max(sentMs, promiseMs, messagesMs)) - 1
   const added = sends.map((send) => ({ ...send, sequence: ++lastSequence, sentMs }))
   tx.update({ outbox: [...record.outbox, ...added], lastSequence })

@@ -24,7 +24,7 @@ export interface RunIdentity {
 export function generationOf(record: ActorRecord, run: RunIdentity | undefined): string {
   if (!exists(record)) return 'none'
   if (run?.id && run.status !== 'none') return run.id
-  return `after ${record.formerLife?.lastSequence ?? 'nothing'}`
+  return `after ${record.previousGeneration?.lastSequence ?? 'nothing'}`
 }
 
 /**

@@ -30,7 +30,6 @@ import {
   MAX_INPUT_BYTES,
   MAX_NAME_LENGTH,
   MAX_QUEUE_LENGTH,
-  MAX_QUEUES,
   MAX_REPEAT_BYTES,
   MAX_REPLY_BYTES,
   MAX_RESULTS,
@@ -39,6 +38,7 @@ import {
   MAX_SESSION_RESULTS,
   MAX_STACK_BYTES,
   MAX_STATE_BYTES,
+  MAX_TASK_INDEXES,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
   MAX_WAIT_LENGTH,
@@ -65,7 +65,7 @@ export type PendingTimer = ActorSnapshot['timers'][number] & Traced
 export const nameSchema = text(MAX_NAME_LENGTH)
 export const queueSchema = text(MAX_QUEUE_LENGTH)
 /** The name of a result handler, and perhaps that of a queue of workers. */
-const taskQueueSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
+const taskIndexNameSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
 export const errorSchema = text(MAX_ERROR_LENGTH)
 export const actorIdSchema: Schema<ActorId> = struct({
@@ -242,9 +242,9 @@ export const actorRecord = recordCodec(
      * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the
      * task that is due then, or 0 if that takes a scan to find.
      */
-    queues: list(
-      struct({ name: taskQueueSchema, count, firstMs: count, firstId: count, wakeMs: count }),
-      MAX_QUEUES,
+    taskIndexes: list(
+      struct({ name: taskIndexNameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
+      MAX_TASK_INDEXES,
     ),
     tasks: count,
     deadLetters: count,
@@ -252,7 +252,7 @@ export const actorRecord = recordCodec(
     taskBytes: count,
     lastEvent: count,
     /** The counters at the actor's last deletion. What they had numbered by then is not part of its present life. */
-    formerLife: added(struct({ lastSequence: count, overflowTo: count, lastEvent: count })),
+    previousGeneration: added(struct({ lastSequence: count, overflowTo: count, lastEvent: count })),
     /** Present while sessions have rows. See `session-rows.ts`. */
     sessionRows: added(
       struct({
@@ -272,8 +272,8 @@ export const actorRecord = recordCodec(
     history: added(struct({ swept: count, first: count, half: count, next: count, bytes: count })),
     /** Each entry is an index's ID and an encoded value. `signature` stands for all the IDs. See `indexes.ts`. */
     indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
-    /** An earlier record of this key, which was collected, may have had the events up to this one. See `floors.ts`. */
-    eventFloor: added(count),
+    /** An earlier record of this key, which was collected, may have had the events up to this one. See `gc-watermarks.ts`. */
+    eventWatermark: added(count),
     /** A small effect that is alone in its queue. It has no row, and no entry there. */
     inlineTask: added(task),
     /** It has a part in the counts. See `counts.ts`. */
@@ -301,27 +301,27 @@ export const NEW_RECORD: ActorRecord = {
   collections: [],
   lastCollectionId: 0,
   sweepFrom: undefined,
-  queues: [],
+  taskIndexes: [],
   tasks: 0,
   deadLetters: 0,
   taskBytes: 0,
   lastEvent: 0,
-  formerLife: undefined,
+  previousGeneration: undefined,
   sessionRows: undefined,
   history: undefined,
   indexed: undefined,
-  eventFloor: undefined,
+  eventWatermark: undefined,
   inlineTask: undefined,
   isCounted: undefined,
 }
 
-/** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endLife`. */
+/** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endGeneration`. */
 type NotReset =
   | ('sessions' | 'sessionRows' | 'evicted' | 'evictMs' | 'wakeMs' | 'iamVersion')
   | ('outbox' | 'lastSequence' | 'overflowFrom' | 'overflowTo' | 'overflowBytes')
   | ('collections' | 'lastCollectionId' | 'sweepFrom' | 'history')
-  | ('queues' | 'tasks' | 'inlineTask' | 'deadLetters' | 'taskBytes')
-  | ('lastEvent' | 'eventFloor' | 'formerLife' | 'isCounted')
+  | ('taskIndexes' | 'tasks' | 'inlineTask' | 'deadLetters' | 'taskBytes')
+  | ('lastEvent' | 'eventWatermark' | 'previousGeneration' | 'isCounted')
 
 /** What a deletion resets. Each field of the record is either here or in `NotReset`. */
 export const DELETED: Omit<ActorRecord, NotReset> = {
@@ -345,7 +345,7 @@ export const builtRecord = recordCodec(
   struct({
     version: count,
     to: text(4096),
-    generation: count,
+    buildVersion: count,
     ids: indexIds,
     /** The region has no entries of other generations, of other regions' actors, or of removed indexes. */
     isSwept: bool,
@@ -398,10 +398,11 @@ export const sumBytes = (items: readonly { readonly bytes: number }[]): number =
 
 /** An upper bound on the size of a record without its state, both encoded and in memory. */
 export function recordBytes(record: ActorRecord): number {
-  const { timers, outbox, failures, sessions, collections, queues, sweepFrom = '' } = record
-  let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
+  const { timers, outbox, failures, sessions, collections, taskIndexes, sweepFrom = '' } = record
+  let bytes =
+    256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + taskIndexes.length)
   bytes += 2 * sweepFrom.length
-  for (const { name } of queues) bytes += Math.max(0, name.length - MAX_NAME_LENGTH)
+  for (const { name } of taskIndexes) bytes += Math.max(0, name.length - MAX_NAME_LENGTH)
   if (record.inlineTask) bytes += 256 + 3 * textLengthOf(record.inlineTask)
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
   for (const entry of record.indexed?.entries ?? []) bytes += 32 + 2 * entry.length
@@ -428,5 +429,5 @@ export function snapshotOf(record: ActorRecord, withHistory = false): ActorSnaps
 }
 
 /** Whether the task, dead letter, message or wait with this number is from before the actor's last deletion. */
-export const isFormer = ({ formerLife }: ActorRecord, number: number): boolean =>
-  formerLife !== undefined && number <= formerLife.lastSequence
+export const isBeforeDeletion = ({ previousGeneration }: ActorRecord, number: number): boolean =>
+  previousGeneration !== undefined && number <= previousGeneration.lastSequence

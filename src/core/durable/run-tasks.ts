@@ -6,27 +6,27 @@ import { block } from './effects.ts'
 import { addAttempt } from './history.ts'
 import type { ActorHost, Reserve } from './host.ts'
 import type { Invocation, Observed } from './invocation.ts'
-import { actorOfRow, parseQueueRow, queueRow } from './keys.ts'
+import { actorOfRow, parseTaskIndexRow, taskIndexRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import { isLost, lossOf, lostAttempts, MAX_LOST_WORKERS } from './lost-attempts.ts'
 import type { CallOutcome, Threw } from './outcomes.ts'
-import type { LeasedTask } from './queues.ts'
 import type { ActorRecord, Task } from './record.ts'
-import { isFormer } from './record.ts'
+import { isBeforeDeletion } from './record.ts'
 import { HANDLER_UNAVAILABLE, hasWaitedForCode, isFinal, runHandler } from './run.ts'
 import { addSaved, readSaved, type SavedValue } from './saved.ts'
+import type { LeasedTask } from './task-queues.ts'
 import {
   addDeadLetter,
   addTask,
   awaitsOutcome,
   errorOf,
   failedOutcome,
-  findQueue,
+  findTaskIndex,
   readTask,
   removeTask,
   replaceTask,
   resultOf,
-  setQueue,
+  updateTaskIndex,
   waitUntilMs,
 } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
@@ -57,7 +57,7 @@ export interface AttemptReport {
 export type ChunkReport = Pick<AttemptReport, 'actor' | 'task' | 'attempt' | 'chunks'>
 
 /** The tasks of one queue that one job handles. */
-const QUEUE_STEPS = 16
+const TASKS_PER_ITEM = 16
 
 const REQUEST_TIMEOUT = failedOutcome({
   reason: 'timeout',
@@ -173,7 +173,7 @@ function recordAttempt(
 ): void {
   const isOutcome = afterMs === undefined
   const isNew = isOutcome || (task.attempts === attempt && (task.failed?.last ?? 0) < attempt)
-  if (durationMs === undefined || !isNew || isFormer(tx.record, task.id)) return
+  if (durationMs === undefined || !isNew || isBeforeDeletion(tx.record, task.id)) return
   const error = isOutcome ? errorOf(text) : { message: text, causes: causes && JSON.parse(causes) }
   // The report may have waited for rows or a commit. Or its node's clock may be ahead.
   const atMs = Math.min(endedMs, tx.nowMs)
@@ -185,15 +185,15 @@ function recordAttempt(
  * Handles the first due tasks of one task index, each in its own transaction. When the backlog dispatches the actor, it
  * passes a `reserve` that has the permit or the worker which has become free.
  */
-export function applyQueue(
+export function applyDueTasks(
   actor: Transactor,
   name: string,
   reserve = actor.host.attempts.reserve,
 ): void {
   actor.transact((tx) => loadDueTasks(tx, name))
-  for (let steps = 0; findQueue(actor.record, name) !== undefined; steps++) {
+  for (let steps = 0; findTaskIndex(actor.record, name) !== undefined; steps++) {
     const first = actor.transact((tx) => findFirstDue(tx, name))
-    if (first === undefined || steps === QUEUE_STEPS || (steps > 0 && !actor.hasBudget)) return
+    if (first === undefined || steps === TASKS_PER_ITEM || (steps > 0 && !actor.hasBudget)) return
     const progress = actor.transact((tx) => {
       const task = readTask(tx, first.id)
       const progress = task ? applyDue(tx, actorOfRow(actor.row), task, reserve) : 'postponed'
@@ -209,7 +209,7 @@ export function applyQueue(
 function loadDueTasks(tx: ActorTransaction, name: string): void {
   const { record, nowMs } = tx
   tx.readTogether((rows) => {
-    for (const { id, dueMs } of firstEntries(record, rows, name, QUEUE_STEPS + 1))
+    for (const { id, dueMs } of firstEntries(record, rows, name, TASKS_PER_ITEM + 1))
       if (dueMs <= nowMs) readTask({ record, rows }, id)
   })
 }
@@ -219,25 +219,25 @@ function findFirstDue(tx: ActorTransaction, name: string) {
   const [entry] = firstEntries(tx.record, tx.rows, name, 1)
   // If the rows lack a task that the record counts, the actor must not be woken without pause.
   if (entry === undefined) postpone(tx, name, tx.nowMs)
-  else setQueue(tx, name, { firstMs: entry.dueMs, firstId: entry.id, wakeMs: entry.dueMs })
+  else updateTaskIndex(tx, name, { firstMs: entry.dueMs, firstId: entry.id, wakeMs: entry.dueMs })
   return entry !== undefined && entry.dueMs <= tx.nowMs ? entry : undefined
 }
 
 function firstEntries(record: ActorRecord, rows: ActorRows, name: string, limit: number) {
-  const entries: ReturnType<typeof parseQueueRow>[] = []
-  const index = findQueue(record, name)
+  const entries: ReturnType<typeof parseTaskIndexRow>[] = []
+  const index = findTaskIndex(record, name)
   if (index === undefined) return entries
   const { firstMs: dueMs, firstId: id, count } = index
   if (id !== 0 && Math.min(limit, count) === 1) return [{ dueMs, id }]
-  const from = queueRow(rows.actor, name, dueMs, 0)
-  const to = queueRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
+  const from = taskIndexRow(rows.actor, name, dueMs, 0)
+  const to = taskIndexRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
   const scan = { from, to, limit: Math.min(limit, count), reverse: false }
-  rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
+  rows.scan(scan, (row) => entries.push(parseTaskIndexRow(row)))
   return entries
 }
 
 const postpone = (tx: ActorTransaction, name: string, sinceMs: number): void =>
-  setQueue(tx, name, { wakeMs: waitUntilMs(sinceMs, tx.host) })
+  updateTaskIndex(tx, name, { wakeMs: waitUntilMs(sinceMs, tx.host) })
 
 /** What has become of a due task. A `blocked` one waits for a permit or a worker, and a `postponed` one for a later wake-up. */
 type Progress = 'advanced' | 'blocked' | 'postponed'
@@ -283,7 +283,8 @@ function beginAttempt(
 function recordLoss(tx: ActorTransaction, actor: ActorId, task: Task): void {
   if (isLost(task, tx.nowMs))
     tx.host.attempts.onInterrupted(tx, actor, task, { type: 'lost', message: lossOf(task) })
-  if ((task.failed?.last ?? Infinity) >= task.attempts || isFormer(tx.record, task.id)) return
+  if ((task.failed?.last ?? Infinity) >= task.attempts || isBeforeDeletion(tx.record, task.id))
+    return
   addAttempt(tx, actor.kind, task, { attempt: task.attempts, error: lossOf(task), atMs: tx.nowMs })
 }
 
@@ -328,7 +329,7 @@ function giveUpEffect(tx: ActorTransaction, actor: ActorId, task: Task, error: s
   const { handler, input } = task
   removeTask(tx, task)
   // A deleted actor keeps no dead letter.
-  const type = isFormer(tx.record, task.id) ? 'dropped' : 'dead'
+  const type = isBeforeDeletion(tx.record, task.id) ? 'dropped' : 'dead'
   if (type === 'dead') addDeadLetter(tx, { ...task, error: abbreviate(error) })
   observe(tx, { ...actor, handler, input, source: 'result', caller: {} }, { type })
 }
@@ -361,7 +362,7 @@ function runTask(
   }
   removeTask(tx, stored)
   // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
-  if (isFormer(tx.record, id) || (source === 'result' && tx.record.stateVersion === 0)) {
+  if (isBeforeDeletion(tx.record, id) || (source === 'result' && tx.record.stateVersion === 0)) {
     observe(tx, invocation, { type: 'dropped' })
     return
   }

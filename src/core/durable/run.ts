@@ -4,7 +4,7 @@
  */
 
 import { must } from '../../base/assert.ts'
-import { deleteState, endLife, PROBE } from './deletion.ts'
+import { deleteState, endGeneration, PROBE } from './deletion.ts'
 import { startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
 import { addEntry, eraseHistory } from './history.ts'
@@ -15,14 +15,14 @@ import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import {
   addOverflow,
   canRefuseRequest,
+  destinationOf,
   enqueue,
   newSend,
   nextSequence,
-  placeSends,
 } from './outbox.ts'
 import type { CallOutcome, Rejected, Threw } from './outcomes.ts'
 import type { ActorRecord, Send } from './record.ts'
-import { isFormer } from './record.ts'
+import { isBeforeDeletion } from './record.ts'
 import { forgetLater } from './saved.ts'
 import { outcomeOf } from './tasks.ts'
 import { tracedRecord, tracedSends } from './traces.ts'
@@ -78,7 +78,7 @@ export function runHandler(
   const stored = asStored(sends, result.type === 'returned' ? result.record : before, tx.nowMs)
   // A task can wait without keeping its sender's later messages out.
   const isIncoming = source === 'request' || (source === 'message' && task === undefined)
-  const destination = placeSends(before, stored, isIncoming, host)
+  const destination = destinationOf(before, stored, isIncoming, host)
   if (destination === 'wait' || destination === 'fail') {
     tx.rollBackTo(savepoint)
     host.mark('durable.outbox-full')
@@ -92,7 +92,7 @@ export function runHandler(
   if (destination === 'outbox') enqueue(tx, stored)
   else addOverflow(tx, stored)
   // This comes last, so that the handler's own messages and tasks belong to the generation that it has ended.
-  if (result.type === 'returned' && tx.record.stateVersion === 0) endLife(tx)
+  if (result.type === 'returned' && tx.record.stateVersion === 0) endGeneration(tx)
   return outcome
 }
 
@@ -100,10 +100,10 @@ export function runHandler(
 function invoke(tx: ActorTransaction, invocation: Invocation): HandlerRun {
   const { host, record } = tx
   if (invocation.source === 'request' && invocation.handler === PROBE) {
-    const isAlive = record.stateVersion > 0 && !isFormer(record, Number(invocation.input))
+    const isAlive = record.stateVersion > 0 && !isBeforeDeletion(record, Number(invocation.input))
     return { result: { type: 'answered', reply: `${isAlive}` }, durationMs: 0 }
   }
-  host.audiences?.checkBeforeChange(tx)
+  host.subscriptions?.checkBeforeChange(tx)
   const run = host.handlers.invoke(tx, invocation)
   const { result } = run
   const { handler, sinceMs = invocation.dueMs } = invocation

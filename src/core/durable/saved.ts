@@ -15,7 +15,7 @@ import {
 import { OwnCollection } from './own-collections.ts'
 import type { TimedTaskStore } from './own-tasks.ts'
 import { addOwnTask } from './own-tasks.ts'
-import { type ActorRecord, isFormer, rowRecord, type Task } from './record.ts'
+import { type ActorRecord, isBeforeDeletion, rowRecord, type Task } from './record.ts'
 import { readTask, removeTask } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
 
@@ -85,7 +85,7 @@ export function addSaved(
 ): string | undefined {
   const { record: before, rows } = tx
   // A deleted actor keeps no data.
-  if (isFormer(before, task.id)) return undefined
+  if (isBeforeDeletion(before, task.id)) return undefined
   const found = readRows(before, rows, task.id)
   const old = found.get(name)
   if (old?.attempt === task.attempts && old.number > number) return undefined

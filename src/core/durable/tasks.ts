@@ -14,9 +14,15 @@ import { backoffMs } from '../../base/backoff.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { fitsInline } from './inline.ts'
-import { backlogRow, deadLetterRow, queueRow, taskRow } from './keys.ts'
+import { backlogRow, deadLetterRow, taskIndexRow, taskRow } from './keys.ts'
 import type { DurableLimits } from './limits.ts'
-import { type ActorRecord, isFormer, numberRecord, type Task, taskRecord } from './record.ts'
+import {
+  type ActorRecord,
+  isBeforeDeletion,
+  numberRecord,
+  type Task,
+  taskRecord,
+} from './record.ts'
 import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
@@ -33,7 +39,7 @@ export interface TaskStore {
 }
 
 /** The queue of all tasks other than effects. */
-export const HANDLER_QUEUE = ''
+export const HANDLER_INDEX = ''
 
 /** The `wakeMs` of a queue whose first effect waits for a place. It is in its region's backlog instead of the wake-up index. */
 export const BLOCKED = Number.MAX_SAFE_INTEGER
@@ -50,16 +56,16 @@ export const NEW_TASK = {
 } as const
 
 /** Effects for different workers must not wait for each other. */
-export function queueOf({
+export function taskIndexOf({
   type,
   handler,
   queue,
 }: Pick<Task, 'type' | 'handler' | 'queue'>): string {
-  if (type !== 'effect') return HANDLER_QUEUE
+  if (type !== 'effect') return HANDLER_INDEX
   return queue === undefined ? handler : `${handler}@${queue}`
 }
 
-export function parseQueueName(name: string): Pick<Task, 'handler' | 'queue'> {
+export function parseTaskIndexName(name: string): Pick<Task, 'handler' | 'queue'> {
   const [handler = '', queue] = name.split('@')
   return { handler, queue }
 }
@@ -78,9 +84,9 @@ export function addTask(store: TaskStore, task: Task, mayInline = false): void {
   const { record, rows } = store
   const { id, dueMs } = task
   assert(id !== record.inlineTask?.id, 'a task is stored once')
-  const name = queueOf(task)
-  const old = dueMs === undefined ? undefined : findQueue(record, name)
-  let { queues, inlineTask } = record
+  const name = taskIndexOf(task)
+  const old = dueMs === undefined ? undefined : findTaskIndex(record, name)
+  let { taskIndexes, inlineTask } = record
   if (mayInline && inlineTask === undefined && old === undefined && fitsInline(task))
     inlineTask = task
   else writeRows(rows, task, true)
@@ -93,38 +99,38 @@ export function addTask(store: TaskStore, task: Task, mayInline = false): void {
     const isBehindBlocked = first === old && old.wakeMs === BLOCKED
     const wakeMs = isBehindBlocked ? BLOCKED : Math.min(old?.wakeMs ?? dueMs, dueMs)
     const queue = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
-    queues = [...queues.filter((each) => each !== old), queue]
+    taskIndexes = [...taskIndexes.filter((each) => each !== old), queue]
   }
   const lastSequence = Math.max(record.lastSequence, id)
-  store.record = { ...record, ...countTask(record, task, 1), queues, inlineTask, lastSequence }
+  store.record = { ...record, ...countTask(record, task, 1), taskIndexes, inlineTask, lastSequence }
 }
 
 function writeRows(rows: TaskRows, task: Task, isPresent: boolean): void {
   const { id, dueMs } = task
   rows.set(taskRow(rows.actor, id), isPresent ? taskRecord.encode(task) : undefined)
   if (dueMs !== undefined)
-    rows.set(queueRow(rows.actor, queueOf(task), dueMs, id), isPresent ? EMPTY : undefined)
+    rows.set(taskIndexRow(rows.actor, taskIndexOf(task), dueMs, id), isPresent ? EMPTY : undefined)
 }
 
 export function removeTask(store: TaskStore, task: Task): void {
   const { record, rows } = store
   const { id, dueMs } = task
-  let { queues, inlineTask } = record
+  let { taskIndexes, inlineTask } = record
   if (inlineTask?.id === id) inlineTask = undefined
   else writeRows(rows, task, false)
   if (dueMs !== undefined) {
-    const name = queueOf(task)
-    queues = queues
+    const name = taskIndexOf(task)
+    taskIndexes = taskIndexes
       .map((each) => (each.name === name ? { ...each, count: each.count - 1 } : each))
       .map((each) => (each.firstId === id ? { ...each, firstId: 0 } : each))
       .filter(({ count }) => count > 0)
   }
-  store.record = { ...record, ...countTask(record, task, -1), queues, inlineTask }
+  store.record = { ...record, ...countTask(record, task, -1), taskIndexes, inlineTask }
 }
 
 /** The tasks of a former life are not counted. */
 function countTask(record: ActorRecord, task: Task, sign: 1 | -1) {
-  if (isFormer(record, task.id)) return {}
+  if (isBeforeDeletion(record, task.id)) return {}
   return { tasks: record.tasks + sign, taskBytes: record.taskBytes + sign * bytesOf(task) }
 }
 
@@ -135,13 +141,13 @@ export function replaceTask(store: TaskStore, old: Task, task: Task): void {
   addTask(store, task, wasInline)
 }
 
-export const findQueue = ({ queues }: ActorRecord, name: string) =>
-  queues.find((each) => each.name === name)
+export const findTaskIndex = ({ taskIndexes }: ActorRecord, name: string) =>
+  taskIndexes.find((each) => each.name === name)
 
 /** An actor's entries in the backlog of the region that begins at `start`, with the number of effects in each. */
-export const backlogEntries = (start: KeyText, actor: KeyText, { queues }: ActorRecord) =>
+export const backlogEntries = (start: KeyText, actor: KeyText, { taskIndexes }: ActorRecord) =>
   new Map(
-    queues
+    taskIndexes
       .filter(({ wakeMs }) => wakeMs === BLOCKED)
       .map(({ name, firstMs, count }) => [backlogRow(start, actor, name, firstMs), count]),
   )
@@ -153,20 +159,20 @@ export const encodeBacklog = (count: number): Bytes =>
 export const decodeBacklog = (value: Bytes): number =>
   value.length === 0 ? 1 : numberRecord.decode(value)
 
-export function setQueue(
+export function updateTaskIndex(
   store: TaskStore,
   name: string,
-  change: Partial<ActorRecord['queues'][number]>,
+  change: Partial<ActorRecord['taskIndexes'][number]>,
 ): void {
-  const queues = store.record.queues.map((each) =>
+  const taskIndexes = store.record.taskIndexes.map((each) =>
     each.name === name ? { ...each, ...change } : each,
   )
-  store.record = { ...store.record, queues }
+  store.record = { ...store.record, taskIndexes }
 }
 
 export function addDeadLetter(store: TaskStore, task: Task): void {
   const { record, rows } = store
-  assert(!isFormer(record, task.id), 'a deleted actor gains no dead letter')
+  assert(!isBeforeDeletion(record, task.id), 'a deleted actor gains no dead letter')
   rows.set(deadLetterRow(rows.actor, task.id), taskRecord.encode({ ...task, dueMs: undefined }))
   store.record = {
     ...record,
@@ -180,7 +186,7 @@ export function addDeadLetter(store: TaskStore, task: Task): void {
 export function takeDeadLetter(store: TaskStore, id: number): Task | undefined {
   const { record, rows } = store
   const row = deadLetterRow(rows.actor, id)
-  const value = isFormer(record, id) ? undefined : rows.get(row)
+  const value = isBeforeDeletion(record, id) ? undefined : rows.get(row)
   if (value === undefined) return undefined
   const task = taskRecord.decode(value)
   rows.set(row, undefined)

@@ -15,12 +15,12 @@
 
 import { assert } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
-import type { Broadcast } from './attachments.ts'
 import type { Batch, LoadedActor, ParsedState, SideEffect } from './batch.ts'
 import type { ActorHost } from './host.ts'
 import { assertRecordInvariants } from './invariants.ts'
 import type { ActorRecord } from './record.ts'
 import type { Misses, RowCache, RowScan } from './row-cache.ts'
+import type { Broadcast } from './subscriptions.ts'
 import type { TaskRows } from './tasks.ts'
 
 /** Is thrown by the read of a row that is not loaded. There is one instance, because capturing a stack for each miss would be slow. */
@@ -196,7 +196,7 @@ export class OpenTransaction<Actor extends TransactedActor> {
     if (change === undefined) actor.state?.rollback()
     else {
       batch.holdBroadcasts(change.broadcasts)
-      this.host.audiences?.onChange(this, change)
+      this.host.subscriptions?.onChange(this, change)
       actor.state?.commit()
       if (this.record.stateVersion === 0) actor.state = undefined
     }

@@ -19,7 +19,7 @@ import { keyRow, ttlMsOf } from './keys.ts'
 import type { CallOutcome, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
 import { OwnCollection } from './own-collections.ts'
 import type { ActorRecord } from './record.ts'
-import { isFormer } from './record.ts'
+import { isBeforeDeletion } from './record.ts'
 import { mayStore, readResult, writeResult } from './result-rows.ts'
 import type { TaskRows } from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
@@ -80,7 +80,7 @@ export function readAbsentWaiter(
   { rows, nowMs }: ResultRows,
 ): Waiter | undefined {
   const hasKey = id === waitId(numberOf(id), true)
-  if (!hasKey || isFormer(record, numberOf(id))) return undefined
+  if (!hasKey || isBeforeDeletion(record, numberOf(id))) return undefined
   const { checksum, result } = readResult(rows, keyRow(rows.actor, id), nowMs) ?? {}
   return checksum === ABSENT && result?.type === 'returned' ? JSON.parse(result.reply) : undefined
 }
@@ -108,14 +108,14 @@ export function outcomeOfWait(tx: ActorTransaction, id: string, owner: string): 
     if (waiter?.owner === owner) return { type: 'deferred', wait: id }
     const stored = readResult(rows, keyRow(rows.actor, id), nowMs)
     if (stored?.checksum === owner) return stored.isDropped ? RESULT_NOT_KEPT : stored.result
-    return isFormer(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN
+    return isBeforeDeletion(record, numberOf(id)) ? WAIT_DELETED : WAIT_WITHDRAWN
   })
 }
 
 /** Stores the reply of a wait that has got one, and tells the host after the commit that the wait has begun or ended. */
 export function changeWait(tx: ActorTransaction, change: WaitChange): void {
   const { id, reply } = change
-  tx.afterCommit(() => tx.host.audiences?.onWait(tx.rows.actor, change))
+  tx.afterCommit(() => tx.host.subscriptions?.onWait(tx.rows.actor, change))
   if (reply === undefined) return
   const row = keyRow(tx.rows.actor, id)
   const isKept = mayStore(tx, reply.user, reply.result, ttlMsOf(row))

@@ -10,7 +10,7 @@ import { encodeRowKey } from './collection-keys.ts'
 import type { Requester } from './deferred.ts'
 import { deferredKey, deferredRows, WITHDRAW, WITHDRAWN } from './deferred.ts'
 import { taskRow } from './keys.ts'
-import { enqueue, newSend, placeSends } from './outbox.ts'
+import { destinationOf, enqueue, newSend } from './outbox.ts'
 import type { TimedTaskStore } from './own-tasks.ts'
 import { addOwnTask } from './own-tasks.ts'
 import type { Task } from './record.ts'
@@ -39,7 +39,7 @@ export const withdrawRequest = (store: TimedTaskStore, { id, peer }: Task): void
 /** Lets the open requests of an actor time out. Call it when the actor is deleted, before its generation ends. */
 export function abandonRequests(tx: ActorTransaction): void {
   if (tx.record.tasks === 0) return
-  const first = (tx.record.formerLife?.lastSequence ?? 0) + 1
+  const first = (tx.record.previousGeneration?.lastSequence ?? 0) + 1
   addOwnTask(tx, { handler: ABANDON, input: `${first}` })
 }
 
@@ -69,7 +69,7 @@ function notifyPeer(tx: ActorTransaction, task: Task): void {
       ? newSend(peer, WITHDRAW, task.input)
       : newSend(peer, '', WITHDRAWN_OUTCOME, Number(task.input)),
   ]
-  if (placeSends(tx.record, sends, false, tx.host) === 'outbox') {
+  if (destinationOf(tx.record, sends, false, tx.host) === 'outbox') {
     removeTask(tx, task)
     enqueue(tx, sends)
   } else replaceTask(tx, task, { ...task, dueMs: waitUntilMs(task.createdMs, tx.host) })

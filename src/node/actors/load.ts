@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { withReverseMigrations } from '../../actors/durable/code/state.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
+import { propertiesOf } from '../../base/properties.ts'
 import { BULK } from '../../core/durable/reserved-names.ts'
 import { preferSources } from '../../package/own-files.ts'
 import { ConfigError, type ConfigProblem } from '../config/problem.ts'
@@ -83,7 +84,8 @@ async function importActors(
 ): Promise<DurableActor[]> {
   try {
     const exported = await runAs({ file }, () => import(pathToFileURL(file).href))
-    const isWanted = (value: unknown) => onlyKind === undefined || Object(value).kind === onlyKind
+    const isWanted = (value: unknown) =>
+      onlyKind === undefined || propertiesOf(value).kind === onlyKind
     const actors = durableActorsOf(Object.values(exported).filter(isWanted))
     if (actors.length === 0) throw NO_ACTOR
     if (actors.some(({ kind }) => kind === BULK))

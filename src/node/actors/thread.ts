@@ -86,14 +86,14 @@ async function createDeps(
     isMemoryShort: watchHeap(),
     stackOf,
     telemetry: { userLog, tracer },
-    startAttempt: (claim, host, token) => {
-      const link = linkToHost({ external: () => external }, claim, host, token)
+    startAttempt: (reserved, host, token) => {
+      const link = linkToHost({ external: () => external }, reserved, host, token)
       const end: typeof link.end = (result) => {
         if (result.type === 'returned')
-          guard.onReturned({ ...claim.actor, handler: claim.effect.name })
+          guard.onReturned({ ...reserved.actor, handler: reserved.effect.name })
         link.end(result)
       }
-      return runAttempt(claim, { ...link, end }, effectThread)
+      return runAttempt(reserved, { ...link, end }, effectThread)
     },
     disk: unavailable,
     saveRoster: unavailable,

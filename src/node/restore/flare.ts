@@ -15,7 +15,7 @@ import {
 import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import { type NodeName, peerId } from '../../base/ids.ts'
-import { Floors } from '../../core/durable/floors.ts'
+import { GcWatermarks } from '../../core/durable/gc-watermarks.ts'
 import { bootstrapState } from '../../core/flaredb/eventual/types.ts'
 import type { StateChange } from '../../core/flaredb/placement/records.ts'
 import { configurationOf } from '../../core/flaredb/region/descriptor.ts'
@@ -112,7 +112,8 @@ export class FlareRestore {
     const ops: StoreOp[] = []
     const changes: StateChange[] = []
     for (const { namespace, quota, regions, messagesMs } of this.#namespaces) {
-      const watermarks = messagesMs > 0 ? new Floors().raise({ messagesMs }).watermarks : undefined
+      const watermarks =
+        messagesMs > 0 ? new GcWatermarks().raise({ messagesMs }).watermarks : undefined
       const value = { namespace, quota, change: undefined }
       changes.push({ type: 'namespace', id: namespace.name, value })
       for (const [i, contents] of regions.entries()) {

@@ -62,7 +62,7 @@ export class NamespaceRegions {
     for (const row of rows) {
       // A host without a header rebuilds its region's indexes.
       const own = isActors ? parseRow(row.key) : undefined
-      if (own?.type === 'floor')
+      if (own?.type === 'gc-watermark')
         this.messagesMs = Math.max(this.messagesMs, numberRecord.decode(row.value))
       if (own !== undefined && 'start' in own && own.type !== 'counts') continue
       const { rows, bytes } = this.#region

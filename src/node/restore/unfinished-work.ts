@@ -4,7 +4,7 @@ import { countsOf } from '../../core/durable/counts.ts'
 import { actorOfRow, parseRow } from '../../core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import { type ActorRecord, actorRecord } from '../../core/durable/record.ts'
-import { HANDLER_QUEUE } from '../../core/durable/tasks.ts'
+import { HANDLER_INDEX } from '../../core/durable/tasks.ts'
 import type { BackupRecord } from '../../formats/backup/records.ts'
 
 export interface KindWork {
@@ -49,7 +49,8 @@ export class UnfinishedWork {
     this.#byKind.set(kind, work)
     if (countsOf(row, record).some(([name]) => /\/status\/(running|parked)$/.test(name)))
       work.runs++
-    for (const { name, count } of record.queues) if (name !== HANDLER_QUEUE) work.effects += count
+    for (const { name, count } of record.taskIndexes)
+      if (name !== HANDLER_INDEX) work.effects += count
     work.timers += record.timers.filter(({ dueMs }) => dueMs <= this.#nowMs).length
     work.messages += record.outbox.length
   }

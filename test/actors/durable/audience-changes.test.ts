@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type Basis, Changes, changedParts } from '../../../src/actors/durable/audience/changes.ts'
+import {
+  type Basis,
+  Changes,
+  changedParts,
+} from '../../../src/actors/durable/subscriptions/changes.ts'
 import { NEW_RECORD } from '../../../src/core/durable/record.ts'
 
 test('a decision holds until a handler changes something that it has read', () => {

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
-import type { Attachment } from '../../../src/api/durable/attachments.ts'
 import type { ClientCall } from '../../../src/api/durable/requests.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
+import type { Subscription } from '../../../src/api/durable/router-subscriptions.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../../src/base/json.ts'
-import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
+import type { SubscriptionRequest } from '../../../src/core/durable/subscriptions.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
 import { probe, room, vault } from '../../support/room-actors.ts'
 import { subscribeThrough } from '../../support/subscriber.ts'
@@ -20,7 +20,7 @@ const userOf = (id: string, claims = {}) => ({ id, claims: JSON.stringify({ sub:
 /** What one attachment has got. An end is its code. */
 interface Client {
   readonly got: unknown[]
-  attachment: Attachment
+  attachment: Subscription
 }
 
 async function createWorld(options: Partial<DurableWorldOptions> = {}) {
@@ -38,7 +38,7 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
   }
   async function attach(
     user: string | ReturnType<typeof userOf>,
-    type: AttachmentRequest['type'],
+    type: SubscriptionRequest['type'],
     { name = '', node = near, actor = ACTOR, waitMs = 300 } = {},
   ): Promise<Client> {
     const client = { got: [] as unknown[] } as Client
@@ -279,7 +279,7 @@ test('a deletion ends the connections, which do not revive the actor', async () 
 })
 
 test('attachments take memory up to a share per user and a total, and free it when they end', async () => {
-  const { attach, advance } = await createWorld({ durable: { attachmentBytes: 10_000 } })
+  const { attach, advance } = await createWorld({ durable: { subscriptionBytes: 10_000 } })
   const watch = (id: string) => attach(userOf(id, { isAdmin: true }), 'watch', { name: 'view' })
   const [first, second, third] = [await watch('eve'), await watch('eve'), await watch('eve')]
   assert.deepEqual([first.got, second.got, third.got], [[''], [''], ['ended overloaded']])

@@ -7,9 +7,9 @@ import { NOT_READY } from '../../../src/actors/durable/host/region-client.ts'
 import { handler, query, z } from '../../../src/actors/index.ts'
 import { connectionRows } from '../../../src/core/durable/connections.ts'
 import { MAX_RUNS } from '../../../src/core/durable/limits.ts'
-import { AudienceHost, ROOM, requestOf } from '../../support/audience-host.ts'
 import { jsonOf, times } from '../../support/one-handler.ts'
 import { probe, room } from '../../support/room-actors.ts'
+import { ROOM, requestOf, SubscriptionHost } from '../../support/subscription-host.ts'
 
 /** What a member of `room/ada` counts besides its input and claims. */
 const MEMBER_BYTES = 768 + 3
@@ -25,7 +25,7 @@ interface Asked {
 }
 
 /** Who has joined and left. */
-function logOf(host: AudienceHost): string {
+function logOf(host: SubscriptionHost): string {
   host.settle()
   host.attach(99, requestOf('watch', undefined, { name: 'log' }))
   const [line = ''] = host.settle()
@@ -33,27 +33,31 @@ function logOf(host: AudienceHost): string {
   return JSON.parse(line.slice('99 value '.length)).join()
 }
 
-function publish(host: AudienceHost, text: string, { task = 1, from = 0, name = 'speak' } = {}) {
+function publish(
+  host: SubscriptionHost,
+  text: string,
+  { task = 1, from = 0, name = 'speak' } = {},
+) {
   const chunks = { name, from, texts: [text], isWhole: false, isDone: false }
-  return host.audiences.publish({ actor: ROOM, task, attempt: 1, chunks })
+  return host.subscriptions.publish({ actor: ROOM, task, attempt: 1, chunks })
 }
 
 /** Bob is a guest, and these are attached. */
-function withGuest(requests: Parameters<AudienceHost['join']>, host = new AudienceHost()) {
+function withGuest(requests: Parameters<SubscriptionHost['join']>, host = new SubscriptionHost()) {
   host.call('share', ['bob'])
   host.join(...requests)
   return host
 }
 
 test('an attachment counts its key, input and claims, also after a renewal, up to the limit', () => {
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   const withClaims = (claims: string) =>
     requestOf('subscribe', 'ada', { input: '1234', user: { id: 'ada', claims } })
   host.attach(1, withClaims('{}'))
-  assert.deepEqual([host.memberBudget.bytes, host.audiences.size], [MEMBER_BYTES + 6, 1])
+  assert.deepEqual([host.subscriberBudget.bytes, host.subscriptions.size], [MEMBER_BYTES + 6, 1])
   host.attach(1, withClaims('{"a":1}'))
-  assert.deepEqual([host.memberBudget.bytes, host.audiences.size], [MEMBER_BYTES + 11, 1])
-  const small = new AudienceHost({ memberBytes: 2 * MEMBER_BYTES })
+  assert.deepEqual([host.subscriberBudget.bytes, host.subscriptions.size], [MEMBER_BYTES + 11, 1])
+  const small = new SubscriptionHost({ memberBytes: 2 * MEMBER_BYTES })
   for (const [id, input] of ['', '1', ''].entries())
     small.attach(id, requestOf('subscribe', undefined, { input }))
   assert.deepEqual(small.settle().sort(), ['0 value 0', '1 ended overloaded', '2 value 0'])
@@ -61,7 +65,7 @@ test('an attachment counts its key, input and claims, also after a renewal, up t
 
 test('whatever has happened, all memory is free and each connection has ended once the router is gone', () => {
   const types = ['connect', 'watch', 'subscribe', 'stream'] as const
-  const steps: ((host: AudienceHost, n: number) => unknown)[] = [
+  const steps: ((host: SubscriptionHost, n: number) => unknown)[] = [
     (host, n) => host.attach(n, requestOf(types[n] ?? 'connect', 'bob')),
     (host, n) => host.attach(n, requestOf(types[n] ?? 'connect', 'bob')),
     (host, n) => host.detach(n),
@@ -77,12 +81,12 @@ test('whatever has happened, all memory is free and each connection has ended on
     fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (all) => {
       const host = withGuest([])
       for (const [index, n] of all) steps[index]?.(host, n)
-      host.audiences.closeOutlet(host.outlet)
+      host.subscriptions.closeSendBuffer(host.outlet)
       host.advance(RETRY_MS)
       while (host.jobs.length > 0) host.runJob()
-      host.audiences.close()
+      host.subscriptions.close()
       assert.deepEqual(
-        [host.memberBudget.bytes, host.pushBudget.bytes, host.audiences.size],
+        [host.subscriberBudget.bytes, host.pushBudget.bytes, host.subscriptions.size],
         [0, 0, 0],
       )
       assert.equal(connectionRows.count(host.actor().record), 0)
@@ -92,7 +96,7 @@ test('whatever has happened, all memory is free and each connection has ended on
 })
 
 test('broadcasts that wait for a check take up to half of the budget, until the last member leaves', () => {
-  const host = new AudienceHost({ pushBytes: 2 * (2 * NOTE_BYTES + 3) })
+  const host = new SubscriptionHost({ pushBytes: 2 * (2 * NOTE_BYTES + 3) })
   host.join(requestOf('watch'))
   host.call('write', 'to be checked')
   const checks = []
@@ -109,30 +113,30 @@ test('broadcasts that wait for a check take up to half of the budget, until the 
 })
 
 test('a watch ends if there is no memory for its result', () => {
-  const host = new AudienceHost({ pushBytes: 100 })
+  const host = new SubscriptionHost({ pushBytes: 100 })
   host.join(requestOf('watch'))
   host.call('write', jsonOf(101))
-  assert.deepEqual([host.settle(), host.audiences.size], [['1 ended overloaded'], 0])
+  assert.deepEqual([host.settle(), host.subscriptions.size], [['1 ended overloaded'], 0])
 })
 
 test("an attachment moves to its router's later lease, and the earlier one can no longer change it", () => {
-  const host = new AudienceHost()
-  const later = host.newOutlet(2)
+  const host = new SubscriptionHost()
+  const later = host.newSendBuffer(2)
   host.join(requestOf('connect', 'ada'))
   host.attach(1, requestOf('connect', 'ada'), later)
   assert.deepEqual(host.settle(later), ['1 value "1-1"'])
   host.attach(1, requestOf('connect', 'ada'))
   host.detach(1)
-  host.audiences.closeOutlet(host.outlet)
+  host.subscriptions.closeSendBuffer(host.outlet)
   host.call('shout', 'hello')
   assert.deepEqual([host.settle(later), logOf(host)], [['1 broadcast "hello"'], '+ada'])
-  host.audiences.closeOutlet(later)
+  host.subscriptions.closeSendBuffer(later)
   assert.equal(logOf(host), '+ada,-ada')
 })
 
 test('a connection that cannot be stored is tried again, unless space is short or the host has closed', () => {
-  const connect = (...errors: Parameters<AudienceHost['runJob']>) => {
-    const host = new AudienceHost()
+  const connect = (...errors: Parameters<SubscriptionHost['runJob']>) => {
+    const host = new SubscriptionHost()
     host.attach(1, requestOf('connect', 'ada'))
     // Its declaration is repeated, which must not admit it early.
     host.attach(1, requestOf('connect', 'ada'))
@@ -149,14 +153,14 @@ test('a connection that cannot be stored is tried again, unless space is short o
   host.advance(1)
   assert.deepEqual(host.settle(), ['1 value "1-1"', '1 broadcast "welcome"'])
   host.detach(1)
-  host.audiences.close()
+  host.subscriptions.close()
   host.runJob(NOT_READY)
-  host.audiences.disconnect('room/ada', '1-1')
+  host.subscriptions.disconnect('room/ada', '1-1')
   assert.deepEqual([host.timers, host.jobs], [[], []])
 })
 
 test('no hook runs for a connection that has left before it was stored, or is back before it was removed', () => {
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   host.attach(1, requestOf('connect', 'ada'))
   host.detach(1)
   assert.deepEqual([host.settle(), logOf(host)], [[], ''])
@@ -167,7 +171,7 @@ test('no hook runs for a connection that has left before it was stored, or is ba
 })
 
 test('after a failure, a connection is removed without its handler', () => {
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   host.join(requestOf('connect', 'ada'))
   host.detach(1)
   host.runJob(NOT_READY)
@@ -188,7 +192,7 @@ test('a batch that fails sends nothing, and those whom it has shut out may try a
 })
 
 test('a user who is shut out between two handlers is removed, also if that takes rows that are not in memory', () => {
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   host.call('enrol', ['bob', true])
   host.call('share', ['bob', 'eve'])
   host.join(requestOf('stream', 'bob'), requestOf('subscribe', 'eve'), requestOf('watch', 'eve'))
@@ -199,7 +203,7 @@ test('a user who is shut out between two handlers is removed, also if that takes
   host.runBatch()
   assert.equal(host.loads - loads, 1)
   assert.deepEqual(
-    [host.settle().filter((line) => /ended/.test(line)), host.audiences.size],
+    [host.settle().filter((line) => /ended/.test(line)), host.subscriptions.size],
     [['2 ended denied'], 2],
   )
 })
@@ -211,7 +215,7 @@ test('that holds when the decisions have read too many parts to be remembered', 
   }
   const host = withGuest(
     [requestOf('connect', 'bob')],
-    new AudienceHost({ changes: { authorize } }),
+    new SubscriptionHost({ changes: { authorize } }),
   )
   for (const [index, user] of ['many', 'ada'].entries()) {
     host.attach(2 + index, requestOf('subscribe', user))
@@ -249,7 +253,7 @@ test('a check that fails is repeated with new results, and nothing goes out befo
 
 test('a job checks 256 members, or only those with a shared result once its time is up', () => {
   function perJob(count: number, name: string, hasTime: boolean): number[] {
-    const host = new AudienceHost()
+    const host = new SubscriptionHost()
     host.join(...Array(count).fill(requestOf('watch', undefined, { name })))
     host.call('write', 'x')
     host.runJob()
@@ -273,7 +277,7 @@ test('a member whose check needs more than 256 loads is ended, and the others st
       collections.members.get(`${user.id} ${i}`)
     return true
   }
-  const host: AudienceHost = new AudienceHost({ changes: { authorize } })
+  const host: SubscriptionHost = new SubscriptionHost({ changes: { authorize } })
   host.call('enrol', ['bob', true])
   host.settle()
   host.actor().dropRows()
@@ -281,14 +285,17 @@ test('a member whose check needs more than 256 loads is ended, and the others st
     host.attach(id, requestOf('subscribe', `${loads}`))
     return host.settle()
   })
-  assert.deepEqual([outcomes, host.audiences.size], [[['0 value 0'], ['1 ended RangeError']], 1])
+  assert.deepEqual(
+    [outcomes, host.subscriptions.size],
+    [[['0 value 0'], ['1 ended RangeError']], 1],
+  )
 })
 
 test('a broadcast reaches only connections that were there when it was sent, and a private one only its own', () => {
   const whisper = handler(z.string(), (_, to, context: { broadcast(...args: unknown[]): void }) =>
     context.broadcast('note', 'psst', { to }),
   )
-  const host = new AudienceHost({ changes: { handlers: { ...room.handlers, whisper } } })
+  const host = new SubscriptionHost({ changes: { handlers: { ...room.handlers, whisper } } })
   host.join(requestOf('connect'), requestOf('connect'), requestOf('subscribe'))
   for (const id of ['1-2', '1-3', '1-4', 'unknown']) host.call('whisper', id)
   host.call('shout', 'early')
@@ -341,7 +348,7 @@ test('watchers share a result and its time only if their query, input and permis
     return n === 0 ? assert.fail('a bug') : jsonOf(1000)
   })
   let nowUs = 0
-  const host = new AudienceHost({ changes: { handlers: { ...room.handlers, slow } } })
+  const host = new SubscriptionHost({ changes: { handlers: { ...room.handlers, slow } } })
   host.context.stopwatchUs = () => nowUs
   const addTime = t.mock.method(host.environment.usage, 'addTime')
   function charges(): number[] {
@@ -361,9 +368,9 @@ test('watchers share a result and its time only if their query, input and permis
 })
 
 test('a stream gets the chunks of its effect only, and none of a former life', () => {
-  const host = new AudienceHost()
-  const formerLife = { lastSequence: 5, overflowTo: 0, lastEvent: 0 }
-  host.actor().record = { ...host.actor().record, formerLife }
+  const host = new SubscriptionHost()
+  const previousGeneration = { lastSequence: 5, overflowTo: 0, lastEvent: 0 }
+  host.actor().record = { ...host.actor().record, previousGeneration }
   host.join(requestOf('stream'), requestOf('connect'))
   publish(host, '5', { task: 5 })
   publish(host, '7', { task: 7, name: 'other' })
@@ -375,7 +382,7 @@ test('a stream gets the chunks of its effect only, and none of a former life', (
 })
 
 test('an attachment to something that the code lacks ends with the reason', () => {
-  function reason(request: ReturnType<typeof requestOf>, host = new AudienceHost()) {
+  function reason(request: ReturnType<typeof requestOf>, host = new SubscriptionHost()) {
     host.attach(1, request)
     host.runJob()
     return host.outlet.take()[0]?.data ?? ''
@@ -389,10 +396,10 @@ test('an attachment to something that the code lacks ends with the reason', () =
     /no effect x .* it has: speak"/,
   )
   assert.match(
-    reason(requestOf('stream'), new AudienceHost({ changes: { handlers: {} } })),
+    reason(requestOf('stream'), new SubscriptionHost({ changes: { handlers: {} } })),
     /it has: none"/,
   )
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   host.actor().record = { ...host.actor().record, iamVersion: 1 }
   assert.match(reason(requestOf('subscribe'), host), /incompatible.*iam option/)
 })
@@ -402,7 +409,7 @@ test("a client's broadcast needs a grant that still holds, and names its sender"
     operation.type !== 'broadcast' || state.guests.length > 0
   const host = withGuest(
     [requestOf('connect'), requestOf('connect', 'bob'), requestOf('watch')],
-    new AudienceHost({ changes: { authorize } }),
+    new SubscriptionHost({ changes: { authorize } }),
   )
   host.attach(4, requestOf('connect'))
   for (const id of [1, 3, 4, 5]) host.broadcast(id, 'cursor', '{"at":1}')
@@ -425,7 +432,10 @@ test("a client's broadcast is refused if it is too large or its schema fails, an
     suspensionOf: ({ input }: { input?: string | undefined }) =>
       input === '"stuck"' ? 'suspended' : undefined,
   }
-  const host = new AudienceHost({ changes: { broadcasts: { ...room.broadcasts, cursor } }, code })
+  const host = new SubscriptionHost({
+    changes: { broadcasts: { ...room.broadcasts, cursor } },
+    code,
+  })
   host.join(requestOf('connect'), requestOf('connect', 'ada'))
   const cases = [
     [1, jsonOf(65_536), /^{"name":"cursor"/],
@@ -469,9 +479,9 @@ test('a user who was removed broadcasts nothing while its check is due, even if 
 })
 
 test('a new host keeps the stored connection of a user who has no time left, but takes no new one', () => {
-  const old = new AudienceHost()
+  const old = new SubscriptionHost()
   old.join(requestOf('connect', 'ada'))
-  const host = new AudienceHost()
+  const host = new SubscriptionHost()
   for (const [row, value] of old.stored) host.stored.set(row, value)
   host.environment.usage.addTime(requestOf('connect', 'ada'), 1e9)
   for (const id of [1, 2]) host.attach(id, requestOf('connect', 'ada'))

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
+import { ActiveActor, type WorkItem } from '../../../src/actors/durable/host/active-actor.ts'
 import { type BatchItem, BatchSender } from '../../../src/actors/durable/host/batch-sender.ts'
 import { MessageSender } from '../../../src/actors/durable/host/message-sender.ts'
 import { BUSY, NOT_READY } from '../../../src/actors/durable/host/region-client.ts'
@@ -139,7 +139,7 @@ function setUpMessages(
   loaded?: ActiveActor,
 ) {
   const context = new TimedContext()
-  const jobs: Job[] = []
+  const jobs: WorkItem[] = []
   const limits = { ...DURABLE_LIMITS, deliveryBytes }
   const sender = new MessageSender({
     context,

@@ -70,7 +70,7 @@ test('the size of the cache follows its actors, and returns to zero', () => {
 
 test('a full cache evicts the least recently used actors that have no jobs, until it fits', () => {
   const { cache, use, rows } = setUp(3 * EMPTY_BYTES)
-  use('k/a').jobs = 1
+  use('k/a').items = 1
   for (const row of ['k/b', 'k/c', 'k/d', 'k/e', 'k/b']) use(row)
   cache.evict()
   assert.deepEqual([rows(), cache.isFull], ['k/a k/b k/e', false])

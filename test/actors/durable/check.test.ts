@@ -77,7 +77,7 @@ const send = (handler: string, input: string, { kind = 'a', key = 'to', task = 0
 const sending = (...args: Parameters<typeof send>) => enqueued(STORED, send(...args), 0)
 const timer = (name: string) => ({ name, id: '', dueMs: 0, repeat: '', attempts: 0 })
 const LINES = { collections: [{ name: 'lines', id: 2, count: 1 }] }
-const DELETED = { formerLife: { lastSequence: 1, overflowTo: 1, lastEvent: 0 } }
+const DELETED = { previousGeneration: { lastSequence: 1, overflowTo: 1, lastEvent: 0 } }
 
 function pageOf(from: string, to: string, ...rows: Row[]) {
   const { parts } = packRows(

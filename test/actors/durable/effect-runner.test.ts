@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
 import { defineEffect } from '../../../src/actors/durable/effect.ts'
-import type { Claim, StartAttempt } from '../../../src/actors/durable/effects/attempt.ts'
-import type { WaitingLine } from '../../../src/actors/durable/effects/effect-runner.ts'
+import type { ReservedAttempt, StartAttempt } from '../../../src/actors/durable/effects/attempt.ts'
+import type { WaitingPartition } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
 import { ActiveActor } from '../../../src/actors/durable/host/active-actor.ts'
 import { defineDurableActor, resultHandler } from '../../../src/actors/index.ts'
@@ -42,7 +42,7 @@ const threw = (message: string, code?: string): AttemptResult => ({
   code,
 })
 
-const claimOf = (id: number, task: Partial<Task> = {}, key = 'a'): Claim => ({
+const claimOf = (id: number, task: Partial<Task> = {}, key = 'a'): ReservedAttempt => ({
   effect,
   actor: { kind: 'k', key },
   task: {
@@ -95,7 +95,7 @@ function setUp(canStart = true) {
     { tracer },
   )
   /** Returns the attempt's token. */
-  const start = (claim: Claim): number => {
+  const start = (claim: ReservedAttempt): number => {
     assert.ok(runner.acquire(effect, false))
     runner.start(claim)
     return tokens.at(-1) ?? assert.fail()
@@ -113,8 +113,8 @@ test('lines get the free places in turns, and nobody passes those who wait', () 
   const { runner, freePlaces } = setUp()
   const resumed: [string, () => void][] = []
   const order = () => resumed.map(([name]) => name).join('')
-  const lineOf = (name: string, length: number): WaitingLine => ({
-    resume: (done) => resumed.push([name, done]) > 0 && --length > 0,
+  const lineOf = (name: string, length: number): WaitingPartition => ({
+    dispatch: (done) => resumed.push([name, done]) > 0 && --length > 0,
   })
   assert.deepEqual(
     times(3, () => runner.acquire(effect, false)),
@@ -142,7 +142,7 @@ test('a thread that is retired, or cannot run effects, gives no place and resume
   retired.retire()
   for (const runner of [retired, setUp(false).runner]) {
     assert.ok(!runner.acquire(effect, true))
-    runner.wait(effect, { resume: unused })
+    runner.wait(effect, { dispatch: unused })
   }
 })
 
@@ -245,7 +245,7 @@ test('an attempt that is no longer wanted is aborted once, and passes its place 
     const token = start(claimOf(1, { trace: 'trace' }))
     let resumed = 0
     runner.acquire(effect, false)
-    runner.wait(effect, { resume: () => ++resumed < 1 })
+    runner.wait(effect, { dispatch: () => ++resumed < 1 })
     context.advance(1000)
     times(2, () => (isByResult ? runner.onResult(actor, 1) : last().reply(false)))
     runner.onEnded(token, RETURNED)
@@ -328,7 +328,7 @@ test('a retired thread passes on its open reports and all chunks, and ends with 
 function loaded(key: string): ActiveActor {
   const queues = [{ name: 'paid', count: 1, firstMs: 7, firstId: 1, wakeMs: BLOCKED }]
   const active = new ActiveActor(`k/${key}`)
-  active.record = { ...NEW_RECORD, queues }
+  active.record = { ...NEW_RECORD, taskIndexes: queues }
   return active
 }
 
@@ -343,11 +343,15 @@ function setUpClaims() {
     (actor, { name, firstMs }) => waiting.push(`${actor} ${name} ${firstMs}`),
   )
   const batch = new Batch('')
-  const reserve = ({ actor, task }: Claim) => {
+  const reserve = ({ actor, task }: ReservedAttempt) => {
     const stored = { ...task, attempts: task.attempts - 1, failed: { count: 0, last: 0 } }
     let type: string | undefined
     Transactor.run(host, { actor: loaded(actor.key), rerun: undefined }, batch, (each) => {
-      type = each.transact((tx) => host.attempts.reserve(tx, actor, stored).type)
+      const reservation = each.transact((tx) => host.attempts.reserve(tx, actor, stored))
+      type = reservation.type
+      if (!('task' in reservation)) return
+      assert.equal(reservation.task.attempts, type === 'running' ? stored.attempts : task.attempts)
+      assert.ok(Number(reservation.task.dueMs) > host.nowMs)
     })
     return type
   }

@@ -11,14 +11,14 @@ import {
   query,
   z,
 } from 'plasma-cluster/actors'
-import { CallItems } from '../../../src/actors/durable/host/call-items.ts'
+import { CallParts } from '../../../src/actors/durable/host/call-parts.ts'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
 import type { ClientCall } from '../../../src/api/durable/requests.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
-import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
+import type { SubscriptionRequest } from '../../../src/core/durable/subscriptions.ts'
 import type { ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
 import { subscribeThrough } from '../../support/subscriber.ts'
@@ -138,7 +138,7 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
   function attach(
     user: string,
     key: string,
-    type: AttachmentRequest['type'],
+    type: SubscriptionRequest['type'],
     name = '',
     input = '',
   ) {
@@ -222,7 +222,7 @@ test("a call that has used up its user's time still gets its result when it is s
 
 test("a slow host gets a user's large input only once", async (t) => {
   const { router, newCall, advance } = await createWorld()
-  const attempts = t.mock.method(CallItems.prototype, 'itemOf')
+  const attempts = t.mock.method(CallParts.prototype, 'partOf')
   t.mock.method(Scheduler.prototype, 'wake', () => {})
   const calls = [
     await newCall('eve', 'a/echo', '1'.padEnd(70_000)),
@@ -313,7 +313,7 @@ test('among many watchers, none gets a result of a state that has shut it out', 
 
 test("a user's calls fill only its own share of the queue, not that of their actor", async () => {
   const { world, newCall } = await createWorld({
-    durable: { actorQueueBytes: 2000, queueBytes: 20_000 },
+    durable: { actorMailboxBytes: 2000, threadMailboxBytes: 20_000 },
   })
   const calls = []
   for (const user of [...Array<string>(12).fill('eve'), 'ada', undefined])

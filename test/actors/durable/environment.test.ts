@@ -7,7 +7,7 @@ import type { RunNotes } from '../../../src/actors/durable/code/run-notes.ts'
 import {
   ActiveActor,
   type HostTransaction,
-  type Job,
+  type WorkItem,
 } from '../../../src/actors/durable/host/active-actor.ts'
 import { Chores } from '../../../src/actors/durable/host/chores.ts'
 import { ErrorLog } from '../../../src/actors/durable/host/error-log.ts'
@@ -367,7 +367,7 @@ test('a repeating timer in a time zone that this node lacks is looked at again a
 
 function setUpChores() {
   const { environment } = setUp()
-  const jobs: Job[] = []
+  const jobs: WorkItem[] = []
   const chores = new Chores(environment.limits, (job) => jobs.push(job))
   const cleared = (row: string): ActiveActor => {
     const actor = new ActiveActor(row)

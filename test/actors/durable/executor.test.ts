@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Job } from '../../../src/actors/durable/host/active-actor.ts'
+import type { WorkItem } from '../../../src/actors/durable/host/active-actor.ts'
 import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
@@ -31,7 +31,7 @@ function createExecutor() {
     },
     environment: environmentOf(context, { hasClusterVersion: () => false }),
     scheduler: {
-      jobBytes: 0,
+      itemBytes: 0,
       fits: () => slice.jobs-- > 0,
       charge(_, run) {
         run()
@@ -39,8 +39,8 @@ function createExecutor() {
       },
       wake: ignore,
       remove: unused,
-      addJob: ignore,
-      removeJob: ignore,
+      addItem: ignore,
+      removeItem: ignore,
       yieldTurn: ignore,
     },
     cache: new ActorCache(context, DURABLE_LIMITS, ['kind']),
@@ -55,7 +55,7 @@ function createExecutor() {
   })
   return {
     executor,
-    submit: (run: Job['run'], rest?: Partial<Job>) =>
+    submit: (run: WorkItem['run'], rest?: Partial<WorkItem>) =>
       executor.submit({ actor: 'kind/a', bytes: 0, run, done: ignore, ...rest }),
     /** Loads, lets `meanwhile` happen, and runs up to this many jobs. */
     round(jobs: number, meanwhile = ignore) {
@@ -76,14 +76,14 @@ test('all jobs of a scheduled actor can be withdrawn during a load', () => {
   ]
   round(1)
   round(1, () => assert.ok(jobs.every((job) => executor.withdraw(job))))
-  assert.equal(executor.queuedJobs, 0)
+  assert.equal(executor.queuedItems, 0)
 })
 
 test('a query that needs several loads finishes while every commit of its actor fails', () => {
   const { submit, round } = createExecutor()
   const seen: unknown[] = []
   let isDone = false
-  const query: Job['run'] = (actor) =>
+  const query: WorkItem['run'] = (actor) =>
     actor.transact(({ rows }) => {
       for (const row of ['x', 'y', 'z']) seen.push(rows.get(row))
     })

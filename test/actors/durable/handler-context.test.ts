@@ -156,7 +156,7 @@ test('the queues of an actor leave one place for its other tasks', () => {
   ])
   Object.assign(definition.handlers, Object.fromEntries(more))
   const queue = { name: 'r0', count: 1, firstMs: 0, firstId: 1, wakeMs: 0 }
-  active.record = { ...active.record, queues: [queue] }
+  active.record = { ...active.record, taskIndexes: [queue] }
   const start = (count: number) =>
     verdictOf(
       run((c) => times(count + 1, (i) => c.run(work, '', { onResult: `r${1 + (i % count)}` }))),

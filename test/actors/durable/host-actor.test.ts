@@ -11,7 +11,7 @@ import { defineDurableActor, defineEffect, handler, z } from '../../../src/actor
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { countsRecord, decodeCounts } from '../../../src/core/durable/counts.ts'
-import { Floors } from '../../../src/core/durable/floors.ts'
+import { GcWatermarks } from '../../../src/core/durable/gc-watermarks.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { decodeIndexState } from '../../../src/core/durable/index-state.ts'
 import {
@@ -163,7 +163,7 @@ test('a new thread asks all shards for their regions, and serves one only while 
     [call('k/a'), mixed, send()],
     times(3, () => [NOT_READY]),
   )
-  assert.match(JSON.stringify(actor.inspect?.()), /"k\/b":{"state":{"n":1}.*"queuedJobs":0/)
+  assert.match(JSON.stringify(actor.inspect?.()), /"k\/b":{"state":{"n":1}.*"queuedItems":0/)
   region.faults = { commit: 'held' }
   const [running, waiting] = [call('k/b'), call('k/b')]
   handlers.close({ kind: 'close', region: id }, context.self)
@@ -222,7 +222,7 @@ test("a call, a message and a report each count as 512 bytes and their text in t
     [612, report],
   ] as const) {
     for (const spare of [0, 1]) {
-      const rig = setUp({ limits: { actorQueueBytes: bytes + spare } })
+      const rig = setUp({ limits: { actorMailboxBytes: bytes + spare } })
       rig.open()
       rig.region.faults = { get: 'held' }
       send(rig)
@@ -470,7 +470,7 @@ test('after a split, the left part shares its entries for a while, and then swee
 
 test('what Plasma 0.3.0 has left is collected', () => {
   const run = defineDurableActor({ kind: 'run', role: 'workflow', state: z.any(), handlers: {} })
-  const formerLife = { lastSequence: 9, overflowTo: 0, lastEvent: 0 }
+  const previousGeneration = { lastSequence: 9, overflowTo: 0, lastEvent: 0 }
   const request = {
     ...NEW_TASK,
     id: 9,
@@ -483,7 +483,7 @@ test('what Plasma 0.3.0 has left is collected', () => {
     durableActors: [PLAIN, run],
     limits: { collectMs: 1000 },
   })
-  seed('k/deleted', 0, { state: '', stateVersion: 0, lastSequence: 9, formerLife })
+  seed('k/deleted', 0, { state: '', stateVersion: 0, lastSequence: 9, previousGeneration })
   region.put(
     taskRow('k/deleted', 9),
     taskRecord.encode({ ...request, peer: { kind: 'k', key: 'a' } }),
@@ -516,7 +516,7 @@ test('a host counts the records that were stored before cluster version 23', () 
 
 test('a pass follows the earlier of two clocks, and reports the oldest message', () => {
   const { context, region, open, seed } = setUp({ limits: { collectMs: 1000 } })
-  const floors = () => new Floors(region.watermarks)
+  const floors = () => new GcWatermarks(region.watermarks)
   region.driverMs = 900_000
   open()
   context.advance(5500)
@@ -663,7 +663,7 @@ test('a delivery that is sent again while it waits shares its job', () => {
   open()
   region.faults.get = 'held'
   const answers = times(3, () => deliver('add'))
-  assert.equal(Object(actor.inspect?.()).regions[1].queuedJobs, 1)
+  assert.equal(Object(actor.inspect?.()).regions[1].queuedItems, 1)
   region.faults = {}
   context.advance()
   assert.deepEqual(answers.at(-1), [[1]])

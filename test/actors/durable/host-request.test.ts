@@ -5,12 +5,12 @@ import { test } from 'node:test'
 import {
   ActiveActor,
   type HostTransaction,
-  type Job,
-  type QueuedJob,
+  type QueuedItem,
+  type WorkItem,
 } from '../../../src/actors/durable/host/active-actor.ts'
 import { ActorCache } from '../../../src/actors/durable/host/cache.ts'
 import { Executor } from '../../../src/actors/durable/host/executor.ts'
-import { HostRequest, type Item } from '../../../src/actors/durable/host/host-request.ts'
+import { HostRequest, type RequestPart } from '../../../src/actors/durable/host/host-request.ts'
 import { loadMany } from '../../../src/actors/durable/host/load-many.ts'
 import { loadRows } from '../../../src/actors/durable/host/loader.ts'
 import {
@@ -24,7 +24,7 @@ import { Scheduler } from '../../../src/actors/durable/host/scheduler.ts'
 import { UserUsage } from '../../../src/actors/durable/host/user-usage.ts'
 import { EMPTY, keyText } from '../../../src/base/bytes.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
-import { Floors } from '../../../src/core/durable/floors.ts'
+import { GcWatermarks } from '../../../src/core/durable/gc-watermarks.ts'
 import { eventRow, headerRow } from '../../../src/core/durable/keys.ts'
 import {
   DURABLE_LIMITS,
@@ -73,7 +73,7 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
     onStale: () => void events.push('stale'),
   })
   /** The first letter of the name is the actor's key, and a query has a `?`. */
-  const submit = (name: string, run: Job['run'] = ignore, bytes = 1) =>
+  const submit = (name: string, run: WorkItem['run'] = ignore, bytes = 1) =>
     executor.submit({
       actor: `k/${name[0]}`,
       bytes,
@@ -90,7 +90,7 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
 }
 
 const transacting =
-  (change: (tx: HostTransaction) => void): Job['run'] =>
+  (change: (tx: HostTransaction) => void): WorkItem['run'] =>
   (actor) =>
     actor.transact(change)
 const store = (state: string) =>
@@ -101,7 +101,7 @@ const store = (state: string) =>
 const RANGE = { from: 'k/a\0r', to: 'k/a\0s', reverse: false, limit: 100 }
 
 test("an actor has a limit in the queue, and busy actors get only half of the thread's", () => {
-  const { executor, submit, settle } = setUp({ queueBytes: 100, actorQueueBytes: 10 })
+  const { executor, submit, settle } = setUp({ threadMailboxBytes: 100, actorMailboxBytes: 10 })
   const admitted = () => [...'abz'].filter((key) => executor.hasSpaceFor(`k/${key}`)).join('')
   const steps = Object.entries({ a1: 9, b: 1, a2: 1, c: 38, d: 1, e: 49, f: 1 }).map(
     ([name, bytes]) => {
@@ -129,7 +129,7 @@ test('a failed load fails the jobs that wait for it, and leaves none queued', ()
   )
   submit('a5')
   assert.deepEqual(settle({ scan: BUSY }).sort(), ['a3 busy', 'a4 busy', 'a5'])
-  assert.deepEqual([scheduler.jobBytes, executor.queuedJobs], [0, 0])
+  assert.deepEqual([scheduler.itemBytes, executor.queuedItems], [0, 0])
 })
 
 test('jobs that have missed rows run again in order, before those that have arrived during the load', () => {
@@ -170,7 +170,7 @@ test('a host is stale after an unknown outcome, or a write of another, and then 
     submit('b')
     executor.close()
     assert.deepEqual(settle(), [...atClose, 'b not-ready'])
-    assert.deepEqual([cache.bytes, scheduler.jobBytes], [0, 0])
+    assert.deepEqual([cache.bytes, scheduler.itemBytes], [0, 0])
   }
 })
 
@@ -242,7 +242,7 @@ test('a job that is tried alone shares its commit with no job before or after it
 
 test('a job that has missed rows and a new actor share a load, and the cache counts what they store', () => {
   const { region, cache, submit, settle } = setUp()
-  let other: QueuedJob | undefined
+  let other: QueuedItem | undefined
   const { actor } = submit(
     'a',
     transacting(({ rows }) => {
@@ -322,12 +322,12 @@ test("a job can be withdrawn until it has run, and its actor's record counts as 
   assert.deepEqual([executor.withdraw(first), settle()], [false, ['a1']])
 })
 
-function missing(rows: string[], scans: RowScan[], runs = 0): QueuedJob {
+function missing(rows: string[], scans: RowScan[], runs = 0): QueuedItem {
   const job = { bytes: 0, run: ignore, done: ignore }
   const state = { status: 'waiting', loadedBytes: 0, hasLostRows: false, runsAlone: false } as const
   const misses = { rows: new Set(rows), scans }
   return {
-    job,
+    item: job,
     actor: new ActiveActor('k/a'),
     ...state,
     misses,
@@ -335,16 +335,16 @@ function missing(rows: string[], scans: RowScan[], runs = 0): QueuedJob {
   }
 }
 
-function load(pageRows: number, jobs: QueuedJob[], actors: ActiveActor[] = []) {
+function load(pageRows: number, jobs: QueuedItem[], actors: ActiveActor[] = []) {
   const context = new TimedContext()
   const { queries } = new MemoryRegion(context)
   const served: number[] = []
   const region = new RegionClient(context, descriptorOf(), 1000)
   loadRows(
     region,
-    { limits: { ...DURABLE_LIMITS, pageRows }, floors: new Floors() },
-    { actors, jobs },
-    (each) => served.push(each.actors.length, each.jobs.length),
+    { limits: { ...DURABLE_LIMITS, pageRows }, gc: new GcWatermarks() },
+    { actors, items: jobs },
+    (each) => served.push(each.actors.length, each.items.length),
   )
   context.advance()
   const sizes = queries.map((query) =>
@@ -370,25 +370,26 @@ test('one load gets a page of records, as many other rows, and each scan once', 
   assert.deepEqual(load(100, many).served, [0, 256])
 })
 
-function setUpRequest(items: readonly Partial<Item<string>>[], withdraws = false) {
+function setUpRequest(items: readonly Partial<RequestPart<string>>[], withdraws = false) {
   const context = new TimedContext()
-  const usage = new UserUsage(context, { ...DURABLE_LIMITS, queueBytes: 400 })
-  const jobs: QueuedJob[] = []
+  const usage = new UserUsage(context, { ...DURABLE_LIMITS, threadMailboxBytes: 400 })
+  const jobs: QueuedItem[] = []
   const caller = recordingCaller()
   const executor = {
     hasSpaceFor: (row: string) => row !== 'full',
-    submit: (job: Job) => jobs[jobs.push({ ...missing([], []), job }) - 1] ?? assert.fail(),
-    withdraw: ({ status }: QueuedJob) => status === 'waiting',
+    submit: (job: WorkItem) =>
+      jobs[jobs.push({ ...missing([], []), item: job }) - 1] ?? assert.fail(),
+    withdraw: ({ status }: QueuedItem) => status === 'waiting',
   }
   const all = items.map((item, n) => ({ actor: `k/${n}`, bytes: 60, run: () => `r${n}`, ...item }))
   new HostRequest(context, executor, usage, {
     caller,
-    items: all,
+    parts: all,
     whenFull: 'full',
     withdraws,
   }).start(500)
-  const finish = (index: number, error?: Parameters<Job['done']>[0]): void => {
-    const { job, actor } = jobs[index] ?? assert.fail()
+  const finish = (index: number, error?: Parameters<WorkItem['done']>[0]): void => {
+    const { item: job, actor } = jobs[index] ?? assert.fail()
     actor.record = NEW_RECORD
     Transactor.run(environmentOf(context), { actor, rerun: undefined }, new Batch(''), job.run)
     job.done(error)
@@ -445,7 +446,7 @@ test("a user's items take that user's share instead of the queue's, until they a
   ])
   const held = () => [usage.queued.of('a'), usage.queued.of('b')]
   assert.deepEqual(
-    [jobs.map(({ job }) => job.bytes), held()],
+    [jobs.map(({ item: job }) => job.bytes), held()],
     [
       [0, 0, 60],
       [60, 60],
@@ -481,9 +482,9 @@ test('a job runs again only once all its rows are there, and a small actor is re
   const context = new TimedContext()
   const region = new MemoryRegion(context)
   const client = new RegionClient(context, descriptorOf(), 1000)
-  const environment = { limits: { ...DURABLE_LIMITS, pageRows: 2 }, floors: new Floors() }
-  const round = (queued: QueuedJob) => {
-    loadRows(client, environment, { actors: [], jobs: [queued] }, ignore)
+  const environment = { limits: { ...DURABLE_LIMITS, pageRows: 2 }, gc: new GcWatermarks() }
+  const round = (queued: QueuedItem) => {
+    loadRows(client, environment, { actors: [], items: [queued] }, ignore)
     context.advance()
     return region.queries.splice(0).map((query) => query.op)
   }

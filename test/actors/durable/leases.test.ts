@@ -2,22 +2,27 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Leases } from '../../../src/actors/durable/audience/leases.ts'
 import { NOT_READY } from '../../../src/actors/durable/host/region-client.ts'
+import { Leases } from '../../../src/actors/durable/subscriptions/leases.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
-import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
+import type { SubscriptionRequest } from '../../../src/core/durable/subscriptions.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
-import { AudienceHost, describePushes, ROUTER, requestOf } from '../../support/audience-host.ts'
+import {
+  describePushes,
+  ROUTER,
+  requestOf,
+  SubscriptionHost,
+} from '../../support/subscription-host.ts'
 import { UNUSED_CALLER } from '../../support/unused.ts'
 
 const [LEASE_MS, TICK_MS] = [1000, 100]
 const LEASE = { router: ROUTER, lease: 1 }
 
-function createLeases(host = new AudienceHost({ limits: { leaseMs: LEASE_MS, pageRows: 2 } })) {
+function createLeases(host = new SubscriptionHost({ limits: { leaseMs: LEASE_MS, pageRows: 2 } })) {
   const scans = { count: 0, failures: 0 }
-  const { context, limits, audiences, pushBudget, submit } = host
+  const { context, limits, subscriptions: audiences, pushBudget, submit } = host
   const leases = new Leases({
-    ...{ context, limits, audiences, pushBudget, submit },
+    ...{ context, limits, subscriptions: audiences, pushBudget, submit },
     region: {
       from: '',
       scan({ from, to, limit }, done) {
@@ -32,7 +37,11 @@ function createLeases(host = new AudienceHost({ limits: { leaseMs: LEASE_MS, pag
     },
   })
   /** Declares these, by their IDs. */
-  function declare(requests: Record<number, AttachmentRequest> = {}, isFirst = false, id = LEASE) {
+  function declare(
+    requests: Record<number, SubscriptionRequest> = {},
+    isFirst = false,
+    id = LEASE,
+  ) {
     const changes = Object.entries(requests).map(
       ([id, request]) => ({ change: 'attach', id: Number(id), request }) as const,
     )
@@ -59,11 +68,11 @@ function createLeases(host = new AudienceHost({ limits: { leaseMs: LEASE_MS, pag
 test('only the first request of a lease begins it', () => {
   const { host, declare, poll } = createLeases()
   assert.deepEqual(
-    [declare({ 1: requestOf('watch') }), poll(), host.audiences.size],
+    [declare({ 1: requestOf('watch') }), poll(), host.subscriptions.size],
     [false, [undefined], 0],
   )
   assert.deepEqual(
-    [declare({}, true), declare({ 1: requestOf('watch') }), host.audiences.size],
+    [declare({}, true), declare({ 1: requestOf('watch') }), host.subscriptions.size],
     [true, true, 1],
   )
   for (const other of [{ lease: 2 }, { router: 2n }])
@@ -81,10 +90,10 @@ test('a lease ends with its attachments in the tick after it has been silent for
     settle(LEASE_MS)
     world[renewal]()
     settle(LEASE_MS + TICK_MS - 1)
-    assert.equal(host.audiences.size, 1)
+    assert.equal(host.subscriptions.size, 1)
     settle(1)
     assert.deepEqual(
-      [host.audiences.size, host.pushBudget.bytes, host.timers, declare()],
+      [host.subscriptions.size, host.pushBudget.bytes, host.timers, declare()],
       [0, 0, [], false],
     )
   }
@@ -145,7 +154,7 @@ test('a late confirmation does not answer the next poll, but closing does', () =
   host.runBatch(undefined, confirmation)
   assert.deepEqual(answers, [])
   leases.close()
-  assert.deepEqual([answers, host.audiences.size], [['not-ready'], 0])
+  assert.deepEqual([answers, host.subscriptions.size], [['not-ready'], 0])
 })
 
 /** A new host for the connections of an earlier one, which fill several pages of actors and of rows. */
@@ -153,7 +162,7 @@ function afterFailover() {
   const requests = [...'aaaaabcd'].map((key) =>
     requestOf('connect', undefined, { actor: { kind: 'room', key } }),
   )
-  const earlier = new AudienceHost()
+  const earlier = new SubscriptionHost()
   earlier.join(...requests)
   const world = createLeases()
   for (const [row, value] of earlier.stored) world.host.stored.set(row, value)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Matcher } from '../../../src/actors/durable/matcher/matcher.ts'
-import { MAX_POLLED_EFFECTS } from '../../../src/core/durable/queues.ts'
+import { MAX_POLLED_EFFECTS } from '../../../src/core/durable/task-queues.ts'
 import { descriptorOf, NODE, recordingCaller, TimedContext, times } from './scripted-host.ts'
 
 const LEASE_MS = 10_000
@@ -27,10 +27,12 @@ function setUp() {
     matcher.handlers.poll({ kind: 'poll', ...request, ...rest }, caller)
     return caller.answers
   }
-  const offer = (line: string, available: number, oldestWaitMs = 0) => {
-    const offers = [{ queue: 'q', effect: 'e', line, available, backlog: available, oldestWaitMs }]
+  const offer = (partition: string, available: number, oldestWaitMs = 0) => {
+    const offers = [
+      { queue: 'q', effect: 'e', partition, available, backlog: available, oldestWaitMs },
+    ]
     matcher.handlers.offer({ kind: 'offer', node: NODE, region, epoch, offers }, recordingCaller())
-    return { node: NODE, region, epoch, line }
+    return { node: NODE, region, epoch, partition }
   }
   /** Returns how many polls were admitted. */
   const fill = (queue: string): number => {

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Budget } from '../../../src/actors/durable/audience/budget.ts'
-import { shortValue } from '../../../src/actors/durable/audience/check.ts'
-import { Outlet } from '../../../src/actors/durable/audience/outlet.ts'
-import { Stream } from '../../../src/actors/durable/audience/stream.ts'
-import { MAX_PUSHES, MAX_RECEIVERS } from '../../../src/core/durable/attachments.ts'
+import { Budget } from '../../../src/actors/durable/subscriptions/budget.ts'
+import { shortValue } from '../../../src/actors/durable/subscriptions/check.ts'
+import { SendBuffer } from '../../../src/actors/durable/subscriptions/send-buffer.ts'
+import { Stream } from '../../../src/actors/durable/subscriptions/stream.ts'
 import { denied } from '../../../src/core/durable/end-users.ts'
+import { MAX_PUSHES, MAX_RECEIVERS } from '../../../src/core/durable/subscriptions.ts'
 
 const KIB = 1024
 /** What a push to one member counts besides its data. */
@@ -18,7 +18,7 @@ const userOf = (id: string) => ({ id, claims: '{}' })
 function createOutlet(limit = 64 * KIB * KIB, count = 3) {
   const budget = new Budget(limit)
   const signals = { count: 0 }
-  const outlet = new Outlet<{ number: number }>(1, budget, () => signals.count++)
+  const outlet = new SendBuffer<{ number: number }>(1, budget, () => signals.count++)
   const members = Array.from({ length: count }, (_, number) => ({ number }))
   for (const member of members) outlet.add(member)
   const member = (number: number) => members[number] ?? assert.fail()
@@ -72,7 +72,7 @@ test('each member gets its latest value once, and a text counts once until all h
         } else if (action === 'rejoin') {
           outlet.remove(member(number))
           assert.ok(outlet.setValue(member(number), shortValue(text)))
-          assert.ok(!outlet.members.includes(member(number)))
+          assert.ok(!outlet.subscribers.includes(member(number)))
           outlet.add(member(number))
           for (const map of [latest, unsent]) map.delete(number)
         } else {

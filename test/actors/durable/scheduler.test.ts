@@ -28,12 +28,12 @@ function setUp() {
           context.us += costsUs.shift() ?? assert.fail()
           times(handlers, () => scheduler.countHandler())
         })
-        scheduler.removeJob(actor, 0)
+        scheduler.removeItem(actor, 0)
         order.push(name)
       },
       load() {},
     }
-    for (const _ of costsUs) scheduler.addJob(actor, 0)
+    for (const _ of costsUs) scheduler.addItem(actor, 0)
     scheduler.wake(runnable)
     return { actor, runnable }
   }
@@ -45,10 +45,13 @@ const jobs = (count: number, us: number) => times(count, () => us)
 test("a job counts in full towards the thread's queue, and as at most 256 KiB towards its actor's", () => {
   const { scheduler } = setUp()
   const actor = new ActiveActor('k/a')
-  for (const bytes of [10, MIB]) scheduler.addJob(actor, bytes)
-  assert.deepEqual([scheduler.jobBytes, actor.jobBytes, actor.jobs], [MIB + 10, 256 * KIB + 10, 2])
-  for (const bytes of [10, MIB]) scheduler.removeJob(actor, bytes)
-  assert.deepEqual([scheduler.jobBytes, actor.jobBytes, actor.jobs], [0, 0, 0])
+  for (const bytes of [10, MIB]) scheduler.addItem(actor, bytes)
+  assert.deepEqual(
+    [scheduler.itemBytes, actor.itemBytes, actor.items],
+    [MIB + 10, 256 * KIB + 10, 2],
+  )
+  for (const bytes of [10, MIB]) scheduler.removeItem(actor, bytes)
+  assert.deepEqual([scheduler.itemBytes, actor.itemBytes, actor.items], [0, 0, 0])
 })
 
 test('a slice ends before 10 ms or at its number of handlers, and the next waits for a new turn', () => {
@@ -99,18 +102,18 @@ test('a new actor starts at the fair share of the time that the busy ones have u
   const { scheduler, context } = setUp()
   const [a, b, gone, late] = times(4, (n) => new ActiveActor(`k/${n}`))
   assert.ok(a && b && gone && late)
-  for (const actor of [a, a, b, gone]) scheduler.addJob(actor, 0)
-  scheduler.removeJob(gone, 0)
-  scheduler.removeJob(a, 0)
+  for (const actor of [a, a, b, gone]) scheduler.addItem(actor, 0)
+  scheduler.removeItem(gone, 0)
+  scheduler.removeItem(a, 0)
   scheduler.charge(a, () => (context.us += 800))
-  for (const actor of [late, b]) scheduler.addJob(actor, 0)
+  for (const actor of [late, b]) scheduler.addItem(actor, 0)
   assert.deepEqual([late.virtualUs, b.virtualUs], [400, 0])
 })
 
 test('an actor pays for slow jobs only while they recur, and at least 10 µs for any', () => {
   const { scheduler, context } = setUp()
   const actor = new ActiveActor('k/a')
-  scheduler.addJob(actor, 0)
+  scheduler.addItem(actor, 0)
   const pay = (us: number): number => {
     const before = actor.virtualUs
     scheduler.charge(actor, () => (context.us += us))
@@ -124,7 +127,7 @@ test('an actor pays for slow jobs only while they recur, and at least 10 µs for
   assert.equal(pay(50_000), 1020)
 
   jobs(200, 0).map(pay)
-  times(999, (n) => scheduler.addJob(new ActiveActor(`k/${n}`), 0))
+  times(999, (n) => scheduler.addItem(new ActiveActor(`k/${n}`), 0))
   assert.equal(pay(50_000), 70, 'among a thousand actors, a pause costs little')
 })
 

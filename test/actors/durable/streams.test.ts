@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Budget } from '../../../src/actors/durable/audience/budget.ts'
-import type { StreamView } from '../../../src/actors/durable/audience/stream.ts'
-import { Streams } from '../../../src/actors/durable/audience/streams.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
+import { Budget } from '../../../src/actors/durable/subscriptions/budget.ts'
+import type { StreamView } from '../../../src/actors/durable/subscriptions/stream.ts'
+import { Streams } from '../../../src/actors/durable/subscriptions/streams.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
 

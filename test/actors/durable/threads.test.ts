@@ -102,7 +102,7 @@ test('busy actors get equal time, not equal numbers of calls', async () => {
 })
 
 test("a full queue rejects only its own actor's calls", async () => {
-  const { world } = createWorld({ durable: { actorQueueBytes: 2000 } })
+  const { world } = createWorld({ durable: { actorMailboxBytes: 2000 } })
   await world.call('worker/a', 'work', 0)
   const outcomes = await world.sendAll(
     await callsOf(world, [...times(10, ['a', 0] as const), ['b', 0]]),

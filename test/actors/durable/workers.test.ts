@@ -20,7 +20,7 @@ import type {
   QueueStatus,
   ReportReply,
   RoutedReport,
-} from '../../../src/core/durable/queues.ts'
+} from '../../../src/core/durable/task-queues.ts'
 import type { ActorSnapshot } from '../../../src/core/durable/types.ts'
 import { defineWorkflow, type RunStatus } from '../../../src/workflows/index.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'

@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ClientAttachment, HEARTBEAT_MS } from '../../../src/api/durable/client-attachment.ts'
+import { ClientSubscription, HEARTBEAT_MS } from '../../../src/api/durable/client-subscription.ts'
 import { attachStreams } from '../../../src/api/durable/grpc/push-streams.ts'
 import type { ActorPort } from '../../../src/api/durable/port.ts'
 
 test('an attachment that a problem ends is closed, and its client is told once', () => {
   const seen: string[] = []
-  const attachment = new ClientAttachment(
+  const attachment = new ClientSubscription(
     { kind: 'room', key: 'a', type: 'connect', name: '', input: '' },
     { identity: {}, timeoutMs: 1000, requestBytes: 0, isClosed: false },
     { isCongested: false, push: ({ type }) => seen.push(type) },

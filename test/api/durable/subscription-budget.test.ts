@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type EventStore, Subscription } from '../../../src/api/durable/subscription.ts'
+import { type EventStore, EventSubscription } from '../../../src/api/durable/event-subscription.ts'
 import { UserAccounts } from '../../../src/api/gate/user-accounts.ts'
 import { NEW_RECORD } from '../../../src/core/durable/record.ts'
 
@@ -31,7 +31,7 @@ test("an end user's stored events arrive at her rate, and none is left out", () 
     clock,
     onRefused() {},
   })
-  new Subscription(
+  new EventSubscription(
     { kind: 'room', key: 'eve', after: 0 },
     store,
     {

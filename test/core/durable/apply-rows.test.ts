@@ -212,6 +212,15 @@ test('a message that is replayed gets all its attempts again', () => {
   assertHas(actor.tasks()[0], { id: 1, attempts: 0 })
 })
 
+test('a dead letter is not replayed while the actor repeats its effect, but can be discarded', () => {
+  const actor = new Actor()
+  actor.transact(addDeadLetter, taskOf(1))
+  actor.transact(addTask, taskOf(1), true)
+  assert.equal(actor.call(1, { handler: REPLAY, input: '1' }), 'invalid')
+  assert.equal(actor.deadLetters().length, 1)
+  assert.deepEqual(actor.call(2, { handler: DISCARD, input: '1' }), reply('true'))
+})
+
 test('an operator learns whether there was anything to delete, and later calls postpone the eviction', () => {
   const history = { swept: 1, first: 1, half: 1, next: 2, bytes: 1 }
   for (const record of [LIVE, { ...NEW_RECORD, history }]) {

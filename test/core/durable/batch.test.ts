@@ -56,7 +56,7 @@ function largestRecord(): ActorRecord {
       atMs: NOW,
     })),
     lastSequence: NOW,
-    queues: fill(limits.MAX_QUEUES, () => ({
+    taskIndexes: fill(limits.MAX_TASK_INDEXES, () => ({
       name,
       count: NOW,
       firstMs: NOW,
@@ -242,7 +242,7 @@ test('an actor is woken for its earliest work, and retries slow down as that get
     [{ timers: timers(NOW + 7), evictMs: NOW + 8 }, 7],
     [{ timers: timers(NOW - 8000) }, 2000],
     [{ timers: timers(NOW) }, 1000],
-    [{ queues: [{ name: '', count: 1, firstMs: 0, firstId: 0, wakeMs: NOW + 3 }] }, 3],
+    [{ taskIndexes: [{ name: '', count: 1, firstMs: 0, firstId: 0, wakeMs: NOW + 3 }] }, 3],
     [{ evictMs: NOW + 8 }, 8],
   ]
   const batch = new Batch('')

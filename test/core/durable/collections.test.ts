@@ -5,7 +5,7 @@ import { EMPTY } from '../../../src/base/bytes.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { dropCollections, sweep } from '../../../src/core/durable/collections.ts'
 import { deferredKey, lastReply, oldDeferredKey } from '../../../src/core/durable/deferred.ts'
-import { endLife } from '../../../src/core/durable/deletion.ts'
+import { endGeneration } from '../../../src/core/durable/deletion.ts'
 import {
   collectionRange,
   deadLetterRow,
@@ -42,7 +42,7 @@ test("a sweep deletes the dropped collections and a former life's dead letters, 
         if (isDropped) record = { ...record, ...dropCollections(ROW, record, name) }
         for (let key = 0; key < count; key++) (isDropped ? garbage : kept).push(rowOf(id, key))
       }
-      record = host.after({ ...record, deadLetters: hasDeadLetters ? 2 : 0 }, endLife)
+      record = host.after({ ...record, deadLetters: hasDeadLetters ? 2 : 0 }, endGeneration)
       assert.equal(record.sweepFrom === undefined, garbage.length === 0)
       assert.equal(record.collections.length, all.filter(([, isDropped]) => !isDropped).length)
       for (const row of [...kept, ...garbage]) host.stored.set(row, EMPTY)

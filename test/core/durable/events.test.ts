@@ -34,10 +34,13 @@ test('the latest events are kept, and their numbers jump once after a recovery',
 
 test('a subscription gets no event from before a deletion', () => {
   const start = (deletedAt: number, after: number | undefined, isResumed = false) => {
-    const formerLife = deletedAt
+    const previousGeneration = deletedAt
       ? { lastSequence: 0, overflowTo: 0, lastEvent: deletedAt }
       : undefined
-    const outcome = firstPosition({ ...LIVE, lastEvent: 9, formerLife }, { after, isResumed })
+    const outcome = firstPosition(
+      { ...LIVE, lastEvent: 9, previousGeneration },
+      { after, isResumed },
+    )
     return outcome.ok ? outcome.value : outcome.problem.code
   }
   assert.deepEqual(

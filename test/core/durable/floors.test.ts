@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isEmpty } from '../../../src/core/durable/floors.ts'
+import { isEmpty } from '../../../src/core/durable/gc-watermarks.ts'
 import { SEQUENCES_PER_MS } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import { composeTs } from '../../../src/core/flaredb/region/timestamps.ts'

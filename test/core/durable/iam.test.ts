@@ -8,7 +8,7 @@ import {
   type KindAccess,
   parseProjectKey,
   permissionOf,
-  permissionOfAttachment,
+  permissionOfSubscription,
   STEPS,
 } from '../../../src/core/durable/iam.ts'
 import { NEW_RECORD } from '../../../src/core/durable/record.ts'
@@ -93,7 +93,7 @@ test("the permission to inspect runs only a workflow's query for its steps", () 
 test("a watch and a wait need their handler's permission, and other attachments that for reading", () => {
   const types = ['watch', 'wait', 'subscribe', 'stream', 'connect']
   assert.deepEqual(
-    types.map((type) => permissionOfAttachment(guarded, { type, name: 'start' })),
+    types.map((type) => permissionOfSubscription(guarded, { type, name: 'start' })),
     ['a:b:start vm', 'a:b:start vm', 'a:b:get vm', 'a:b:get vm', 'a:b:get vm'],
   )
 })

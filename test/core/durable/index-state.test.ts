@@ -8,7 +8,7 @@ import {
   stateForHost,
 } from '../../../src/core/durable/index-state.ts'
 
-const built = { version: 5, to: 'm', generation: 2, ids: ['a', 'b'], isSwept: true }
+const built = { version: 5, to: 'm', buildVersion: 2, ids: ['a', 'b'], isSwept: true }
 const split = { version: 5, isLeft: true, ids: ['a', 'b'] }
 const NONE = { built: undefined, split: undefined }
 
@@ -45,7 +45,7 @@ test('a new host of the same range keeps the indexes that its code maintains', (
   })
 })
 
-test('the left part of a split keeps its generation, and shares it', () => {
+test('the left part of a split keeps its buildVersion, and shares it', () => {
   for (const to of ['m', '']) {
     const stored = { built: { ...built, to }, split: undefined }
     assert.deepEqual(open(stored, 6, 'f'), {
@@ -57,13 +57,13 @@ test('the left part of a split keeps its generation, and shares it', () => {
   }
 })
 
-test('after any other change a region begins a generation, and only a first host may share', () => {
+test('after any other change a region begins a buildVersion, and only a first host may share', () => {
   for (const [version, to] of [
     [6, 'x'],
     [6, ''],
     [7, 'f'],
   ] as const) {
-    const fresh = { version, to, generation: version, ids: [], isSwept: false }
+    const fresh = { version, to, buildVersion: version, ids: [], isSwept: false }
     assert.deepEqual(open({ built, split }, version, to), { built: fresh, split: undefined })
     assert.deepEqual(open({ built, split }, version, to, []).built, fresh)
     assert.deepEqual(open(NONE, version, to, ['a'], true), {

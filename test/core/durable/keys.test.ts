@@ -34,7 +34,7 @@ test("an actor's row tells its type, its actor and its lifetime, and stays in th
     [keys.keyRow(actor, keys.hashOfCall(call)), 'key', LARGE_REPLY_MS],
     [keys.historyRow(actor, 1), 'history'],
     [keys.overflowRow(actor, 1), 'overflow'],
-    [keys.queueRow(actor, 'q', 1, 2), 'queue'],
+    [keys.taskIndexRow(actor, 'q', 1, 2), 'task-index'],
     [keys.collectionRange(actor, 1).from, 'row'],
     [keys.sessionRow(actor, 1n), 'session'],
     [keys.taskRow(actor, 1), 'task'],
@@ -50,7 +50,7 @@ test("an actor's row tells its type, its actor and its lifetime, and stays in th
   }
   assert.equal(keys.ttlMsOf('elk/a'), 0)
   const last = { dueMs: Number.MAX_SAFE_INTEGER, id: Number.MAX_SAFE_INTEGER - 1 }
-  assert.deepEqual(keys.parseQueueRow(keys.queueRow(actor, 'q', last.dueMs, last.id)), last)
+  assert.deepEqual(keys.parseTaskIndexRow(keys.taskIndexRow(actor, 'q', last.dueMs, last.id)), last)
 })
 
 test("a region's row tells its type and its start, which may be empty", () => {

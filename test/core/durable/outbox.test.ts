@@ -5,10 +5,10 @@ import {
   acknowledge,
   addOverflow,
   canRefill,
+  destinationOf,
   newSend,
   nextMessages,
   nextSequence,
-  placeSends,
   refill,
   sentMsOf,
 } from '../../../src/core/durable/outbox.ts'
@@ -45,7 +45,7 @@ test('calls fill half of an outbox, messages all of it, and then overflow rows o
   ]
   for (const [index, [record, added, ...places]] of cases.entries()) {
     const found = [false, true].map((isMessage) =>
-      placeSends(record, added, isMessage, { nowMs: NOW, limits }),
+      destinationOf(record, added, isMessage, { nowMs: NOW, limits }),
     )
     assert.deepEqual(found, places, `case ${index}`)
   }
@@ -63,9 +63,13 @@ test('an overflow row moves into an outbox that is at most half full', () => {
 
 test('the overflow rows of a former life run no handler of the new one', () => {
   const row = [newSend(ACTOR, 'own', '1', 7), newSend(OTHER, 'other', '2')]
-  const formerLife = { lastSequence: 0, overflowTo: 1, lastEvent: 0 }
+  const previousGeneration = { lastSequence: 0, overflowTo: 1, lastEvent: 0 }
   const host = new TestHost()
-  const full = host.after(host.after({ ...LIVE, formerLife }, addOverflow, row), addOverflow, row)
+  const full = host.after(
+    host.after({ ...LIVE, previousGeneration }, addOverflow, row),
+    addOverflow,
+    row,
+  )
   const record = host.after(host.after(full, refill), refill)
   assert.deepEqual(
     record.outbox.map(({ handler, task }) => [handler, task]),

@@ -23,10 +23,10 @@ test('every part that can grow counts towards the size of a record', () => {
   const cases: [Partial<ActorRecord>, number][] = [
     [{ outbox }, 1128],
     [{ collections: [{ name: 'c', id: 1, count: 9 }] }, 128],
-    [{ queues: [{ name: '', count: 9, firstMs: 0, firstId: 0, wakeMs: 0 }] }, 128],
+    [{ taskIndexes: [{ name: '', count: 9, firstMs: 0, firstId: 0, wakeMs: 0 }] }, 128],
     [
       {
-        queues: [
+        taskIndexes: [
           { name: 'q'.repeat(MAX_NAME_LENGTH + 5), count: 9, firstMs: 0, firstId: 0, wakeMs: 0 },
         ],
       },

@@ -4,12 +4,12 @@ import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
 import type { Reserve } from '../../../src/core/durable/host.ts'
-import { queueRow, taskRow } from '../../../src/core/durable/keys.ts'
+import { taskIndexRow, taskRow } from '../../../src/core/durable/keys.ts'
 import type { ActorRecord, Task } from '../../../src/core/durable/record.ts'
 import {
   type AttemptReport,
+  applyDueTasks,
   applyOutcome,
-  applyQueue,
   applyReport,
 } from '../../../src/core/durable/run-tasks.ts'
 import { addTask, BLOCKED, outcomeOf } from '../../../src/core/durable/tasks.ts'
@@ -43,8 +43,8 @@ class Actor extends TestHost {
   }
 
   advance(queue = 'done') {
-    this.work((actor) => applyQueue(actor, queue))
-    return this.record.queues.find(({ name }) => name === queue)
+    this.work((actor) => applyDueTasks(actor, queue))
+    return this.record.taskIndexes.find(({ name }) => name === queue)
   }
 
   report(more: Partial<AttemptReport>) {
@@ -77,7 +77,7 @@ test('a new effect starts at once, unless an earlier one is due or no place is f
       taskOf(3, { type: 'result' }),
     ])
     actor.reserve = reserve
-    const { queues } = actor.after(actor.record, startEffects, ACTOR, [2, 3, 4])
+    const { taskIndexes: queues } = actor.after(actor.record, startEffects, ACTOR, [2, 3, 4])
     const [, task, cancelled] = actor.tasks()
     assert.equal(cancelled?.attempts, 0)
     return [task?.attempts, task?.dueMs, queues.find(({ name }) => name === 'done')?.wakeMs]
@@ -161,7 +161,7 @@ test('a task that cannot proceed waits as long as it has waited, from 1 s to 30 
 })
 
 test('a queue whose rows are lost does not wake its actor without pause', () => {
-  for (const row of [taskRow(ROW, 2), queueRow(ROW, 'done', NOW, 2)]) {
+  for (const row of [taskRow(ROW, 2), taskIndexRow(ROW, 'done', NOW, 2)]) {
     const actor = new Actor([taskOf(1), taskOf(2)])
     actor.report({ text: OK })
     actor.stored.delete(row)
@@ -242,7 +242,7 @@ test('a result handler that throws keeps its outcome, is retried, and then becom
   }
   assert.deepEqual(actor.results(), Array(3).fill({ id: 1, ok: true }))
   assert.deepEqual(actor.observed, ['threw', 'threw', 'threw', 'dead'])
-  assertHas(actor.record, { tasks: 0, deadLetters: 1, queues: [] })
+  assertHas(actor.record, { tasks: 0, deadLetters: 1, taskIndexes: [] })
   assert.deepEqual([actor.tasks(), actor.deadLetters()[0]?.attempts], [[], 3])
 })
 

@@ -209,18 +209,21 @@ test("a deletion leaves the handler's own messages and events to the former life
     host.tasks().map(({ id, handler }) => [id, handler]),
     [[lastSequence, '$abandon']],
   )
-  const formerLife = { lastSequence, overflowTo: 0, lastEvent: 1 }
+  const previousGeneration = { lastSequence, overflowTo: 0, lastEvent: 1 }
   assertHas(record, {
     state: '',
     timers: [],
     tasks: 0,
     deadLetters: 0,
     taskBytes: 0,
-    formerLife,
+    previousGeneration,
     evictMs: NOW + host.limits.resultsMs,
   })
-  assertHas(run(record, CALL, hostOf(THREW)).record, { formerLife, evictMs: record.evictMs })
-  assertHas(run(record, CALL, new TestHost()).record, { formerLife, evictMs: undefined })
+  assertHas(run(record, CALL, hostOf(THREW)).record, {
+    previousGeneration,
+    evictMs: record.evictMs,
+  })
+  assertHas(run(record, CALL, new TestHost()).record, { previousGeneration, evictMs: undefined })
 })
 
 test('a history has the runs that return or throw, and a deletion erases it unless it is kept', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { queueRow } from '../../../src/core/durable/keys.ts'
+import { taskIndexRow } from '../../../src/core/durable/keys.ts'
 import { INLINE_TASK_LENGTH, type Task } from '../../../src/core/durable/record.ts'
 import {
   addDeadLetter,
@@ -70,10 +70,10 @@ test("the record's counters and queues agree with the rows, and leave out a form
       const due = tasks.filter(({ dueMs }) => dueMs !== undefined)
       const queues = Map.groupBy(due, ({ type, handler }) => (type === 'effect' ? handler : ''))
       assert.deepEqual(
-        [host.valuesOf('q').length, record.queues.length],
+        [host.valuesOf('q').length, record.taskIndexes.length],
         [due.length - inlineEntries, queues.size],
       )
-      for (const { name, count, firstMs, firstId, wakeMs } of record.queues) {
+      for (const { name, count, firstMs, firstId, wakeMs } of record.taskIndexes) {
         const members = queues.get(name) ?? []
         assert.equal(count, members.length)
         assert.ok(
@@ -84,7 +84,7 @@ test("the record's counters and queues agree with the rows, and leave out a form
             dueMs >= Math.max(firstMs, wakeMs) &&
               (id === inlineTask?.id
                 ? count === 1 && firstId === id
-                : host.stored.has(queueRow(ROW, name, dueMs, id))),
+                : host.stored.has(taskIndexRow(ROW, name, dueMs, id))),
           )
       }
     }
@@ -95,7 +95,7 @@ test("the record's counters and queues agree with the rows, and leave out a form
 test('of two tasks with one due time the older stays first, and a former dead letter is gone', () => {
   const host = new TestHost()
   for (const id of [1, 2]) host.transact(addTask, taskOf(id))
-  assert.equal(host.record.queues[0]?.firstId, 1)
+  assert.equal(host.record.taskIndexes[0]?.firstId, 1)
   host.record = deletedAt(host.after(LIVE, addDeadLetter, taskOf(3)), 3)
   assert.equal(host.transact(takeDeadLetter, 3), undefined)
 })

@@ -5,16 +5,16 @@ import type { Bytes, KeyText } from '../../../src/base/bytes.ts'
 import { applyDelivery } from '../../../src/core/durable/apply.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { leased } from '../../../src/core/durable/effects.ts'
-import { Floors } from '../../../src/core/durable/floors.ts'
+import { GcWatermarks } from '../../../src/core/durable/gc-watermarks.ts'
 import type { KeptHistory } from '../../../src/core/durable/history.ts'
 import type { HistoryEntry, RunEntry } from '../../../src/core/durable/history-entry.ts'
 import type {
   ActorHost,
   AttemptTracker,
-  AudienceHooks,
   HandlerRunner,
   KindSettings,
   Reserve,
+  SubscriptionHooks,
   UserBudgets,
 } from '../../../src/core/durable/host.ts'
 import type {
@@ -75,7 +75,7 @@ export const taskOf = (id: number, more: Partial<Task> = {}): Task => ({
 /** The record after a deletion at which the last number was this one. */
 export const deletedAt = (record: ActorRecord, lastSequence: number): ActorRecord => ({
   ...record,
-  formerLife: { lastSequence, overflowTo: 0, lastEvent: 0 },
+  previousGeneration: { lastSequence, overflowTo: 0, lastEvent: 0 },
 })
 
 /** Returns the record after it has sent these messages at `nowMs`. */
@@ -92,7 +92,7 @@ export class TestHost implements ActorHost, TransactedActor {
   readonly kinds: KindSettings = this
   readonly handlers: HandlerRunner = this
   readonly usage: UserBudgets = this
-  readonly audiences: AudienceHooks = this
+  readonly subscriptions: SubscriptionHooks = this
   readonly attempts: AttemptTracker = {
     reserve: (...args) => this.reserve(...args),
     onInterrupted() {},
@@ -103,7 +103,7 @@ export class TestHost implements ActorHost, TransactedActor {
   /** The rows that the latest work item has missed. */
   misses: Misses | undefined
   nowMs = NOW
-  floors = new Floors()
+  gc = new GcWatermarks()
   openedMs = 0
   limits: DurableLimits
   hasBudget = true
@@ -128,7 +128,7 @@ export class TestHost implements ActorHost, TransactedActor {
   runStateOf = () => ({})
   isWorkflow = () => false
   codeAgeMs = () => Infinity
-  checkBeforeChange: AudienceHooks['checkBeforeChange'] = () => {}
+  checkBeforeChange: SubscriptionHooks['checkBeforeChange'] = () => {}
   iamVersion: KindSettings['iamVersion'] = () => undefined
   retryDelayMs: KindSettings['retryDelayMs'] = (_, made) => (made < 3 ? 100 * made : undefined)
   nextDueMs: KindSettings['nextDueMs'] = ({ dueMs, repeat }) => dueMs + Number(repeat)

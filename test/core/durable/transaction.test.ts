@@ -227,7 +227,7 @@ const VIOLATIONS: [
 ][] = [
   ['sequence numbers are never reused', { lastSequence: 1 }, { lastSequence: 0 }],
   ['stays evicted', { evicted: timestamp(2n) }, { evicted: timestamp(1n) }],
-  ['event numbers are never reused', { lastEvent: 2 }, { lastEvent: 0, eventFloor: 1 }],
+  ['event numbers are never reused', { lastEvent: 2 }, { lastEvent: 0, eventWatermark: 1 }],
   ['tasks that were counted', {}, { tasks: -1 }],
   ['tasks that were counted', {}, { deadLetters: -1 }],
   ['tasks that were counted', {}, { taskBytes: -1 }],
@@ -239,9 +239,9 @@ const VIOLATIONS: [
   ['outbox is in order', { lastSequence }, { outbox: outbox.toReversed() }],
   ["within the actor's sequence numbers", {}, { outbox }],
   ['each session once', {}, { sessions: [...sessions, ...sessions] }],
-  ['index is listed once', {}, { queues: [INDEX, INDEX] }],
-  ['only while it has tasks', {}, { queues: [{ ...INDEX, count: 0 }] }],
-  ['inline task is alone', { inlineTask: taskOf(1) }, { queues: [INDEX] }],
+  ['index is listed once', {}, { taskIndexes: [INDEX, INDEX] }],
+  ['only while it has tasks', {}, { taskIndexes: [{ ...INDEX, count: 0 }] }],
+  ['inline task is alone', { inlineTask: taskOf(1) }, { taskIndexes: [INDEX] }],
   [
     'collections are never reused',
     { lastCollectionId: 1 },
@@ -292,6 +292,6 @@ test('a transaction that violates an invariant fails, and leaves the record unch
 
 test('a new message is numbered above the GC watermark, even if the clock is behind it', () => {
   const host = new TestHost()
-  host.floors = host.floors.raise({ messagesMs: NOW + 1 })
-  assert.equal(host.after(LIVE, enqueue, [SEND]).outbox[0]?.sequence, host.floors.lastMessage + 1)
+  host.gc = host.gc.raise({ messagesMs: NOW + 1 })
+  assert.equal(host.after(LIVE, enqueue, [SEND]).outbox[0]?.sequence, host.gc.lastMessage + 1)
 })

@@ -286,7 +286,7 @@ deployments:
   (schemas):
     - version: count
       to: text 4096
-      generation: count
+      buildVersion: count
       ids: { (list 100000): text 256 }
       isSwept: bool
 "durable actor: counts of a region":
@@ -430,7 +430,7 @@ deployments:
       collections: { (list 32): { name: text 63, id: count, count: count } }
       lastCollectionId: count
       sweepFrom: { (optional): text 4096 }
-      queues:
+      taskIndexes:
         (list 64):
           name: text 192
           count: count
@@ -441,7 +441,7 @@ deployments:
       deadLetters: count
       taskBytes: count
       lastEvent: count
-      formerLife: { (added): { lastSequence: count, overflowTo: count, lastEvent: count } }
+      previousGeneration: { (added): { lastSequence: count, overflowTo: count, lastEvent: count } }
       sessionRows:
         (added):
           highest: id
@@ -452,7 +452,7 @@ deployments:
       history:
         (added): { swept: count, first: count, half: count, next: count, bytes: count }
       indexed: { (added): { signature: text 63, entries: { (list 64): text 2048 } } }
-      eventFloor: { (added): count }
+      eventWatermark: { (added): count }
       inlineTask:
         (added):
           id: count

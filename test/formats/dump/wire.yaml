@@ -326,7 +326,7 @@
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
           trace: { (added): text 72 }
-          place: { (added): { session: id, sequence: count, after: count, passes: bool } }
+          position: { (added): { session: id, sequence: count, after: count, passes: bool } }
           withdraws: { (added): text 24 }
           onlyIf: { (added): { generation: text 63, where: text 1048576 } }
       startWithinMs: { (added): count }
@@ -682,7 +682,7 @@
   (request take-attempts):
     (body):
       region: count
-      line: text 256
+      partition: text 256
       queue: text 128
       worker: text 128
       max: count
@@ -1566,7 +1566,7 @@
         (list 256):
           queue: text 128
           effect: text 63
-          line: text 256
+          partition: text 256
           available: count
           backlog: count
           oldestWaitMs: count
@@ -1584,14 +1584,14 @@
           node: text 64
           region: count
           epoch: { version: count, confVer: count }
-          line: text 256
+          partition: text 256
       principal: { (added): text 2048 }
     (reply):
       (optional):
         node: text 64
         region: count
         epoch: { version: count, confVer: count }
-        line: text 256
+        partition: text 256
     (error): { (one of): { no-leader: 0, overloaded: 1 } }
   (request renewed):
     (body): { queue: text 128, effect: text 63, worker: text 128 }
@@ -3983,7 +3983,7 @@
           deployment: { (optional): count }
           user: { (added): { id: text 2048, claims: text 12288 } }
           trace: { (added): text 72 }
-          place: { (added): { session: id, sequence: count, after: count, passes: bool } }
+          position: { (added): { session: id, sequence: count, after: count, passes: bool } }
           withdraws: { (added): text 24 }
           onlyIf: { (added): { generation: text 63, where: text 1048576 } }
       startWithinMs: { (added): count }
@@ -5945,7 +5945,7 @@
   (request take-attempts):
     (body):
       epoch: { version: count, confVer: count }
-      line: text 256
+      partition: text 256
       queue: text 128
       worker: text 128
       max: count

@@ -24,7 +24,7 @@ import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { countsRecord } from '../../../src/core/durable/counts.ts'
-import { Floors } from '../../../src/core/durable/floors.ts'
+import { GcWatermarks } from '../../../src/core/durable/gc-watermarks.ts'
 import { encodeValue, entriesPrefix, writeEntries } from '../../../src/core/durable/indexes.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
@@ -198,7 +198,7 @@ records.output('durable actor: other keys', () => ({
   namespace: [ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID],
   cursor: durableKeys.cursorRow(actor, { kind: 'sender', key: 'b' }),
   deadLetter: durableKeys.deadLetterRow(actor, 12),
-  queue: durableKeys.queueRow(actor, 'name', 300, 12),
+  queue: durableKeys.taskIndexRow(actor, 'name', 300, 12),
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),
 }))
@@ -214,7 +214,7 @@ records.output('durable actor: floors of a region', () => {
     sequence: 5,
     event: 6,
   }
-  return new Floors().raise(counters).watermarks
+  return new GcWatermarks().raise(counters).watermarks
 })
 records.sample(
   'durable actor: entry of a history',

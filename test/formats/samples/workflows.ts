@@ -2,7 +2,7 @@
 
 import { type DurableActor, defineEffect, z } from '../../../src/actors/index.ts'
 import { QUEUE_PATHS } from '../../../src/api/durable/http/queue-routes.ts'
-import { formatAttemptId } from '../../../src/core/durable/queues.ts'
+import { formatAttemptId } from '../../../src/core/durable/task-queues.ts'
 import { childKey } from '../../../src/workflows/commands.ts'
 import { escapeName } from '../../../src/workflows/fiber.ts'
 import { defineLimiter, defineSchedule, defineWorkflow } from '../../../src/workflows/index.ts'

@@ -17,11 +17,15 @@ import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import type { Invocation } from '../../../src/core/durable/invocation.ts'
-import { parseQueueRow, queueRow } from '../../../src/core/durable/keys.ts'
+import { parseTaskIndexRow, taskIndexRow } from '../../../src/core/durable/keys.ts'
 import { sentMsOf } from '../../../src/core/durable/outbox.ts'
 import type { Task } from '../../../src/core/durable/record.ts'
-import { isFormer, type OutboxMessage, snapshotOf } from '../../../src/core/durable/record.ts'
-import { awaitsOutcome, BLOCKED, findQueue, readTask } from '../../../src/core/durable/tasks.ts'
+import {
+  isBeforeDeletion,
+  type OutboxMessage,
+  snapshotOf,
+} from '../../../src/core/durable/record.ts'
+import { awaitsOutcome, BLOCKED, findTaskIndex, readTask } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'
 import { isOwnTask } from '../../../src/core/durable/withdrawals.ts'
 import { unused } from '../../support/unused.ts'
@@ -45,10 +49,13 @@ const taskOf = ({ active, record }: ModelActor, id = 0) =>
 function queueOf(actor: ModelActor, name: string): Task[] {
   const { active, record } = actor
   const ids =
-    findQueue(record, name)?.firstId === record.inlineTask?.id ? [record.inlineTask?.id] : []
-  const [from, to] = [queueRow(active.row, name, 0, 0), queueRow(active.row, name, BLOCKED, 0)]
+    findTaskIndex(record, name)?.firstId === record.inlineTask?.id ? [record.inlineTask?.id] : []
+  const [from, to] = [
+    taskIndexRow(active.row, name, 0, 0),
+    taskIndexRow(active.row, name, BLOCKED, 0),
+  ]
   active.rows.scan({ from, to, limit: 1000, reverse: false }, (row) =>
-    ids.push(parseQueueRow(row).id),
+    ids.push(parseTaskIndexRow(row).id),
   )
   return ids.flatMap((id) => taskOf(actor, id) ?? [])
 }
@@ -207,7 +214,7 @@ class Director {
     for (;;) {
       const [task] = queueOf(actor, '')
       if (task === undefined || Number(task.dueMs) > this.#nowMs) return
-      if (!isOwnTask(task) && !isFormer(actor.record, task.id)) return
+      if (!isOwnTask(task) && !isBeforeDeletion(actor.record, task.id)) return
       actor.wake('')
     }
   }
@@ -215,7 +222,7 @@ class Director {
   /** The effects of a former life end without a handler. A history shows only that fewer are left. */
   #endFormerEffects(actor: ModelActor, step: Step): void {
     const effects = queueOf(actor, EFFECT_QUEUE).filter(({ id }) => id !== step.invocation.task)
-    const former = effects.filter(({ id }) => isFormer(actor.record, id))
+    const former = effects.filter(({ id }) => isBeforeDeletion(actor.record, id))
     const text = JSON.stringify({ ok: true })
     for (const { id } of former.slice(0, Math.max(0, effects.length - step.effects)))
       actor.report({ actor: actor.id, task: id, attempt: 1, afterMs: undefined, text })
@@ -240,10 +247,12 @@ class Director {
       const receiver = this.#model.actor(message.to)
       const isOwn = pair === pairOf(message.to, message.to)
       const isAwaited =
-        awaitsOutcome(taskOf(receiver, message.task)) && !isFormer(receiver.record, message.task)
+        awaitsOutcome(taskOf(receiver, message.task)) &&
+        !isBeforeDeletion(receiver.record, message.task)
       if (message.handler === '' && !isAwaited) this.kinds.push(this.#deliver(pair, 'late reply'))
       else if (message.handler === WITHDRAW) this.kinds.push(this.#deliver(pair, 'withdrawal'))
-      else if (isOwn && isFormer(receiver.record, message.sequence)) this.#deliver(pair, 'dropped')
+      else if (isOwn && isBeforeDeletion(receiver.record, message.sequence))
+        this.#deliver(pair, 'dropped')
     }
   }
 

@@ -11,7 +11,7 @@ import { keyBytes } from '../../../src/base/bytes.ts'
 import type { Invocation } from '../../../src/core/durable/invocation.ts'
 import { parseRow } from '../../../src/core/durable/keys.ts'
 import { taskRecord } from '../../../src/core/durable/record.ts'
-import { findQueue } from '../../../src/core/durable/tasks.ts'
+import { findTaskIndex } from '../../../src/core/durable/tasks.ts'
 import { type ActorDefinition, ScopedContext } from '../../../src/runtime/index.ts'
 
 /** The application has one result handler for effects. */
@@ -38,7 +38,7 @@ export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
   if (result.type !== 'returned') return result
   const { type, reply, sends, events, record } = result
   const rows = [...actor.rows.changes()]
-    .filter(({ key: row }) => parseRow(keyBytes(row)).type !== 'queue')
+    .filter(({ key: row }) => parseRow(keyBytes(row)).type !== 'task-index')
     .map(({ key, after }) => [key, after])
   const state = record.stateVersion === 0 ? '' : actor.state?.text
   // A timer that was loaded has its absent members as undefined.
@@ -75,7 +75,7 @@ class RecordingSuite extends UserSuite<unknown> {
         nowMs,
         lastSequence,
         outcome,
-        effects: findQueue(run.record, EFFECT_QUEUE)?.count ?? 0,
+        effects: findTaskIndex(run.record, EFFECT_QUEUE)?.count ?? 0,
         attempted: attemptedBy(run, result),
         after: {},
       }

@@ -87,8 +87,8 @@ function decide(
     collections: access.collections,
   } as never)
   rejectPromise(AUTHORIZE, answer)
-  const problem = access.incompatibility ?? access.excess?.message
-  if (problem !== undefined) throw new Error(problem)
+  const complaint = access.incompatibility ?? access.excess?.message
+  if (complaint !== undefined) throw new Error(complaint)
   return answer === true ? undefined : denialOf(request)
 }
 

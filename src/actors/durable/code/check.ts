@@ -27,7 +27,7 @@ import { abbreviate } from '../../../core/durable/limits.ts'
 import {
   type ActorRecord,
   actorRecord,
-  isFormer,
+  isBeforeDeletion,
   overflowRecord,
   type Send,
   type Task,
@@ -165,10 +165,10 @@ function trialsOf(actor: StoredActor, type: string, row: KeyText, value: Bytes, 
   if (type === 'task') return taskTrials(actor, taskRecord.decode(value))
   if (type !== 'overflow') return []
   const number = Number(row.slice(overflowRow(actor.row, 0).length - 1))
-  const isOfFormerLife = number < (actor.record.formerLife?.overflowTo ?? 0)
+  const isOfPreviousGeneration = number < (actor.record.previousGeneration?.overflowTo ?? 0)
   return overflowRecord
     .decode(value)
-    .flatMap((send) => sendTrials(actor, send, isOfFormerLife, cache))
+    .flatMap((send) => sendTrials(actor, send, isOfPreviousGeneration, cache))
 }
 
 function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
@@ -177,7 +177,7 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
     ...record.timers.map(({ name }) => handlerTrial(id, 'timer', name, '')),
     ...(record.inlineTask ? taskTrials(actor, record.inlineTask) : []),
     ...record.outbox.flatMap((send) =>
-      sendTrials(actor, send, isFormer(record, send.sequence), cache),
+      sendTrials(actor, send, isBeforeDeletion(record, send.sequence), cache),
     ),
   ]
   if (record.state === '') return work
@@ -262,12 +262,13 @@ function rowTrials({ id, row: actor, record }: StoredActor, row: KeyText, value:
 function sendTrials(
   { row }: StoredActor,
   send: Send,
-  isOfFormerLife: boolean,
+  isOfPreviousGeneration: boolean,
   cache: RowCache,
 ): Trial[] {
   const { to, handler, task } = send
   // A reply goes to the result handler of a task, which is tried with that task.
-  if (['', PROBE, WITHDRAW].includes(handler) || (isOfFormerLife && actorRow(to) === row)) return []
+  if (['', PROBE, WITHDRAW].includes(handler) || (isOfPreviousGeneration && actorRow(to) === row))
+    return []
   const whole = withInput(send, { actor: row, get: (key) => cache.get(key) })
   return whole ? [handlerTrial(to, task === 0 ? 'message' : 'request', handler, whole.input)] : []
 }
@@ -275,7 +276,8 @@ function sendTrials(
 function taskTrials({ id, record }: StoredActor, task: Task): Trial[] {
   const { type, handler, input } = awaitsOutcome(task) ? resultOf(task, ANY_OUTCOME, 0) : task
   if (isOwnTask(task)) return []
-  const isDropped = isFormer(record, task.id) || (type === 'result' && record.stateVersion === 0)
+  const isDropped =
+    isBeforeDeletion(record, task.id) || (type === 'result' && record.stateVersion === 0)
   if (task.type !== 'effect')
     return isDropped ? [] : [handlerTrial(id, type as Invocation['source'], handler, input)]
   const run = (definition: DurableActor): void => {

@@ -1,6 +1,6 @@
 /** Copies what users' code has thrown into plain data. */
 
-import type { ApplicationError } from '../../../core/durable/application-error.ts'
+import { propertiesOf } from '../../../base/properties.ts'
 import { messageOf } from '../../../core/durable/causes.ts'
 import { abbreviate, MAX_DATA_BYTES, MAX_NAME_LENGTH } from '../../../core/durable/limits.ts'
 import type { Exception } from '../../../core/durable/types.ts'
@@ -11,7 +11,7 @@ const CODE = /^[\w.-]{1,63}$/
 /** Never throws. An invalid `ApplicationError` becomes an unexpected exception. `edit` gets the whole message. */
 export function exceptionOf(error: unknown, edit = (message: string) => message): Exception {
   try {
-    const { name = 'Error', isApplicationError, code, data } = Object(error) as ApplicationError
+    const { name = 'Error', isApplicationError, code, data } = propertiesOf(error)
     const plain = {
       name: abbreviate(String(name), MAX_NAME_LENGTH),
       // An empty message would read as no error.

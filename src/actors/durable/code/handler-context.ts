@@ -4,7 +4,6 @@ import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { parseJson } from '../../../base/json.ts'
-import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { encodeRowKey } from '../../../core/durable/collection-keys.ts'
 import type { Requester } from '../../../core/durable/deferred.ts'
 import {
@@ -23,8 +22,8 @@ import {
   checkKind,
   eventRow,
   keyRow,
-  lineOf,
-  queueRow,
+  partitionOf,
+  taskIndexRow,
 } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import {
@@ -35,8 +34,8 @@ import {
   MAX_EVENT_BYTES,
   MAX_HANDLER_BROADCAST_BYTES,
   MAX_INPUT_BYTES,
-  MAX_QUEUES,
   MAX_REPLY_BYTES,
+  MAX_TASK_INDEXES,
   MAX_TIMER_DELAY_MS,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
@@ -47,11 +46,10 @@ import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import type { WaitChange, Waiter } from '../../../core/durable/outcomes.ts'
 import type { TimedTaskStore } from '../../../core/durable/own-tasks.ts'
 import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
-import { checkQueue } from '../../../core/durable/queues.ts'
 import {
   type ActorRecord,
   eventRecord,
-  isFormer,
+  isBeforeDeletion,
   type PendingTimer,
   type Send,
   sumBytes,
@@ -59,16 +57,18 @@ import {
 } from '../../../core/durable/record.ts'
 import { forgetLater } from '../../../core/durable/saved.ts'
 import { resultBytes } from '../../../core/durable/sessions.ts'
+import { type Broadcast, broadcastText } from '../../../core/durable/subscriptions.ts'
+import { checkQueue } from '../../../core/durable/task-queues.ts'
 import {
   addTask,
   awaitsOutcome,
   failedOutcome,
   NEW_TASK,
   outcomeOf,
-  queueOf,
   readTask,
   replaceTask,
   resultOf,
+  taskIndexOf,
 } from '../../../core/durable/tasks.ts'
 import type {
   ActorId,
@@ -125,7 +125,7 @@ export interface HandlerServices {
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
   /** Gets the name of a line of the backlog. */
-  lacksWorker?(line: string): boolean
+  lacksWorker?(partition: string): boolean
   readonly pauses?: readonly PauseTarget[] | undefined
   /** Logs an exception, and returns what an end user may know of it. */
   conceal?(error: string): string
@@ -161,7 +161,7 @@ export class HandlerContext
   #broadcastBytes = 0
   readonly #effects: number[] = []
   /** The names of the record's queues, and of those that the new effects need. */
-  #queues: Set<string> | undefined
+  #taskIndexes: Set<string> | undefined
   /** Has the record with the handler's timers and tasks. The transaction takes that record over only if the handler returns. */
   readonly #draft: TimedTaskStore
   #isDeleted = false
@@ -326,8 +326,11 @@ export class HandlerContext
   readonly lacksWorker = (effect: Effect, options?: QueueOption): boolean => {
     const queue = this.#chosenQueue(effect, options?.queue)
     return Object.entries(this.#actor.handlers).some(([handler, each]) => {
-      const line = lineOf(this.#active.row, queueOf({ type: 'effect', handler, queue }))
-      return each.effect?.name === effect.name && this.#services.lacksWorker?.(line)
+      const partition = partitionOf(
+        this.#active.row,
+        taskIndexOf({ type: 'effect', handler, queue }),
+      )
+      return each.effect?.name === effect.name && this.#services.lacksWorker?.(partition)
     })
   }
 
@@ -365,14 +368,15 @@ export class HandlerContext
     const queue = this.#chosenQueue(effect, options?.queue)
     const key = this.#keyOf(options?.repeats?.key ?? options?.key)
     const task = { ...this.#newTask(options, effect), ...(queue && { queue }), ...(key && { key }) }
-    const name = queueOf({ ...task, type: 'effect' })
-    const queues = this.#queues ?? new Set(this.#draft.record.queues.map(({ name }) => name))
-    if (queues.size >= MAX_QUEUES - 1 && !queues.has(name)) {
-      const places = queue === undefined ? 'result handlers' : 'result handlers and chosen queues'
-      throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} ${places}`)
+    const name = taskIndexOf({ ...task, type: 'effect' })
+    const taskIndexes =
+      this.#taskIndexes ?? new Set(this.#draft.record.taskIndexes.map(({ name }) => name))
+    if (taskIndexes.size >= MAX_TASK_INDEXES - 1 && !taskIndexes.has(name)) {
+      const limited = queue === undefined ? 'result handlers' : 'result handlers and chosen queues'
+      throw new RangeError(`an actor may wait for effects in ${MAX_TASK_INDEXES - 2} ${limited}`)
     }
-    this.#queues = queues.add(name)
-    this.#rows.charge('write', queueRow(this.#rows.tasks.actor, name, 0, 0), undefined)
+    this.#taskIndexes = taskIndexes.add(name)
+    this.#rows.charge('write', taskIndexRow(this.#rows.tasks.actor, name, 0, 0), undefined)
     const started = {
       type: 'effect',
       input: text,
@@ -601,7 +605,7 @@ export class HandlerContext
 
   #freeId({ id, retries = 0, failures = 0 }: NonNullable<ResultOptions['repeats']>): number {
     const isOwn =
-      id > 0 && id <= this.#draft.record.lastSequence && !isFormer(this.#draft.record, id)
+      id > 0 && id <= this.#draft.record.lastSequence && !isBeforeDeletion(this.#draft.record, id)
     const isFree = isOwn && this.#readTask('repeats', id) === undefined
     if (isFree && [retries, failures].every(isCount)) return id
     throw new TypeError(
@@ -674,7 +678,7 @@ function attemptsAfter(repeats: ResultOptions['repeats']) {
 
 /** Returns a copy. */
 function checkRequester(requester: Requester): Requester {
-  const { kind, key, id, number } = Object(requester) as Requester
+  const { kind, key, id, number } = requester ?? {}
   const isValid =
     kind === CLIENT ? typeof key === 'string' : !(checkKind(kind) ?? checkActorKey(key))
   if (isValid && [id, number].every(Number.isSafeInteger) && id > 0)

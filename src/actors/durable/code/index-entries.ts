@@ -61,8 +61,8 @@ export function entriesOf(
     for (const value of encoded(name, () => index(view as never, context as never), onError))
       entries.add(ids[name] + value)
   }
-  const problem = access?.incompatibility ?? access?.excess?.message
-  if (problem !== undefined) throw new Error(`an index cannot read its rows: ${problem}`)
+  const complaint = access?.incompatibility ?? access?.excess?.message
+  if (complaint !== undefined) throw new Error(`an index cannot read its rows: ${complaint}`)
   if (entries.size > MAX_INDEX_ENTRIES)
     throw new RangeError(`an actor has at most ${MAX_INDEX_ENTRIES} values in all its indexes`)
   const old = record.indexed

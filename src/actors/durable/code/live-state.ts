@@ -213,7 +213,7 @@ export class LiveState {
   }
 
   /** Throws an error that begins with `problem` unless the handler has left a valid state. */
-  check(schema: z.ZodType, problem: string): void {
+  check(schema: z.ZodType, complaint: string): void {
     if (this.#current === undefined) return
     const { root, run } = this.#current
     this.#copyWrites(root, 'state', 1)
@@ -224,7 +224,7 @@ export class LiveState {
     }
     // Only a check of the whole state has the final word, and the right error message.
     if (!isValid(schema, root, onDefault))
-      checkValue(schema, this.#value, 'state', problem, onDefault)
+      checkValue(schema, this.#value, 'state', complaint, onDefault)
     if (this.bytes <= MAX_STATE_BYTES) return
     const { text } = this
     const error = checkSize('the state', text, MAX_STATE_BYTES)

@@ -26,25 +26,25 @@ export class Outgoing {
   readonly #rows: RowAccess
   readonly #limits: DurableLimits
   /** As the record will have them. They begin with the space for the reply to a request. */
-  readonly #placed: Send[] = []
+  readonly #stored: Send[] = []
   #bytes = 0
 
   constructor(rows: RowAccess, mustReply: boolean, limits = DURABLE_LIMITS) {
     this.#rows = rows
     this.#limits = limits
-    if (mustReply) this.#place(this.#largest())
+    if (mustReply) this.#account(this.#largest())
   }
 
   /** Throws a `RangeError` if the handler sends or writes too much. */
   add(send: Send): void {
-    const placed = withoutInput(send, 0)
-    if (!this.#fits(placed)) {
+    const stored = withoutInput(send, 0)
+    if (!this.#fits(stored)) {
       const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
       throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
     }
-    this.#chargeRow(placed.stored?.bytes)
+    this.#chargeRow(stored.stored?.bytes)
     this.sends.push(send)
-    this.#place(placed)
+    this.#account(stored)
   }
 
   /** Encodes what the handler of a request has returned. */
@@ -57,7 +57,7 @@ export class Outgoing {
   /** The largest input, or 0 if a message might throw, or wait for the record's outbox. */
   spaceIn(record: ActorRecord): number {
     const largest = this.#largest()
-    if (!this.#fits(largest) || !fitsOutbox(record, [...this.#placed, largest], this.#limits))
+    if (!this.#fits(largest) || !fitsOutbox(record, [...this.#stored, largest], this.#limits))
       return 0
     return MAX_INPUT_BYTES
   }
@@ -70,11 +70,11 @@ export class Outgoing {
   }
 
   #fits({ bytes }: Send): boolean {
-    return this.#placed.length < MAX_SENDS && this.#bytes + bytes <= MAX_SEND_BYTES
+    return this.#stored.length < MAX_SENDS && this.#bytes + bytes <= MAX_SEND_BYTES
   }
 
-  #place(send: Send): void {
-    this.#placed.push(send)
+  #account(send: Send): void {
+    this.#stored.push(send)
     this.#bytes += send.bytes
   }
 

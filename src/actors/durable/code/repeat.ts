@@ -1,6 +1,7 @@
 /** The schedules of repeating timers. One is stored as its interval, or as its time zone and cron expression. */
 
 import { Cron } from 'croner'
+import { propertiesOf } from '../../../base/properties.ts'
 import { MAX_REPEAT_BYTES, MAX_TIMER_DELAY_MS } from '../../../core/durable/limits.ts'
 import type { PendingTimer } from '../../../core/durable/record.ts'
 import type { Repeat } from '../handler.ts'
@@ -10,12 +11,11 @@ const CRON = /^[\w/+-]+ [\w*,/#?@+ -]+$/
 
 /** Throws a `TypeError` unless it has one of the two forms. */
 export function repeatText(repeat: Repeat): string {
-  const { everyMs, cron, timeZone = 'UTC', ...others } = Object(repeat)
+  const { everyMs, cron, timeZone = 'UTC', ...others } = propertiesOf(repeat)
   const text = `${timeZone} ${cron}`
   if (Object.keys(others).length === 0) {
-    if (cron === undefined && everyMs >= 1 && everyMs <= MAX_TIMER_DELAY_MS) {
-      return `${Math.ceil(everyMs)}`
-    }
+    const ms = Number(everyMs)
+    if (cron === undefined && ms >= 1 && ms <= MAX_TIMER_DELAY_MS) return `${Math.ceil(ms)}`
     const isCron = typeof cron === 'string' && text.length <= MAX_REPEAT_BYTES && CRON.test(text)
     if (everyMs === undefined && isCron) return text
   }

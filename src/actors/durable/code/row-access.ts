@@ -184,11 +184,11 @@ export class RowAccess {
   }
 
   #encode(name: string, schemas: CollectionDefinition, key: RowKey, value: unknown): Bytes {
-    const problem = `cannot put a row into ${name}`
-    checkKey(schemas, key, problem)
-    if (value === undefined) throw new TypeError(`${problem}: its value is undefined; use null`)
+    const complaint = `cannot put a row into ${name}`
+    checkKey(schemas, key, complaint)
+    if (value === undefined) throw new TypeError(`${complaint}: its value is undefined; use null`)
     const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
-    checkValue(schemas.value, copy, 'value', problem)
+    checkValue(schemas.value, copy, 'value', complaint)
     const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
     return rowRecord.encode({ version: this.#options.definition.version, json })
   }
@@ -218,9 +218,9 @@ export class RowAccess {
 }
 
 /** Throws a `TypeError` that begins with `problem`. */
-export function checkKey(schemas: CollectionDefinition, key: RowKey, problem: string): void {
-  if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', problem)
-  else if (typeof key !== 'string') throw new TypeError(`${problem}: its key must be a string`)
+export function checkKey(schemas: CollectionDefinition, key: RowKey, complaint: string): void {
+  if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', complaint)
+  else if (typeof key !== 'string') throw new TypeError(`${complaint}: its key must be a string`)
 }
 
 /** Returns a new copy of a row's value in the current version. Throws if there is none. */

@@ -80,15 +80,15 @@ export function checkValue(
   schema: z.ZodType,
   value: unknown,
   name: string,
-  problem: string,
+  complaint: string,
   onDefault?: OnDefault,
 ): void {
   const parsed = parseWith(schema, value)
-  if (!parsed.success) throw new TypeError(`${problem}: ${describeIssues(name, parsed.error)}`)
+  if (!parsed.success) throw new TypeError(`${complaint}: ${describeIssues(name, parsed.error)}`)
   const path = findChange(value, parsed.data, onDefault)
   if (path === undefined) return
   throw new TypeError(
-    `${problem}: the schema would change ${name}${path}; transform values in a handler or in its input`,
+    `${complaint}: the schema would change ${name}${path}; transform values in a handler or in its input`,
   )
 }
 

@@ -18,7 +18,7 @@ import type { Address } from '../../../runtime/index.ts'
 import type { Effect } from '../effect.ts'
 
 /** An attempt that its actor has committed. */
-export interface Claim {
+export interface ReservedAttempt {
   readonly effect: Effect
   readonly actor: ActorId
   readonly task: Task
@@ -37,7 +37,7 @@ export interface Claim {
  * The returned function aborts the attempt's signal.
  */
 export type StartAttempt = (
-  claim: Claim,
+  reserved: ReservedAttempt,
   host: Address,
   token: number,
 ) => (reason: 'timeout' | 'cancelled') => void
@@ -52,7 +52,7 @@ export function unexpectedError(
 
 /** Decides between another attempt and an outcome. `random` returns an integer below its bound. */
 export function conclude(
-  { effect, task }: Claim,
+  { effect, task }: ReservedAttempt,
   end: AttemptEnd,
   random: (bound: number) => number,
 ): Pick<AttemptReport, 'afterMs' | 'text' | 'causes'> {

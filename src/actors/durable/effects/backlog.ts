@@ -8,30 +8,30 @@ import type { Batch } from '../../../core/durable/batch.ts'
 import {
   backlogRange,
   backlogRow,
-  lineOf,
-  lineRange,
   parseBacklogRow,
+  partitionOf,
+  partitionRange,
 } from '../../../core/durable/keys.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import { scanPages } from '../host/scan.ts'
-import { Line, type LineOptions, RETRY_MS } from './line.ts'
-import type { WaitingQueues } from './reservations.ts'
+import { Partition, type PartitionOptions, RETRY_MS } from './partition.ts'
+import type { BlockedActors } from './reservations.ts'
 
 /** Of queues that callers have chosen. Beyond this, they take turns in memory. */
-const MAX_CHOSEN_LINES = 1024
+const MAX_CHOSEN_PARTITIONS = 1024
 const ROTATION_MS = 5000
 
-export class Backlog implements WaitingQueues {
+export class Backlog implements BlockedActors {
   /** By name. */
-  readonly lines = new Map<string, Line>()
-  readonly #options: LineOptions
+  readonly partitions = new Map<string, Partition>()
+  readonly #options: PartitionOptions
   /** The names of those for chosen queues, oldest first. The number of the others is that of the code's effects. */
   readonly #chosen = new Set<string>()
   readonly #rotation: Timer
   #isScanning = false
 
-  constructor(options: LineOptions) {
+  constructor(options: PartitionOptions) {
     this.#options = options
     this.#rotation = options.context.createTimer(() => this.start())
   }
@@ -50,9 +50,9 @@ export class Backlog implements WaitingQueues {
       retryMs: RETRY_MS,
       visit: ({ rows: [first], next }) => {
         if (first === undefined) return next
-        const { line } = parseBacklogRow(keyText(first.key))
-        this.#line(line).readFrom(keyText(first.key))
-        return lineRange(start, line).to
+        const { partition } = parseBacklogRow(keyText(first.key))
+        this.#partition(partition).readFrom(keyText(first.key))
+        return partitionRange(start, partition).to
       },
       onEnd: () => (this.#isScanning = false),
     })
@@ -60,10 +60,10 @@ export class Backlog implements WaitingQueues {
 
   add(
     actor: KeyText,
-    { name, firstMs, count }: ActorRecord['queues'][number],
+    { name, firstMs, count }: ActorRecord['taskIndexes'][number],
     isSuspect = false,
   ): void {
-    this.#line(lineOf(actor, name)).add(
+    this.#partition(partitionOf(actor, name)).add(
       backlogRow(this.#options.region.from, actor, name, firstMs),
       count,
       isSuspect,
@@ -72,35 +72,35 @@ export class Backlog implements WaitingQueues {
 
   onCommitted({ backlog }: Batch): void {
     for (const [entry, count] of backlog)
-      this.lines.get(parseBacklogRow(entry).line)?.update(entry, count)
+      this.partitions.get(parseBacklogRow(entry).partition)?.update(entry, count)
   }
 
   lacksWorker(name: string): boolean {
-    const line = this.lines.get(name)
-    return line?.lacksWorker === true && !line.isEmpty
+    const partition = this.partitions.get(name)
+    return partition?.lacksWorker === true && !partition.isEmpty
   }
 
   close(): void {
-    for (const line of this.lines.values()) line.close()
+    for (const partition of this.partitions.values()) partition.close()
   }
 
-  #line(name: string): Line {
-    const known = this.lines.get(name)
+  #partition(name: string): Partition {
+    const known = this.partitions.get(name)
     if (known !== undefined) return known
-    const line = new Line(name, this.#options)
-    if (line.isChosen && this.#chosen.size >= MAX_CHOSEN_LINES) this.#dropChosen()
-    if (line.isChosen) this.#chosen.add(name)
-    this.lines.set(name, line)
-    return line
+    const partition = new Partition(name, this.#options)
+    if (partition.isChosen && this.#chosen.size >= MAX_CHOSEN_PARTITIONS) this.#dropChosen()
+    if (partition.isChosen) this.#chosen.add(name)
+    this.partitions.set(name, partition)
+    return partition
   }
 
   /** One that is empty, or else the oldest, which a later scan finds again. */
   #dropChosen(): void {
     const names = [...this.#chosen]
-    const empty = names.find((name) => this.lines.get(name)?.isEmpty)
+    const empty = names.find((name) => this.partitions.get(name)?.isEmpty)
     const name = empty ?? (names[0] as string)
-    this.lines.get(name)?.close()
-    this.lines.delete(name)
+    this.partitions.get(name)?.close()
+    this.partitions.delete(name)
     this.#chosen.delete(name)
     if (empty === undefined && !this.#rotation.pending) this.#rotation.start(ROTATION_MS)
   }

@@ -10,9 +10,9 @@ import { actorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import { isPaused, type PauseTarget } from '../../../core/durable/pauses.ts'
-import { RENEWALS_PER_LEASE } from '../../../core/durable/queues.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
 import type { SavedValue } from '../../../core/durable/saved.ts'
+import { RENEWALS_PER_LEASE } from '../../../core/durable/task-queues.ts'
 import { type AttemptEnd, timedOut } from '../../../core/durable/tasks.ts'
 import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
@@ -20,7 +20,7 @@ import type { Effect } from '../effect.ts'
 import type { BatchItem, BatchSenderOptions } from '../host/batch-sender.ts'
 import type { HostContext } from '../host/host-context.ts'
 import type { SaveConfirmation } from '../protocol.ts'
-import { type Claim, conclude, type StartAttempt, unexpectedError } from './attempt.ts'
+import { conclude, type ReservedAttempt, type StartAttempt, unexpectedError } from './attempt.ts'
 
 /** Chunks that follow each other within this time share a report. */
 const PUBLISH_MS = 20
@@ -29,9 +29,9 @@ const PUBLISH_ATTEMPTS = 6
 const LOG_INTERVAL_MS = 1000
 
 /** A line of actors that wait for a place. */
-export interface WaitingLine {
+export interface WaitingPartition {
   /** Lets the first one claim the places that are free, and later calls `done`. Returns whether more wait. */
-  resume(done: () => void): boolean
+  dispatch(done: () => void): boolean
 }
 
 type Pooled = Pick<Effect, 'name' | 'concurrency' | 'queue'>
@@ -46,14 +46,14 @@ interface Pool {
   readonly effect: Pooled
   used: number
   /** They take turns. */
-  readonly waiting: Set<WaitingLine>
+  readonly waiting: Set<WaitingPartition>
   /** The number of actors that were resumed and are not done. */
-  resumed: number
+  dispatched: number
   readonly warnings: LogLimit
 }
 
 /** It keeps its place until its result handler runs, or its last report has arrived. */
-interface Attempt extends Claim {
+interface Attempt extends ReservedAttempt {
   readonly token: number
   readonly deadlineMs: number
   readonly span: Span | undefined
@@ -62,13 +62,13 @@ interface Attempt extends Claim {
   abort: ReturnType<StartAttempt> | undefined
   latest: Report | undefined
   saving?: { readonly report: Report; done(isSaved: boolean): void } | undefined
-  hasPlace: boolean
+  hasPermit: boolean
   /** Of an effect that streams: the number of the next chunk to send. */
   published: number
   readonly publishTimer: Timer | undefined
 }
 
-type Spanned = Claim & Pick<Attempt, 'span'>
+type Spanned = ReservedAttempt & Pick<Attempt, 'span'>
 
 interface Report extends BatchItem {
   readonly content: AttemptReport
@@ -131,30 +131,30 @@ export class EffectRunner {
   }
 
   /** Takes a place, which `start` or `release` must follow. Only a resumed actor may pass those that wait. */
-  acquire(effect: Effect, isResumed: boolean): boolean {
+  acquire(effect: Effect, isDispatched: boolean): boolean {
     const pool = this.#pool(effect)
     if (!this.#mayStart(effect)) return false
-    if (this.#start === undefined || (!isResumed && pool.waiting.size > 0)) return false
-    if (pool.used + (isResumed ? 0 : pool.resumed) >= effect.concurrency) return false
+    if (this.#start === undefined || (!isDispatched && pool.waiting.size > 0)) return false
+    if (pool.used + (isDispatched ? 0 : pool.dispatched) >= effect.concurrency) return false
     pool.used++
     return true
   }
 
   /** Resumes the waiter whenever a place is free. */
-  wait(effect: Pooled, waiter: WaitingLine): void {
+  wait(effect: Pooled, waiter: WaitingPartition): void {
     const pool = this.#pool(effect)
     this.#context.mark('durable.effect-blocked')
     if (this.#start === undefined) return
     pool.waiting.add(waiter)
-    this.#resume(effect, pool)
+    this.#dispatch(effect, pool)
   }
 
-  stopWaiting(effect: Pooled, waiter: WaitingLine): void {
+  stopWaiting(effect: Pooled, waiter: WaitingPartition): void {
     this.#pool(effect).waiting.delete(waiter)
   }
 
   onPausesChanged(): void {
-    for (const pool of this.#pools.values()) this.#resume(pool.effect, pool)
+    for (const pool of this.#pools.values()) this.#dispatch(pool.effect, pool)
   }
 
   /** Gives no more places. Returns the number of claims and attempts that are left. */
@@ -165,7 +165,7 @@ export class EffectRunner {
 
   /** The places whose claims are not committed yet. */
   get unstarted(): number {
-    return this.#used - [...this.#attempts.values()].filter(({ hasPlace }) => hasPlace).length
+    return this.#used - [...this.#attempts.values()].filter(({ hasPermit }) => hasPermit).length
   }
 
   /** From now on `forward` takes care of the reports, including those that have no reply yet. */
@@ -182,38 +182,38 @@ export class EffectRunner {
   release(effect: Effect): void {
     const pool = this.#pool(effect)
     pool.used--
-    this.#resume(effect, pool)
+    this.#dispatch(effect, pool)
   }
 
-  start(claim: Claim): void {
+  start(reserved: ReservedAttempt): void {
     // A pause that has come during the commit may have been confirmed. The lease then runs out.
-    if (isPaused(this.#pauses?.(), claim.effect.name, claim.effect.queue))
-      this.release(claim.effect)
-    else this.#begin(claim)
+    if (isPaused(this.#pauses?.(), reserved.effect.name, reserved.effect.queue))
+      this.release(reserved.effect)
+    else this.#begin(reserved)
   }
 
-  #begin(claim: Claim): void {
+  #begin(reserved: ReservedAttempt): void {
     const context = this.#context
     const token = ++this.#lastToken
-    const { trace } = claim.task
-    const span = trace ? this.#tracer?.start(`effect ${claim.effect.name}`, trace) : undefined
+    const { trace } = reserved.task
+    const span = trace ? this.#tracer?.start(`effect ${reserved.effect.name}`, trace) : undefined
     const attempt: Attempt = {
-      ...claim,
+      ...reserved,
       token,
       span,
-      deadlineMs: context.nowMs + claim.effect.timeoutMs,
+      deadlineMs: context.nowMs + reserved.effect.timeoutMs,
       timer: context.createTimer(() => this.#onTimer(attempt)),
-      abort: this.#start?.({ ...claim, trace: span?.trace }, context.self, token),
+      abort: this.#start?.({ ...reserved, trace: span?.trace }, context.self, token),
       latest: undefined,
-      hasPlace: true,
+      hasPermit: true,
       published: 0,
-      publishTimer: claim.chunks && context.createTimer(() => this.#publish(attempt)),
+      publishTimer: reserved.chunks && context.createTimer(() => this.#publish(attempt)),
     }
     // Clients drop the chunks of the earlier attempt, even if this one has none.
-    if (claim.task.attempts > 1) this.#publish(attempt)
-    if (claim.task.attempts > 1) context.mark('durable.effect-repeated')
+    if (reserved.task.attempts > 1) this.#publish(attempt)
+    if (reserved.task.attempts > 1) context.mark('durable.effect-repeated')
     this.#attempts.set(token, attempt)
-    this.#byTask.set(idOf(claim.actor, claim.task.id), attempt)
+    this.#byTask.set(idOf(reserved.actor, reserved.task.id), attempt)
     this.#startTimer(attempt)
   }
 
@@ -275,12 +275,16 @@ export class EffectRunner {
   }
 
   /** Counts, logs and traces an attempt that a worker has made. */
-  observeRemote(claim: Claim, end: AttemptEnd | Interruption, durationMs: number): void {
-    const { effect, task } = claim
+  observeRemote(
+    reserved: ReservedAttempt,
+    end: AttemptEnd | Interruption,
+    durationMs: number,
+  ): void {
+    const { effect, task } = reserved
     const span = task.trace
       ? this.#tracer?.start(`effect ${effect.name}`, task.trace, durationMs)
       : undefined
-    this.#observe({ ...claim, span }, end, durationMs)
+    this.#observe({ ...reserved, span }, end, durationMs)
   }
 
   #mayStart({ name, queue }: Pooled): boolean {
@@ -291,21 +295,21 @@ export class EffectRunner {
     const known = this.#pools.get(effect.name)
     if (known !== undefined) return known
     const warnings = new LogLimit(LOG_INTERVAL_MS)
-    const pool = { effect, used: 0, waiting: new Set<WaitingLine>(), resumed: 0, warnings }
+    const pool = { effect, used: 0, waiting: new Set<WaitingPartition>(), dispatched: 0, warnings }
     this.#pools.set(effect.name, pool)
     return pool
   }
 
-  #resume(effect: Pooled, pool: Pool): void {
+  #dispatch(effect: Pooled, pool: Pool): void {
     const done = (): void => {
-      pool.resumed--
-      this.#resume(effect, pool)
+      pool.dispatched--
+      this.#dispatch(effect, pool)
     }
     for (const waiter of pool.waiting) {
-      if (!this.#mayStart(effect) || pool.used + pool.resumed >= effect.concurrency) return
+      if (!this.#mayStart(effect) || pool.used + pool.dispatched >= effect.concurrency) return
       pool.waiting.delete(waiter)
-      pool.resumed++
-      if (waiter.resume(done)) pool.waiting.add(waiter)
+      pool.dispatched++
+      if (waiter.dispatch(done)) pool.waiting.add(waiter)
     }
   }
 
@@ -450,11 +454,11 @@ export class EffectRunner {
     attempt.latest = undefined
     attempt.timer.cancel()
     this.#leave(attempt)
-    this.#resume(attempt.effect, this.#pool(attempt.effect))
+    this.#dispatch(attempt.effect, this.#pool(attempt.effect))
   }
 
   #leave(attempt: Attempt): void {
-    if (attempt.hasPlace) this.#pool(attempt.effect).used--
-    attempt.hasPlace = false
+    if (attempt.hasPermit) this.#pool(attempt.effect).used--
+    attempt.hasPermit = false
   }
 }

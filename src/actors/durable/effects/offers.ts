@@ -8,7 +8,7 @@ import { MAX_OFFERS, matcherActor, OFFER_MS, type Offer } from '../matcher/proto
 
 const RETRY_MS = 100
 
-export interface OfferedLine {
+export interface OfferedPartition {
   readonly offer: Offer
   /** As far as the matcher has said. */
   lacksWorker: boolean
@@ -18,8 +18,8 @@ export class Offers {
   readonly #context: Context
   readonly #region: RegionDescriptor
   /** Those that had work at their last offer. */
-  readonly #waiting = new Set<OfferedLine>()
-  readonly #changed = new Set<OfferedLine>()
+  readonly #waiting = new Set<OfferedPartition>()
+  readonly #changed = new Set<OfferedPartition>()
   readonly #task: Task
   readonly #timer: Timer
 
@@ -28,19 +28,19 @@ export class Offers {
     this.#region = region
     this.#task = context.createTask('normal', () => this.#flush())
     this.#timer = context.createTimer(() => {
-      for (const line of this.#waiting) this.update(line)
+      for (const partition of this.#waiting) this.update(partition)
     })
   }
 
-  update(line: OfferedLine): void {
-    this.#changed.add(line)
+  update(partition: OfferedPartition): void {
+    this.#changed.add(partition)
     this.#task.schedule()
   }
 
   /** Its last offer expires. */
-  remove(line: OfferedLine): void {
-    this.#waiting.delete(line)
-    this.#changed.delete(line)
+  remove(partition: OfferedPartition): void {
+    this.#waiting.delete(partition)
+    this.#changed.delete(partition)
   }
 
   onRenewed(queue: string, effect: string, worker: string): void {
@@ -57,12 +57,12 @@ export class Offers {
   }
 
   #flush(): void {
-    const lines = this.#changed.values().take(MAX_OFFERS).toArray()
-    const offers = lines.map(({ offer }) => offer)
-    for (const [i, line] of lines.entries()) {
-      this.#changed.delete(line)
-      if (offers[i]?.backlog === 0) this.#waiting.delete(line)
-      else this.#waiting.add(line)
+    const partitions = this.#changed.values().take(MAX_OFFERS).toArray()
+    const offers = partitions.map(({ offer }) => offer)
+    for (const [i, partition] of partitions.entries()) {
+      this.#changed.delete(partition)
+      if (offers[i]?.backlog === 0) this.#waiting.delete(partition)
+      else this.#waiting.add(partition)
     }
     if (this.#changed.size > 0) this.#task.schedule()
     if (this.#waiting.size > 0 && !this.#timer.pending) this.#timer.start(OFFER_MS)
@@ -70,7 +70,8 @@ export class Offers {
     const request = { kind: 'offer', node: this.#context.self.node, region, epoch, offers } as const
     this.#context.ask(this.#matcher, request, ASK_OPTIONS, (result) => {
       if (result.ok)
-        for (const [i, line] of lines.entries()) line.lacksWorker = result.value[i] === 0
+        for (const [i, partition] of partitions.entries())
+          partition.lacksWorker = result.value[i] === 0
       else if (result.reason === 'rejected') this.#timer.start(RETRY_MS)
     })
   }

@@ -4,16 +4,16 @@ import { traceparentOf } from '../../../base/tracer.ts'
 import { renewed } from '../../../core/durable/effects.ts'
 import type { ActorHost } from '../../../core/durable/host.ts'
 import { type DurableLimits, utf8Length } from '../../../core/durable/limits.ts'
+import type { Task } from '../../../core/durable/record.ts'
 import {
   formatAttemptId,
   type LeasedTask,
   RENEWALS_PER_LEASE,
-} from '../../../core/durable/queues.ts'
-import type { Task } from '../../../core/durable/record.ts'
+} from '../../../core/durable/task-queues.ts'
 import { member } from '../../../core/durable/tasks.ts'
 import { idempotencyKeyOf } from '../code/effect-values.ts'
 import type { Effect } from '../effect.ts'
-import type { Claim } from './attempt.ts'
+import type { ReservedAttempt } from './attempt.ts'
 
 /** The reply ends with the attempt that reaches this size. */
 const REPLY_BYTES = 512 * 1024
@@ -32,7 +32,7 @@ export class Poll {
   readonly #poller: Pick<LeasedTask['worker'], 'name' | 'queue'>
   readonly #host: ActorHost
   /** As JSON text. */
-  readonly #assignments = new Map<Claim, string>()
+  readonly #assignments = new Map<ReservedAttempt, string>()
   #bytes = 0
 
   constructor(name: string, queue: string, free: number, host: ActorHost) {
@@ -57,28 +57,31 @@ export class Poll {
   }
 
   /** Returns false if there is no place. */
-  add(claim: Claim): boolean {
+  add(reserved: ReservedAttempt): boolean {
     if (this.free === 0 || this.#bytes >= REPLY_BYTES) return false
     // A suspect is handed out by itself.
     const [first] = this.#assignments.keys()
-    if (first !== undefined && (first.task.lost || claim.task.lost)) return false
-    const text = assignmentOf(claim, this.#host.limits)
+    if (first !== undefined && (first.task.lost || reserved.task.lost)) return false
+    const text = assignmentOf(reserved, this.#host.limits)
     this.free--
     this.#bytes += utf8Length(text)
-    this.#assignments.set(claim, text)
+    this.#assignments.set(reserved, text)
     return true
   }
 
   /** For a claim that was not committed. */
-  remove(claim: Claim): void {
+  remove(reserved: ReservedAttempt): void {
     this.free++
-    this.#bytes -= utf8Length(this.#assignments.get(claim) ?? '')
-    this.#assignments.delete(claim)
+    this.#bytes -= utf8Length(this.#assignments.get(reserved) ?? '')
+    this.#assignments.delete(reserved)
   }
 }
 
 /** The input and the saved values pass through as text. */
-function assignmentOf({ effect, actor, task, saved }: Claim, limits: DurableLimits): string {
+function assignmentOf(
+  { effect, actor, task, saved }: ReservedAttempt,
+  limits: DurableLimits,
+): string {
   const { id, attempts: attempt, input, trace, worker } = task as LeasedTask
   const head = JSON.stringify({
     id: formatAttemptId({ actor, task: id, attempt, startedMs: worker.startedMs }),

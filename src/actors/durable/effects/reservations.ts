@@ -12,18 +12,18 @@ import { leased } from '../../../core/durable/effects.ts'
 import type { AttemptTracker, Reservation } from '../../../core/durable/host.ts'
 import type { Invocation } from '../../../core/durable/invocation.ts'
 import type { Interruption } from '../../../core/durable/lost-attempts.ts'
-import type { LeasedTask } from '../../../core/durable/queues.ts'
 import type { ActorRecord, Task } from '../../../core/durable/record.ts'
 import type { ChunkReport } from '../../../core/durable/run-tasks.ts'
 import type { SavedValues } from '../../../core/durable/saved.ts'
+import type { LeasedTask } from '../../../core/durable/task-queues.ts'
 import type { AttemptEnd } from '../../../core/durable/tasks.ts'
-import { findQueue, queueOf } from '../../../core/durable/tasks.ts'
+import { findTaskIndex, taskIndexOf } from '../../../core/durable/tasks.ts'
 import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { effectOf, workerQueueOf } from '../code/invoke.ts'
 import type { Effect } from '../effect.ts'
-import type { Claim } from './attempt.ts'
+import type { ReservedAttempt } from './attempt.ts'
 import type { EffectRunner } from './effect-runner.ts'
 import type { Poll } from './poll.ts'
 
@@ -31,10 +31,10 @@ import type { Poll } from './poll.ts'
 const MAX_LOST_ATTEMPTS = 20
 
 /** The part of the backlog that reservations use. */
-export interface WaitingQueues {
+export interface BlockedActors {
   /** Adds an actor's task index, once it is committed that its first effect is blocked. */
-  add(actor: KeyText, queue: ActorRecord['queues'][number], isSuspect: boolean): void
-  lacksWorker(line: string): boolean
+  add(actor: KeyText, queue: ActorRecord['taskIndexes'][number], isSuspect: boolean): void
+  lacksWorker(partition: string): boolean
 }
 
 /** Passes the chunks of attempts on to the clients that stream them. */
@@ -46,7 +46,7 @@ export interface ChunkStreams {
 export interface ReservationsOptions {
   readonly code: UserCode
   readonly effects: EffectRunner
-  readonly backlog: WaitingQueues
+  readonly backlog: BlockedActors
   streams(): ChunkStreams | undefined
 }
 
@@ -57,7 +57,8 @@ export class Reservations implements AttemptTracker {
     this.#options = options
   }
 
-  readonly lacksWorker = (line: string): boolean => this.#options.backlog.lacksWorker(line)
+  readonly lacksWorker = (partition: string): boolean =>
+    this.#options.backlog.lacksWorker(partition)
 
   /**
    * Implements `Reserve`. Only the backlog passes `dispatch`, for an actor that has waited long enough: that actor goes
@@ -105,7 +106,7 @@ export class Reservations implements AttemptTracker {
   }
 
   /** Counts an attempt that a worker has finished, and ends its stream. Call it after the commit. */
-  onWorkerFinished(attempt: Claim, end: AttemptEnd, durationMs: number): void {
+  onWorkerFinished(attempt: ReservedAttempt, end: AttemptEnd, durationMs: number): void {
     this.#options.effects.observeRemote(attempt, end, durationMs)
     this.#markStream(attempt, true)
   }
@@ -146,7 +147,7 @@ export class Reservations implements AttemptTracker {
     return { type: 'no-code', reason: suspension, failsEffect: host.kinds.isWorkflow(actor.kind) }
   }
 
-  #reservePermit(tx: ActorTransaction, attempt: Claim, isDispatched: boolean): boolean {
+  #reservePermit(tx: ActorTransaction, attempt: ReservedAttempt, isDispatched: boolean): boolean {
     const { effects } = this.#options
     if (!effects.acquire(attempt.effect, isDispatched)) return false
     tx.afterCommit(
@@ -156,7 +157,7 @@ export class Reservations implements AttemptTracker {
     return true
   }
 
-  #reserveWorker(tx: ActorTransaction, attempt: Claim, poll: Poll | undefined): boolean {
+  #reserveWorker(tx: ActorTransaction, attempt: ReservedAttempt, poll: Poll | undefined): boolean {
     if (!poll?.add(attempt)) return false
     const onCommit = (): void => {
       // Clients must drop the chunks of the earlier attempt, even if this one publishes none.
@@ -170,13 +171,13 @@ export class Reservations implements AttemptTracker {
   #block(tx: ActorTransaction, task: Task, isSuspect: boolean): Reservation {
     const { actor } = tx.work
     tx.afterCommit(() => {
-      const index = findQueue(actor.record, queueOf(task))
+      const index = findTaskIndex(actor.record, taskIndexOf(task))
       if (index !== undefined) this.#options.backlog.add(actor.row, index, isSuspect)
     })
     return { type: 'blocked' }
   }
 
-  #markStream({ effect, actor, task }: Claim, isDone: boolean): void {
+  #markStream({ effect, actor, task }: ReservedAttempt, isDone: boolean): void {
     if (effect.chunk === undefined) return
     const chunks = { name: effect.name, from: 0, texts: [], isWhole: true, isDone }
     this.#options.streams()?.publish({ actor, task: task.id, attempt: task.attempts, chunks })

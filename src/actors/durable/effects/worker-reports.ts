@@ -4,11 +4,14 @@
  */
 
 import { strictJson } from '../../../base/json.ts'
+import { hasProperties, propertiesOf } from '../../../base/properties.ts'
 import { causesOf } from '../../../core/durable/causes.ts'
 import { MAX_CHUNKS } from '../../../core/durable/chunk-log.ts'
 import { renewed } from '../../../core/durable/effects.ts'
 import { abbreviate, MAX_BROADCAST_BYTES } from '../../../core/durable/limits.ts'
 import { givenBack } from '../../../core/durable/lost-attempts.ts'
+import { applyReport } from '../../../core/durable/run-tasks.ts'
+import { addSaved } from '../../../core/durable/saved.ts'
 import {
   isCurrent,
   type LeasedTask,
@@ -16,14 +19,11 @@ import {
   type ReportOutcome,
   type RoutedReport,
   WAITING,
-} from '../../../core/durable/queues.ts'
-import { applyReport } from '../../../core/durable/run-tasks.ts'
-import { addSaved } from '../../../core/durable/saved.ts'
+} from '../../../core/durable/task-queues.ts'
 import type { AttemptEnd } from '../../../core/durable/tasks.ts'
 import { readTask, replaceTask, timedOut, waitUntilMs } from '../../../core/durable/tasks.ts'
 import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
-import type { Audiences } from '../audience/audiences.ts'
 import { encodeOutput, unstorable } from '../code/effect-values.ts'
 import { exceptionOf } from '../code/exception.ts'
 import { effectOf, rejected, type UserCode } from '../code/invoke.ts'
@@ -37,6 +37,7 @@ import {
 import type { Effect } from '../effect.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
+import type { HostSubscriptions } from '../subscriptions/host-subscriptions.ts'
 import { conclude } from './attempt.ts'
 import type { Offers } from './offers.ts'
 import { renewMsOf } from './poll.ts'
@@ -52,7 +53,7 @@ export interface WorkerReportsOptions {
   readonly context: HostContext
   readonly environment: HostEnvironment
   readonly code: UserCode
-  readonly audiences: Pick<Audiences, 'publish'>
+  readonly subscriptions: Pick<HostSubscriptions, 'publish'>
   readonly offers: Pick<Offers, 'onRenewed'>
 }
 
@@ -171,7 +172,7 @@ export class WorkerReports {
       isWhole: !report.hasEarlier,
       isDone: false,
     }
-    const fits = this.#options.audiences.publish({
+    const fits = this.#options.subscriptions.publish({
       actor,
       task: task.id,
       attempt: task.attempts,
@@ -231,7 +232,7 @@ function chunksOf({ name, chunk: schema }: Effect, body: string): string[] {
 function failureOf(body: string): AttemptResult | NotBegun | string {
   const given = decodeFromClient(body, 'body', 'fail')
   if ('error' in given) return `${given.error}; ${FAILURE}`
-  const { name = 'Error', message, code, data, causes, reason } = Object(given.value)
+  const { name = 'Error', message, code, data, causes, reason } = propertiesOf(given.value)
   if (typeof message !== 'string' || typeof name !== 'string') return FAILURE
   if (reason === 'busy' || reason === 'invalid-input') return { reason, message }
   if (reason === 'invalid-output') return { type: reason, message: abbreviate(message) }
@@ -241,7 +242,7 @@ function failureOf(body: string): AttemptResult | NotBegun | string {
     return '"code" must be a short name, such as out-of-stock, and "data" at most 16 KiB'
   const listed: unknown[] = Array.isArray(causes) ? causes : [exception]
   const stackOf = (each: unknown): string =>
-    typeof Object(each).stack === 'string' ? Object(each).stack : ''
-  const copies = causesOf({ ...Object(listed[0]), errors: listed.slice(1) }, { stackOf })
+    hasProperties(each) && typeof each.stack === 'string' ? each.stack : ''
+  const copies = causesOf({ ...propertiesOf(listed[0]), errors: listed.slice(1) }, { stackOf })
   return { type: 'threw', ...exception, causes: JSON.stringify(copies) }
 }

@@ -20,7 +20,7 @@ const STATE_FACTOR = 8
 const MAX_MEMORY_BYTES = 16 * 1024 * 1024
 
 /** A call, a delivery, a wake-up or a chore. */
-export interface Job {
+export interface WorkItem {
   /** The row of the actor's record. Undefined for a job of the region. */
   readonly actor?: KeyText
   /** Its share of the queue's limit. */
@@ -41,8 +41,8 @@ export interface Job {
 /** A transaction of an actor that has users' code. */
 export type HostTransaction = ActorTransaction<ActiveActor>
 
-export interface QueuedJob extends Work<ActiveActor> {
-  readonly job: Job
+export interface QueuedItem extends Work<ActiveActor> {
+  readonly item: WorkItem
   /** `finished`: it has run, or was withdrawn or failed. */
   status: 'waiting' | 'finished'
   misses: Misses | undefined
@@ -62,10 +62,10 @@ const BOUNDED_ROWS = ['session', 'history']
 export class ActiveActor implements TransactedActor {
   readonly row: KeyText
   /** The jobs that need no further rows. */
-  readonly queue = new Fifo<QueuedJob>()
+  readonly mailbox = new Fifo<QueuedItem>()
   /** The jobs that are not done, and their size. An actor with jobs is not evicted. */
-  jobs = 0
-  jobBytes = 0
+  items = 0
+  itemBytes = 0
   /** It is in its executor's heap. */
   isScheduled = false
   /** When its next job may start, in the scheduler's virtual time. */
@@ -167,7 +167,7 @@ const pendingBytes = (record: ActorRecord): number =>
     ...record,
     sessions: [],
     failures: [],
-    queues: [],
+    taskIndexes: [],
     sweepFrom: undefined,
     indexed: undefined,
   })

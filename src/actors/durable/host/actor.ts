@@ -3,7 +3,7 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
-import type { Floors } from '../../../core/durable/floors.ts'
+import type { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
 import { decodeIndexState, indexStateRows } from '../../../core/durable/index-state.ts'
 import { countsRow, headerRow } from '../../../core/durable/keys.ts'
 import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
@@ -26,9 +26,9 @@ import { deployerActor } from '../../deployer/protocol.ts'
 import { DateVerification } from '../../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../../flaredb/region-supervisor/protocol.ts'
 import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
-import { Budget } from '../audience/budget.ts'
 import { EffectRunner } from '../effects/effect-runner.ts'
 import { type HostProtocol, hostActor } from '../protocol.ts'
+import { Budget } from '../subscriptions/budget.ts'
 import { BatchSender } from './batch-sender.ts'
 import { ActorCache } from './cache.ts'
 import { CensusGauges } from './census.ts'
@@ -168,9 +168,9 @@ class HostActor implements Actor<HostProtocol> {
       cache: new ActorCache(context, limits, kinds.keys(), deps.isMemoryShort),
       usage: new UserUsage(context, limits),
       gauges: new CensusGauges(context),
-      collectorTurn: { holder: undefined },
-      memberBudget: new Budget(limits.attachmentBytes),
-      pushBudget: new Budget(limits.attachmentBytes),
+      collectorLock: { holder: undefined },
+      subscriberBudget: new Budget(limits.subscriptionBytes),
+      pushBudget: new Budget(limits.subscriptionBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
     }
     // The hosts of an earlier generation or thread are gone. This makes their regions open them again.
@@ -214,7 +214,7 @@ class HostActor implements Actor<HostProtocol> {
     const region = new RegionClient(context, descriptor, this.#timeoutMs)
     const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
     const row = headerRow(region.from)
-    const start = (rows: FoundRows, floors: Floors): void => {
+    const start = (rows: FoundRows, gc: GcWatermarks): void => {
       opening.host = new Host({
         ...this.#services,
         context,
@@ -222,7 +222,7 @@ class HostActor implements Actor<HostProtocol> {
         header: rows.get(row),
         storedCounts: rows.get(countsRow(region.from))?.value,
         indexState: decodeIndexState(region.from, (each) => rows.get(each)?.value),
-        floors,
+        gc,
         onWork: (actor, us) => this.#meter.add(id, actor, us),
         onStale: reopen,
       })
@@ -231,7 +231,7 @@ class HostActor implements Actor<HostProtocol> {
       region.get([row, countsRow(region.from), ...indexStateRows(region.from)], (rows) => {
         if (!rows.ok && GONE.includes(rows.problem.reason)) this.#close(id)
         else if (!rows.ok || this.#date.isPending(context)) reopen()
-        else region.loadFloors((floors) => (floors ? start(rows.value, floors) : reopen()))
+        else region.loadGcWatermarks((gc) => (gc ? start(rows.value, gc) : reopen()))
       })
     this.#regions.set(id, opening)
     if (afterMs === 0) readHeader()

@@ -72,7 +72,7 @@ export class ActorCache {
     let evicted = 0
     for (const [actor, { usedMs, table }] of this.#entries) {
       if (evicted === EVICTIONS_PER_INPUT || (!this.isFull && usedMs > nowMs - idleMs)) break
-      if (actor.jobs > 0) continue
+      if (actor.items > 0) continue
       // Code that fills its memory over many handlers must not be evicted by the rows that it has read.
       const hasSpareRows = actor.memoryBytes > 0 && (actor.usedRows?.bytes ?? 0) > SPARE_ROW_BYTES
       if (this.isFull && hasSpareRows) {

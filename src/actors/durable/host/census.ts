@@ -101,10 +101,10 @@ export class Census {
     this.#isDue = false
     this.#addParked()
     const counts = [...this.#overdue(), ...this.#blocked()]
-    this.#take(counts, this.#options.context.nowMs)
+    this.#scan(counts, this.#options.context.nowMs)
   }
 
-  #take([count, ...rest]: readonly Count[], startMs: number): void {
+  #scan([count, ...rest]: readonly Count[], startMs: number): void {
     if (count === undefined) {
       this.#end(startMs)
       return
@@ -119,7 +119,7 @@ export class Census {
       },
       onEnd: () => {
         count.onEnd?.()
-        this.#take(rest, startMs)
+        this.#scan(rest, startMs)
       },
     })
   }
@@ -155,15 +155,15 @@ export class Census {
 
   *#blocked(): Generator<Count> {
     const { backlog, environment } = this.#options
-    for (const line of backlog.lines.values()) {
-      const { range, effect } = line
+    for (const partition of backlog.partitions.values()) {
+      const { range, effect } = partition
       let total = 0
       const visit: Count['visit'] = ({ key, value }) => {
         const ageMs = environment.nowMs - parseBacklogRow(keyText(key)).sinceMs
         total += decodeBacklog(value)
         this.#addWaiting(effect.name, 1, ageMs)
       }
-      if (range !== undefined) yield { range, visit, onEnd: () => (line.counted = total) }
+      if (range !== undefined) yield { range, visit, onEnd: () => (partition.counted = total) }
     }
   }
 

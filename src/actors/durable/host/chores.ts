@@ -9,9 +9,9 @@ import { sweep } from '../../../core/durable/collections.ts'
 import { lastReply } from '../../../core/durable/deferred.ts'
 import { hasDroppedEntries, sweepHistory } from '../../../core/durable/history.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
-import { canRefill, enqueue, placeSends, refill } from '../../../core/durable/outbox.ts'
+import { canRefill, destinationOf, enqueue, refill } from '../../../core/durable/outbox.ts'
 import type { ActorTransaction } from '../../../core/durable/transaction.ts'
-import type { Job } from './active-actor.ts'
+import type { WorkItem } from './active-actor.ts'
 
 /** Each loads up to a page of rows. */
 const MAX_ACTORS = 16
@@ -20,10 +20,10 @@ const SWEEP_ROWS = 224
 
 export class Chores {
   readonly #limits: DurableLimits
-  readonly #submit: (job: Job) => void
+  readonly #submit: (item: WorkItem) => void
   readonly #actors = new Set<KeyText>()
 
-  constructor(limits: DurableLimits, submit: (job: Job) => void) {
+  constructor(limits: DurableLimits, submit: (item: WorkItem) => void) {
     this.#limits = limits
     this.#submit = submit
   }
@@ -56,7 +56,7 @@ function sweepRows(tx: ActorTransaction): void {
   const unswept = tx.savepoint()
   const deleted = sweep(tx, Math.min(SWEEP_ROWS, host.limits.pageRows))
   const replies = deleted.flatMap(({ key, value }) => lastReply(rows.actor, key, value))
-  if (placeSends(tx.record, replies, false, host) !== 'outbox') {
+  if (destinationOf(tx.record, replies, false, host) !== 'outbox') {
     tx.rollBackTo(unswept)
     return
   }

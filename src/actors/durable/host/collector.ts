@@ -1,10 +1,10 @@
 /**
  * Deletes what finished work has left in a region, in one slow pass every `collectMs`: cursors, the records of actors
- * that do not exist, and their requests. The same pass finds the region's oldest message. See `core/durable/floors.ts`.
+ * that do not exist, and their requests. The same pass finds the region's oldest message. See `core/durable/gc-watermarks.ts`.
  */
 
 import { type Bytes, equalBytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import { type Counters, emptied, isFinished } from '../../../core/durable/floors.ts'
+import { type Counters, emptied, isFinished } from '../../../core/durable/gc-watermarks.ts'
 import { hasEntries } from '../../../core/durable/history.ts'
 import { actorOfRow, eventRow, historyRow, numberOf, parseRow } from '../../../core/durable/keys.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
@@ -12,7 +12,7 @@ import { sentMsOf } from '../../../core/durable/outbox.ts'
 import {
   type ActorRecord,
   actorRecord,
-  isFormer,
+  isBeforeDeletion,
   numberRecord,
   taskRecord,
 } from '../../../core/durable/record.ts'
@@ -24,7 +24,7 @@ import type { LowWatermark } from '../../../core/flaredb/region/watermarks.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
 import type { WatermarkReply } from '../../flaredb/placement-driver/protocol.ts'
 import type { UserCode } from '../code/invoke.ts'
-import type { Job } from './active-actor.ts'
+import type { WorkItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, scanPages } from './scan.ts'
@@ -40,7 +40,7 @@ const PAUSE_MS = 5
 const MAX_NAMED_LENGTH = 120
 
 /** The regions of a thread collect one at a time. */
-export interface CollectorTurn {
+export interface CollectorLock {
   holder: Collector | undefined
 }
 
@@ -49,10 +49,10 @@ export interface CollectorOptions {
   readonly region: RegionClient
   readonly environment: HostEnvironment
   readonly code: UserCode
-  readonly collectorTurn: CollectorTurn
-  submit(job: Job): void
+  readonly collectorLock: CollectorLock
+  submit(item: WorkItem): void
   /** Such an actor keeps its record, so that its subscribers keep their positions. */
-  hasAudience(actor: KeyText): boolean
+  hasSubscribers(actor: KeyText): boolean
 }
 
 export class Collector {
@@ -69,8 +69,8 @@ export class Collector {
   }
 
   close(): void {
-    const { collectorTurn } = this.#options
-    if (collectorTurn.holder === this) collectorTurn.holder = undefined
+    const { collectorLock } = this.#options
+    if (collectorLock.holder === this) collectorLock.holder = undefined
   }
 
   get #sleepMs(): number {
@@ -78,13 +78,13 @@ export class Collector {
   }
 
   #check(): void {
-    const { region, environment, collectorTurn } = this.#options
-    const { nowMs, limits, floors } = environment
-    const waitMs = floors.counters.collectedMs + limits.collectMs - nowMs
+    const { region, environment, collectorLock } = this.#options
+    const { nowMs, limits, gc } = environment
+    const waitMs = gc.counters.collectedMs + limits.collectMs - nowMs
     if (waitMs > 0) this.#timer.start(Math.min(waitMs, this.#sleepMs))
-    else if (collectorTurn.holder !== undefined) this.#timer.start(limits.retryMs)
+    else if (collectorLock.holder !== undefined) this.#timer.start(limits.retryMs)
     else {
-      collectorTurn.holder = this
+      collectorLock.holder = this
       region.getWatermark((reply) => (reply ? this.#begin(reply) : this.#end(limits.retryMs)))
     }
   }
@@ -97,8 +97,8 @@ export class Collector {
 
   #scan(startMs: number): void {
     const { region, environment } = this.#options
-    const { limits, floors } = environment
-    this.#low = { timeMs: floors.counters.promiseMs, reason: '' }
+    const { limits, gc } = environment
+    this.#low = { timeMs: gc.counters.promiseMs, reason: '' }
     const onCommitted = (): void => {
       environment.mark('durable.collected')
       this.#end(this.#sleepMs)
@@ -175,7 +175,7 @@ export class Collector {
   }
 
   #isPassed(cursor: Bytes): boolean {
-    return numberRecord.decode(cursor) <= this.#options.environment.floors.lastMessage
+    return numberRecord.decode(cursor) <= this.#options.environment.gc.lastMessage
   }
 
   /** The batch deletes a record that is empty. */
@@ -183,7 +183,7 @@ export class Collector {
     const { record } = tx
     const row = tx.rows.actor
     if (!equalBytes(actorRecord.encode(record), actorRecord.encode(scanned))) return
-    if (this.#options.hasAudience(row)) return
+    if (this.#options.hasSubscribers(row)) return
     // A record guards its history and its events until those have expired, also in a backup.
     const newest = [
       ...(hasEntries(record) ? [historyRow(row, (record.history?.next ?? 1) - 1)] : []),
@@ -204,7 +204,7 @@ export class Collector {
 
   /** Before cluster version 23, a deletion did not make its requests time out. */
   #abandon(tx: ActorTransaction, id: number): void {
-    const task = isFormer(tx.record, id) ? readTask(tx, id) : undefined
+    const task = isBeforeDeletion(tx.record, id) ? readTask(tx, id) : undefined
     if (task?.type === 'request') replaceTask(tx, task, { ...task, dueMs: tx.nowMs })
   }
 
@@ -215,7 +215,7 @@ export class Collector {
     submit({
       bytes: 0,
       run({ batch }) {
-        batch.floors = batch.floors?.raise(counters, low)
+        batch.gc = batch.gc?.raise(counters, low)
       },
       done: (error) =>
         error ? context.createTimer(retry).start(environment.limits.retryMs) : next(),

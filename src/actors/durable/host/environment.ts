@@ -5,12 +5,12 @@
 
 import type { Mark } from '../../../base/marks.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
-import { Floors } from '../../../core/durable/floors.ts'
-import type { ActorHost, AudienceHooks, KindSettings } from '../../../core/durable/host.ts'
+import { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
+import type { ActorHost, KindSettings, SubscriptionHooks } from '../../../core/durable/host.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { UserCode } from '../code/invoke.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
-import type { ChunkStreams, WaitingQueues } from '../effects/reservations.ts'
+import type { BlockedActors, ChunkStreams } from '../effects/reservations.ts'
 import { Reservations } from '../effects/reservations.ts'
 import { checksumOf } from '../protocol.ts'
 import type { HostContext } from './host-context.ts'
@@ -25,16 +25,18 @@ export interface EnvironmentOptions extends Pick<ActorHost, 'limits' | 'hasClust
   readonly effects: EffectRunner
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly codeAgeMs: KindSettings['codeAgeMs']
-  readonly floors?: Floors
+  readonly gc?: GcWatermarks
   readonly region?: { readonly descriptor: { readonly recoveredMs?: number | undefined } }
 }
 
 export class HostEnvironment implements ActorHost {
   /** How many batches have failed. A conclusion that was drawn before a failure may rest on changes that were lost. */
   failedBatches = 0
-  floors: Floors
+  gc: GcWatermarks
   /** It is set once the subscriptions have been created, because those need this environment. */
-  audiences: (AudienceHooks & ChunkStreams & { endBatch(isCommitted: boolean): void }) | undefined
+  subscriptions:
+    | (SubscriptionHooks & ChunkStreams & { endBatch(isCommitted: boolean): void })
+    | undefined
   readonly openedMs: number
   readonly recoveredMs: number | undefined
   readonly limits: DurableLimits
@@ -47,10 +49,10 @@ export class HostEnvironment implements ActorHost {
   readonly checksumOf = checksumOf
   readonly #context: HostContext
 
-  constructor(context: HostContext, options: EnvironmentOptions, backlog: WaitingQueues) {
+  constructor(context: HostContext, options: EnvironmentOptions, backlog: BlockedActors) {
     const { code, scheduler, effects } = options
     this.#context = context
-    this.floors = options.floors ?? new Floors()
+    this.gc = options.gc ?? new GcWatermarks()
     this.openedMs = context.wallMs
     this.recoveredMs = options.region?.descriptor.recoveredMs
     this.limits = options.limits
@@ -58,7 +60,7 @@ export class HostEnvironment implements ActorHost {
     this.hasClusterVersion = options.hasClusterVersion
     this.hasTime = () => scheduler.fits(0)
     this.kinds = kindSettings(context, options)
-    this.attempts = new Reservations({ code, effects, backlog, streams: () => this.audiences })
+    this.attempts = new Reservations({ code, effects, backlog, streams: () => this.subscriptions })
     this.handlers = new UserHandlers({ context, code, scheduler, attempts: this.attempts })
   }
 
@@ -73,7 +75,7 @@ export class HostEnvironment implements ActorHost {
   /** Ends a batch whose outcome is known. The subscribers whom it has shut out go first, so that its side effects do not reach them. */
   endBatch(batch: Batch, isCommitted: boolean): void {
     if (!isCommitted) this.failedBatches++
-    this.audiences?.endBatch(isCommitted)
+    this.subscriptions?.endBatch(isCommitted)
     batch.end(isCommitted)
   }
 }

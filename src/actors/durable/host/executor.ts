@@ -16,7 +16,7 @@ import { Batch, type RowWrites } from '../../../core/durable/batch.ts'
 import type { Counts } from '../../../core/durable/counts.ts'
 import { countsAfter, decodeCounts } from '../../../core/durable/counts.ts'
 import type { EntryRows } from '../../../core/durable/indexes.ts'
-import { countsRow, floorRow, headerRow } from '../../../core/durable/keys.ts'
+import { countsRow, gcWatermarkRow, headerRow } from '../../../core/durable/keys.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -27,7 +27,7 @@ import { Transactor } from '../../../core/durable/transactor.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { ActiveActor, type Job, type QueuedJob } from './active-actor.ts'
+import { ActiveActor, type QueuedItem, type WorkItem } from './active-actor.ts'
 import type { ActorCache, ActorTable } from './cache.ts'
 import type { HostEnvironment } from './environment.ts'
 import { lacksSmallCollections, loadRows } from './loader.ts'
@@ -47,7 +47,7 @@ export interface ExecutorOptions {
   readonly environment: HostEnvironment
   readonly scheduler: Pick<
     Scheduler,
-    'jobBytes' | 'addJob' | 'removeJob' | 'wake' | 'remove' | 'fits' | 'charge' | 'yieldTurn'
+    'itemBytes' | 'addItem' | 'removeItem' | 'wake' | 'remove' | 'fits' | 'charge' | 'yieldTurn'
   >
   readonly cache: ActorCache
   /** The version of the header row, or 0 if there is none. */
@@ -83,14 +83,14 @@ export class Executor implements Runnable {
   /** The other actors with queued jobs. */
   readonly #unloaded = new Set<ActiveActor>()
   /** The jobs that have missed rows and not finished, oldest first. Those with `misses` are in no queue. */
-  readonly #repeating = new Set<QueuedJob>()
+  readonly #repeating = new Set<QueuedItem>()
   /** All jobs that are not done. */
-  readonly #jobs = new Set<QueuedJob>()
+  readonly #items = new Set<QueuedItem>()
   #headerVersion: Timestamp
   /** As committed. */
   #counts: Bytes | undefined
   /** What this host has written to the row of the floor. */
-  #copiedFloorMs = 0
+  #copiedWatermarkMs = 0
   /** `loaded`: the jobs get a turn before the next load. */
   #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
   #isDraining = false
@@ -108,8 +108,8 @@ export class Executor implements Runnable {
     return new Map(decodeCounts(this.#counts).counts)
   }
 
-  get queuedJobs(): number {
-    return this.#jobs.size
+  get queuedItems(): number {
+    return this.#items.size
   }
 
   get next(): ActiveActor | undefined {
@@ -126,15 +126,17 @@ export class Executor implements Runnable {
   /** Busy actors may fill only half of the thread's queue, so the others still get in. */
   hasSpaceFor(row: KeyText): boolean {
     const { scheduler, environment } = this.#options
-    const { queueBytes, actorQueueBytes } = environment.limits
-    const own = this.actors.get(row)?.jobBytes ?? 0
-    return own < actorQueueBytes && scheduler.jobBytes < (own === 0 ? queueBytes : queueBytes / 2)
+    const { threadMailboxBytes: queueBytes, actorMailboxBytes } = environment.limits
+    const own = this.actors.get(row)?.itemBytes ?? 0
+    return (
+      own < actorMailboxBytes && scheduler.itemBytes < (own === 0 ? queueBytes : queueBytes / 2)
+    )
   }
 
   /** `stored` saves a load. It is the actor's record, which no commit has changed since it was read. */
-  submit(job: Job, stored?: Bytes): QueuedJob {
+  submit(item: WorkItem, stored?: Bytes): QueuedItem {
     const { scheduler, cache } = this.#options
-    const row = job.actor ?? REGION_ROW
+    const row = item.actor ?? REGION_ROW
     let actor = this.actors.get(row)
     if (actor === undefined) {
       actor = new ActiveActor(row)
@@ -143,8 +145,8 @@ export class Executor implements Runnable {
       this.actors.set(row, actor)
       cache.touch(actor, this.actors)
     }
-    const queued: QueuedJob = {
-      job,
+    const queued: QueuedItem = {
+      item,
       actor,
       status: 'waiting',
       misses: undefined,
@@ -153,16 +155,16 @@ export class Executor implements Runnable {
       hasLostRows: false,
       runsAlone: false,
     }
-    this.#jobs.add(queued)
-    scheduler.addJob(actor, job.bytes, job.isBackground)
-    actor.queue.push(queued)
+    this.#items.add(queued)
+    scheduler.addItem(actor, item.bytes, item.isBackground)
+    actor.mailbox.push(queued)
     this.#schedule(actor)
     if (this.#phase === 'idle') scheduler.wake(this)
     return queued
   }
 
   /** Returns false if the job has run. Otherwise it never will, and `done` is not called. */
-  withdraw(queued: QueuedJob): boolean {
+  withdraw(queued: QueuedItem): boolean {
     if (queued.status !== 'waiting') return false
     this.#release(queued)
     if (this.#phase === 'idle') this.#options.scheduler.wake(this)
@@ -173,7 +175,7 @@ export class Executor implements Runnable {
   close(): void {
     const { scheduler, cache } = this.#options
     this.#committing?.end(false)
-    for (const queued of this.#jobs) {
+    for (const queued of this.#items) {
       this.#end(queued, queued.status === 'finished' ? UNDETERMINED : NOT_READY)
     }
     for (const actor of this.actors.values()) cache.remove(actor)
@@ -186,21 +188,21 @@ export class Executor implements Runnable {
     // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
     const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
     const actors = mustWait ? [] : [...this.#unloaded]
-    const jobs = [...this.#repeating].filter(
+    const items = [...this.#repeating].filter(
       ({ misses, hasLostRows }, age) =>
         misses !== undefined && (age === 0 || !(hasLostRows || mustWait)),
     )
-    if (jobs.length + actors.length === 0) return
+    if (items.length + actors.length === 0) return
     this.#phase = 'loading'
-    loadRows(region, environment, { actors, jobs }, (load, error) => {
+    loadRows(region, environment, { actors, items }, (load, error) => {
       if (error !== undefined) context.mark('durable.load-failed')
-      const waiting = error === undefined ? [] : load.actors.flatMap(({ queue }) => [...queue])
-      for (const queued of [...waiting, ...load.jobs].reverse()) {
+      const waiting = error === undefined ? [] : load.actors.flatMap(({ mailbox }) => [...mailbox])
+      for (const queued of [...waiting, ...load.items].reverse()) {
         if (queued.status === 'finished') continue
         if (error !== undefined) this.#end(queued, error)
-        else if (queued.misses === undefined) queued.actor.queue.unshift(queued)
+        else if (queued.misses === undefined) queued.actor.mailbox.unshift(queued)
       }
-      for (const actor of [...load.actors, ...load.jobs.map(({ actor }) => actor)]) {
+      for (const actor of [...load.actors, ...load.items.map(({ actor }) => actor)]) {
         this.#unloaded.delete(actor)
         if (this.actors.get(actor.row) !== actor) continue
         this.#schedule(actor)
@@ -214,21 +216,21 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region, environment, entryRows } = this.#options
-    const batch = new Batch(region.from, entryRows(), environment.floors)
-    const finished: QueuedJob[] = []
-    const postponed: QueuedJob[] = []
+    const batch = new Batch(region.from, entryRows(), environment.gc)
+    const finished: QueuedItem[] = []
+    const postponed: QueuedItem[] = []
     const used = new Set<ActiveActor>()
     let alone: Alone | undefined
     for (let actor = this.#ready.first; actor !== undefined; actor = this.#ready.first) {
       if (!scheduler.fits(actor.costUs) || !batch.hasSpaceFor(actor)) break
-      if (alone !== undefined || (used.size > 0 && actor.queue.peek()?.runsAlone)) break
+      if (alone !== undefined || (used.size > 0 && actor.mailbox.peek()?.runsAlone)) break
       this.#ready.pop()
       actor.isScheduled = false
       // Its jobs may have been withdrawn since it was scheduled.
-      const queued = actor.queue.shift()
+      const queued = actor.mailbox.shift()
       if (queued?.status === 'waiting') {
         // A query sees only what is committed, so that it does not depend on this commit.
-        if (queued.job.isQuery && batch.changed.has(actor)) postponed.push(queued)
+        if (queued.item.isQuery && batch.changed.has(actor)) postponed.push(queued)
         else {
           if (queued.runsAlone) alone = { actor, before: actor.record }
           used.add(actor)
@@ -242,40 +244,40 @@ export class Executor implements Runnable {
   }
 
   /** Returns false if the job must run again. */
-  #run(queued: QueuedJob, batch: Batch): boolean {
+  #run(queued: QueuedItem, batch: Batch): boolean {
     const { environment, scheduler, onWork } = this.#options
-    const { actor, job } = queued
-    if (job.loadsAhead && lacksSmallCollections(actor))
+    const { actor, item } = queued
+    if (item.loadsAhead && lacksSmallCollections(actor))
       queued.misses = { rows: new Set(), scans: [] }
     else {
       const us = scheduler.charge(actor, () => {
-        queued.misses = Transactor.run(environment, queued, batch, job.run)
+        queued.misses = Transactor.run(environment, queued, batch, item.run)
       })
       onWork(actor.row, us)
     }
     queued.loadedBytes = 0
     if (queued.misses !== undefined) this.#repeating.add(queued)
-    else if (!job.isHeld?.(() => this.#resume(queued))) queued.status = 'finished'
+    else if (!item.isHeld?.(() => this.#resume(queued))) queued.status = 'finished'
     return queued.status === 'finished'
   }
 
-  #resume(queued: QueuedJob): void {
+  #resume(queued: QueuedItem): void {
     if (queued.status === 'finished') return
     this.#requeue([queued])
     if (this.#phase === 'idle') this.#options.scheduler.wake(this)
   }
 
-  #requeue(jobs: readonly QueuedJob[]): void {
-    for (const queued of jobs.toReversed()) {
+  #requeue(items: readonly QueuedItem[]): void {
+    for (const queued of items.toReversed()) {
       queued.status = 'waiting'
-      queued.actor.queue.unshift(queued)
+      queued.actor.mailbox.unshift(queued)
       this.#schedule(queued.actor)
     }
   }
 
   #schedule(actor: ActiveActor): void {
-    while (actor.queue.peek()?.status === 'finished') actor.queue.shift()
-    if (actor.isScheduled || actor.queue.size === 0) return
+    while (actor.mailbox.peek()?.status === 'finished') actor.mailbox.shift()
+    if (actor.isScheduled || actor.mailbox.size === 0) return
     if (!actor.isLoaded) {
       this.#unloaded.add(actor)
       return
@@ -284,13 +286,13 @@ export class Executor implements Runnable {
     this.#ready.push(actor)
   }
 
-  #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>, alone?: Alone): void {
+  #commit(batch: Batch, items: readonly QueuedItem[], used: Set<ActiveActor>, alone?: Alone): void {
     const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
     const writes = batch.finish(context.wallMs, environment.limits)
-    const { floors = environment.floors, ttlsMs } = batch
-    const watermarks = floors === environment.floors ? undefined : floors.watermarks
-    const queries = jobs.filter(({ job }) => job.isQuery)
-    const changes = jobs.filter(({ job }) => !job.isQuery)
+    const { gc = environment.gc, ttlsMs } = batch
+    const watermarks = gc === environment.gc ? undefined : gc.watermarks
+    const queries = items.filter(({ item }) => item.isQuery)
+    const changes = items.filter(({ item }) => !item.isQuery)
     const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before, writes) === true
     const end = (error: RegionWriteError | undefined): void => {
       this.#committing = undefined
@@ -314,9 +316,9 @@ export class Executor implements Runnable {
     }
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
-    const { messagesMs } = floors.counters
-    if (messagesMs > this.#copiedFloorMs)
-      writes.set(floorRow(region.from), numberRecord.encode(messagesMs))
+    const { messagesMs } = gc.counters
+    if (messagesMs > this.#copiedWatermarkMs)
+      writes.set(gcWatermarkRow(region.from), numberRecord.encode(messagesMs))
     const counts = countsAfter(this.#counts, batch)
     if (counts !== this.#counts) writes.set(countsRow(region.from), counts)
     const { firstWrites } = this.#options
@@ -337,8 +339,8 @@ export class Executor implements Runnable {
       } else {
         this.#headerVersion = result.value
         this.#counts = counts
-        environment.floors = floors
-        this.#copiedFloorMs = messagesMs
+        environment.gc = gc
+        this.#copiedWatermarkMs = messagesMs
         firstWrites.clear()
         end(undefined)
         this.#finish(queries, used, undefined)
@@ -348,7 +350,7 @@ export class Executor implements Runnable {
     region.write({ writes, fence, freesSpace, ttlsMs, retentionMs, watermarks }, onWritten)
   }
 
-  #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {
+  #confirm(queries: readonly QueuedItem[], used: Set<ActiveActor>): void {
     const { context, region, onStale } = this.#options
     if (queries.length === 0) {
       this.#finish(queries, used, undefined)
@@ -366,7 +368,7 @@ export class Executor implements Runnable {
   }
 
   #finish(
-    queries: readonly QueuedJob[],
+    queries: readonly QueuedItem[],
     used: Set<ActiveActor>,
     error: RegionWriteError | undefined,
   ): void {
@@ -394,7 +396,7 @@ export class Executor implements Runnable {
       if (queued.rerun) queued.rerun.runs = 0
     }
     this.#phase = 'idle'
-    if (this.#jobs.size === 0) return
+    if (this.#items.size === 0) return
     scheduler.yieldTurn()
     scheduler.wake(this)
   }
@@ -410,16 +412,16 @@ export class Executor implements Runnable {
     }
   }
 
-  #end(queued: QueuedJob, error: RegionWriteError | undefined): void {
+  #end(queued: QueuedItem, error: RegionWriteError | undefined): void {
     this.#release(queued)
-    queued.job.done(error)
+    queued.item.done(error)
   }
 
-  #release(queued: QueuedJob): void {
-    const { actor, job } = queued
+  #release(queued: QueuedItem): void {
+    const { actor, item } = queued
     queued.status = 'finished'
-    this.#jobs.delete(queued)
+    this.#items.delete(queued)
     this.#repeating.delete(queued)
-    this.#options.scheduler.removeJob(actor, job.bytes)
+    this.#options.scheduler.removeItem(actor, item.bytes)
   }
 }

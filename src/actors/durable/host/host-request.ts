@@ -8,7 +8,7 @@ import type { KeyText } from '../../../base/bytes.ts'
 import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Timer } from '../../../runtime/index.ts'
-import type { ActiveActor, Job, QueuedJob } from './active-actor.ts'
+import type { ActiveActor, QueuedItem, WorkItem } from './active-actor.ts'
 import type { Executor } from './executor.ts'
 import { UNDETERMINED } from './region-client.ts'
 import type { UserUsage } from './user-usage.ts'
@@ -17,7 +17,7 @@ import type { UserUsage } from './user-usage.ts'
 const STRAGGLER_MS = 10
 
 /** One call, delivery or report. */
-export interface Item<Result> {
+export interface RequestPart<Result> {
   readonly actor: KeyText
   readonly bytes: number
   readonly isQuery?: boolean
@@ -27,7 +27,7 @@ export interface Item<Result> {
   readonly user?: string | undefined
   /** Replaces `run` for an item that needs no data of its actor. */
   readonly immediate?: (() => Result) | undefined
-  readonly isHeld?: NonNullable<Job['isHeld']>
+  readonly isHeld?: NonNullable<WorkItem['isHeld']>
   /** Does the work. It returns undefined if the item is left out of the reply, so that it is sent again. */
   run(actor: Transactor<ActiveActor>): Result | undefined
 }
@@ -36,30 +36,30 @@ export type RequestCaller<Result> = Caller<readonly (Result | undefined)[], Regi
 
 export interface RequestOptions<Result> {
   readonly caller: RequestCaller<Result>
-  readonly items: readonly Item<Result>[]
+  readonly parts: readonly RequestPart<Result>[]
   /** The result of an item for which the queue has no space. */
   readonly whenFull?: Result
   /** An item that is left out must have no effect. Otherwise it keeps its place in the queue. */
   readonly withdraws?: boolean
   /** The host's jobs of items with IDs. */
-  readonly shared?: Map<string, SharedJob<Result>>
+  readonly shared?: Map<string, SharedItem<Result>>
 }
 
 /** Only the latest request waits for it. */
-export interface SharedJob<Result> {
-  readonly queued: QueuedJob
+export interface SharedItem<Result> {
+  readonly queued: QueuedItem
   onDone(result: Result | undefined, error: RegionWriteError | undefined): void
 }
 
-type JobQueue = Pick<Executor, 'hasSpaceFor' | 'submit' | 'withdraw'>
+type Mailboxes = Pick<Executor, 'hasSpaceFor' | 'submit' | 'withdraw'>
 
 export class HostRequest<Result> {
   readonly #context: Context
-  readonly #executor: JobQueue
+  readonly #executor: Mailboxes
   readonly #usage: UserUsage
   readonly #options: RequestOptions<Result>
   readonly #results: (Result | undefined)[]
-  readonly #pending = new Map<QueuedJob, Item<Result>>()
+  readonly #pending = new Map<QueuedItem, RequestPart<Result>>()
   readonly #timer: Timer
   /** It has several actors, and none of its items is done yet. */
   #awaitsFirst: boolean
@@ -68,26 +68,26 @@ export class HostRequest<Result> {
 
   constructor(
     context: Context,
-    executor: JobQueue,
+    executor: Mailboxes,
     usage: UserUsage,
     options: RequestOptions<Result>,
   ) {
-    const { items } = options
+    const { parts } = options
     this.#context = context
     this.#executor = executor
     this.#usage = usage
     this.#options = options
-    this.#results = items.map(() => undefined)
-    this.#awaitsFirst = items.some(({ actor }) => actor !== items[0]?.actor)
+    this.#results = parts.map(() => undefined)
+    this.#awaitsFirst = parts.some(({ actor }) => actor !== parts[0]?.actor)
     this.#timer = context.createTimer(() => this.#leaveOutRest())
   }
 
   /** Items that have not started after `waitMs` are left out. */
   start(waitMs: number): void {
     this.#timer.start(waitMs)
-    for (const [index, item] of this.#options.items.entries()) {
-      if (item.immediate !== undefined) this.#results[index] = item.immediate()
-      else if (this.#hasSpaceFor(item)) this.#submit(item, index)
+    for (const [index, part] of this.#options.parts.entries()) {
+      if (part.immediate !== undefined) this.#results[index] = part.immediate()
+      else if (this.#hasSpaceFor(part)) this.#submit(part, index)
       else {
         this.#context.mark('durable.queue-full')
         this.#results[index] = this.#options.whenFull
@@ -96,46 +96,46 @@ export class HostRequest<Result> {
     this.#replyIfDone()
   }
 
-  #hasSpaceFor({ actor, user, bytes }: Item<Result>): boolean {
+  #hasSpaceFor({ actor, user, bytes }: RequestPart<Result>): boolean {
     if (user === undefined) return this.#executor.hasSpaceFor(actor)
     const fits = this.#usage.queued.fits(user, bytes)
     if (!fits) this.#usage.countRefusal('memory')
     return fits
   }
 
-  #submit(item: Item<Result>, index: number): void {
-    const earlier = item.id === undefined ? undefined : this.#options.shared?.get(item.id)
-    const job = earlier ?? this.#createJob(item)
-    job.onDone = (result, error) => {
-      if (this.#remove(job.queued)) this.#onDone(index, result, error)
+  #submit(part: RequestPart<Result>, index: number): void {
+    const earlier = part.id === undefined ? undefined : this.#options.shared?.get(part.id)
+    const item = earlier ?? this.#createItem(part)
+    item.onDone = (result, error) => {
+      if (this.#remove(item.queued)) this.#onDone(index, result, error)
     }
-    this.#pending.set(job.queued, item)
-    if (item.user !== undefined) this.#usage.queued.add(item.user, item.bytes)
+    this.#pending.set(item.queued, part)
+    if (part.user !== undefined) this.#usage.queued.add(part.user, part.bytes)
   }
 
-  #createJob(item: Item<Result>): SharedJob<Result> {
-    const { id } = item
+  #createItem(part: RequestPart<Result>): SharedItem<Result> {
+    const { id } = part
     const { shared } = this.#options
     let result: Result | undefined
     const queued = this.#executor.submit({
-      ...item,
-      bytes: item.user === undefined ? item.bytes : 0,
+      ...part,
+      bytes: part.user === undefined ? part.bytes : 0,
       run(actor) {
-        result = item.run(actor)
+        result = part.run(actor)
       },
       done(error) {
         if (id !== undefined) shared?.delete(id)
-        job.onDone(result, error)
+        item.onDone(result, error)
       },
     })
-    const job: SharedJob<Result> = { queued, onDone() {} }
-    if (id !== undefined) shared?.set(id, job)
-    return job
+    const item: SharedItem<Result> = { queued, onDone() {} }
+    if (id !== undefined) shared?.set(id, item)
+    return item
   }
 
-  #remove(queued: QueuedJob): boolean {
-    const item = this.#pending.get(queued)
-    if (item?.user !== undefined) this.#usage.queued.add(item.user, -item.bytes)
+  #remove(queued: QueuedItem): boolean {
+    const part = this.#pending.get(queued)
+    if (part?.user !== undefined) this.#usage.queued.add(part.user, -part.bytes)
     return this.#pending.delete(queued)
   }
 
@@ -160,11 +160,11 @@ export class HostRequest<Result> {
 
   #replyIfDone(): void {
     if (this.#pending.size > 0) return
-    const { caller, items } = this.#options
+    const { caller, parts } = this.#options
     const failure = this.#failure
     this.#timer.cancel()
     // The failure of some items is not that of the others.
-    const isOfAll = failure === UNDETERMINED || this.#failedItems === items.length
+    const isOfAll = failure === UNDETERMINED || this.#failedItems === parts.length
     if (failure !== undefined && isOfAll) caller.rejectNow(failure)
     else caller.replyNow(this.#results)
   }

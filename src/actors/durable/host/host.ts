@@ -4,16 +4,16 @@ import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { applyDelivery } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { decodeCounts } from '../../../core/durable/counts.ts'
-import type { Floors } from '../../../core/durable/floors.ts'
+import type { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import type { IndexState } from '../../../core/durable/index-state.ts'
 import { actorOfRow, actorRow, cursorRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
-import type { ReportOutcome, RoutedReport } from '../../../core/durable/queues.ts'
 import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
 import { type AttemptReport, applyReport } from '../../../core/durable/run-tasks.ts'
+import type { ReportOutcome, RoutedReport } from '../../../core/durable/task-queues.ts'
 import type { Transactor } from '../../../core/durable/transactor.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type {
@@ -22,26 +22,31 @@ import type {
   ResultRow,
 } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, MessageOf } from '../../../runtime/index.ts'
-import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
-import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { Backlog } from '../effects/backlog.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
 import { Offers } from '../effects/offers.ts'
 import { WorkerReports } from '../effects/worker-reports.ts'
 import type { HostProtocol } from '../protocol.ts'
-import type { Job } from './active-actor.ts'
+import { HostSubscriptions, type SubscriptionBudgets } from '../subscriptions/host-subscriptions.ts'
+import { Leases } from '../subscriptions/leases.ts'
+import type { WorkItem } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
-import { CallItems, ITEM_BYTES } from './call-items.ts'
+import { CallParts, ITEM_BYTES } from './call-parts.ts'
 import type { CensusGauges } from './census.ts'
 import { Census } from './census.ts'
 import { Chores } from './chores.ts'
-import type { CollectorTurn } from './collector.ts'
+import type { CollectorLock } from './collector.ts'
 import { Collector } from './collector.ts'
 import { HostEnvironment } from './environment.ts'
 import { Executor } from './executor.ts'
-import type { SharedJob } from './host-request.ts'
-import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
+import type { SharedItem } from './host-request.ts'
+import {
+  HostRequest,
+  type RequestCaller,
+  type RequestOptions,
+  type RequestPart,
+} from './host-request.ts'
 import { IndexBuilder } from './index-builder.ts'
 import { MessageSender } from './message-sender.ts'
 import { NOT_READY, type RegionClient } from './region-client.ts'
@@ -52,7 +57,7 @@ import { WakeIndex } from './wake-index.ts'
 
 const MAX_INSPECTED_ACTORS = 100
 
-const QUEUE_FULL: CallOutcome = {
+const MAILBOX_FULL: CallOutcome = {
   type: 'rejected',
   code: 'overloaded',
   text: 'too many calls are waiting for this actor or its thread; send fewer at a time',
@@ -63,7 +68,7 @@ const reportId = ({ actor, task, attempt, text, saved }: AttemptReport): string 
   `${task} ${attempt} ${saved?.number ?? text === ''} ${actor.kind}/${actor.key}`
 
 /** What the hosts of a thread share. */
-export interface HostServices extends AudienceBudgets {
+export interface HostServices extends SubscriptionBudgets {
   readonly code: UserCode
   readonly limits: DurableLimits
   readonly scheduler: Scheduler
@@ -71,7 +76,7 @@ export interface HostServices extends AudienceBudgets {
   readonly effects: EffectRunner
   readonly usage: UserUsage
   readonly gauges: CensusGauges
-  readonly collectorTurn: CollectorTurn
+  readonly collectorLock: CollectorLock
   /** Whether the region, with this range, has a host on the thread. */
   isHere(region: RegionDescriptor): boolean
   /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
@@ -87,7 +92,7 @@ export interface HostOptions extends HostServices {
   readonly header: ResultRow | undefined
   readonly storedCounts: Bytes | undefined
   readonly indexState: IndexState
-  readonly floors: Floors
+  readonly gc: GcWatermarks
   onWork(actor: KeyText, us: number): void
   /** The host no longer knows what is committed, and must be replaced. */
   onStale(): void
@@ -102,31 +107,31 @@ export class Host {
   readonly #chores: Chores
   readonly #backlog: Backlog
   readonly #census: Census
-  readonly #audiences: Audiences
+  readonly #subscriptions: HostSubscriptions
   readonly #builder: IndexBuilder
   readonly #collector: Collector
-  readonly #calls: CallItems
+  readonly #calls: CallParts
   readonly #workers: WorkerReports
-  readonly #deliveries = new Map<string, SharedJob<number>>()
-  readonly #reports = new Map<string, SharedJob<boolean>>()
+  readonly #deliveries = new Map<string, SharedItem<number>>()
+  readonly #reports = new Map<string, SharedItem<boolean>>()
 
   /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
   constructor(options: HostOptions) {
     const { context, region, header, code } = options
-    const submit = (job: Job, stored?: Bytes) => this.#executor.submit(job, stored)
+    const submit = (item: WorkItem, stored?: Bytes) => this.#executor.submit(item, stored)
     this.#options = options
     const offers = new Offers(context, region.descriptor)
     this.#backlog = new Backlog({ ...options, offers, environment: () => environment, submit })
     const environment: HostEnvironment = new HostEnvironment(context, options, this.#backlog)
     const parts = { ...options, environment, submit }
-    this.#calls = new CallItems(context, environment, code)
-    this.#audiences = new Audiences(parts)
-    this.leases = new Leases({ ...parts, audiences: this.#audiences })
-    this.#workers = new WorkerReports({ ...parts, audiences: this.#audiences, offers })
+    this.#calls = new CallParts(context, environment, code)
+    this.#subscriptions = new HostSubscriptions(parts)
+    this.leases = new Leases({ ...parts, subscriptions: this.#subscriptions })
+    this.#workers = new WorkerReports({ ...parts, subscriptions: this.#subscriptions, offers })
     this.#builder = new IndexBuilder(parts)
     this.#collector = new Collector({
       ...parts,
-      hasAudience: (row) => this.#audiences.attends(row),
+      hasSubscribers: (row) => this.#subscriptions.attends(row),
     })
     // After an upgrade, the rebuild counts the records that were stored before.
     const isCounted = decodeCounts(options.storedCounts).version > 0
@@ -168,12 +173,12 @@ export class Host {
     startWithinMs?: number,
   ): void {
     const response = new ResponseSize()
-    const items = calls.map((call) => this.#calls.itemOf(call, response))
-    this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true }, startWithinMs)
+    const parts = calls.map((call) => this.#calls.partOf(call, response))
+    this.#serve({ caller, parts, whenFull: MAILBOX_FULL, withdraws: true }, startWithinMs)
   }
 
   deliver(deliveries: readonly Delivery[], caller: RequestCaller<number>): void {
-    const items = deliveries.map((delivery): Item<number> => {
+    const parts = deliveries.map((delivery): RequestPart<number> => {
       const row = actorRow(delivery.to)
       const cursor = cursorRow(row, delivery.from)
       const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
@@ -182,37 +187,37 @@ export class Host {
       return { id, actor: row, bytes: bytes + cursor.length, run }
     })
     // A delivery keeps its place in the queue, and its sender learns the result with the next one.
-    this.#serve({ caller, items, shared: this.#deliveries })
+    this.#serve({ caller, parts, shared: this.#deliveries })
   }
 
   report(reports: readonly AttemptReport[], caller: RequestCaller<boolean>): void {
-    const items = reports.map(
-      (report): Item<boolean> => ({
+    const parts = reports.map(
+      (report): RequestPart<boolean> => ({
         id: reportId(report),
         actor: actorRow(report.actor),
         bytes: ITEM_BYTES + report.text.length + (report.saved?.json.length ?? 0),
-        immediate: report.chunks && (() => this.#audiences.publish(report)),
+        immediate: report.chunks && (() => this.#subscriptions.publish(report)),
         run: (actor) => actor.transact((tx) => applyReport(tx, report)),
       }),
     )
-    this.#serve({ caller, items, shared: this.#reports })
+    this.#serve({ caller, parts, shared: this.#reports })
   }
 
   /** The queue is the one for which the worker was authorized. */
   give(
-    { line: name, queue, worker, max }: MessageOf<HostProtocol, 'take-attempts'>,
+    { partition: name, queue, worker, max }: MessageOf<HostProtocol, 'take-attempts'>,
     caller: Caller<string, RegionWriteError>,
   ): void {
-    const line = this.#backlog.lines.get(name)
-    if (line?.workerQueue !== queue) caller.rejectNow(NOT_READY)
-    else line.give(worker, max, (assignments) => caller.replyNow(assignments))
+    const partition = this.#backlog.partitions.get(name)
+    if (partition?.workerQueue !== queue) caller.rejectNow(NOT_READY)
+    else partition.give(worker, max, (assignments) => caller.replyNow(assignments))
   }
 
   reportWork(report: RoutedReport, caller: RequestCaller<ReportOutcome>): void {
-    const run: Item<ReportOutcome>['run'] = (actor) =>
+    const run: RequestPart<ReportOutcome>['run'] = (actor) =>
       actor.transact((tx) => this.#workers.apply(tx, report))
-    const item = { actor: actorRow(report.id.actor), bytes: ITEM_BYTES + report.body.length, run }
-    this.#serve({ caller, items: [item], withdraws: true })
+    const part = { actor: actorRow(report.id.actor), bytes: ITEM_BYTES + report.body.length, run }
+    this.#serve({ caller, parts: [part], withdraws: true })
   }
 
   /** See `Executor.drain`. */
@@ -222,7 +227,7 @@ export class Host {
 
   /** Fails the pending requests. The context must be closed too. */
   close(): void {
-    this.#audiences.close()
+    this.#subscriptions.close()
     this.leases.close()
     this.#backlog.close()
     this.#census.close()
@@ -231,7 +236,7 @@ export class Host {
   }
 
   inspect(): object {
-    const { actors, queuedJobs } = this.#executor
+    const { actors, queuedItems } = this.#executor
     const shown: Record<string, object> = {}
     for (const actor of [...actors.values()].slice(0, MAX_INSPECTED_ACTORS)) {
       const snapshot = actor.isLoaded ? snapshotOf(actor.record) : undefined
@@ -241,9 +246,9 @@ export class Host {
     }
     return {
       actors: shown,
-      queuedJobs,
+      queuedItems,
       deliveries: this.#sender.deliveries,
-      attachments: this.#audiences.size,
+      attachments: this.#subscriptions.size,
     }
   }
 
@@ -255,8 +260,8 @@ export class Host {
 
   #serve<Result>(request: RequestOptions<Result>, startWithinMs = Infinity): void {
     const { context, region, usage, waitMs } = this.#options
-    const { items, caller } = request
-    if (items.length === 0 || !items.every(({ actor }) => region.contains(actor)))
+    const { parts, caller } = request
+    if (parts.length === 0 || !parts.every(({ actor }) => region.contains(actor)))
       caller.reject(NOT_READY)
     else
       new HostRequest(context, this.#executor, usage, request).start(
@@ -268,7 +273,7 @@ export class Host {
     const { changed, firstWakeRow } = batch
     this.#backlog.onCommitted(batch)
     this.#builder.onCommitted(batch)
-    this.#audiences.onCommitted(batch)
+    this.#subscriptions.onCommitted(batch)
     this.#index.onAdded(firstWakeRow)
     this.#census.schedule()
     for (const actor of changed.keys()) {

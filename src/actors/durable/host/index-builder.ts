@@ -32,7 +32,7 @@ import { exceptionOf } from '../code/exception.ts'
 import { entriesOf, indexesOf } from '../code/index-entries.ts'
 import { checkVersion, loadState, type UserCode } from '../code/invoke.ts'
 import type { DurableActor } from '../definition.ts'
-import type { HostTransaction, Job } from './active-actor.ts'
+import type { HostTransaction, WorkItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, scanPages } from './scan.ts'
@@ -49,7 +49,7 @@ export interface IndexBuilderOptions {
   /** Both are read together. */
   readonly header: ResultRow | undefined
   readonly indexState: IndexState
-  submit(job: Job, stored?: Bytes): void
+  submit(item: WorkItem, stored?: Bytes): void
 }
 
 const kindOf = (id: string): string => id.slice(0, id.indexOf('/'))
@@ -92,7 +92,7 @@ export class IndexBuilder {
   get entryRows(): EntryRows {
     const { region, environment } = this.#options
     return {
-      prefix: entriesPrefix(region.from, this.#built.generation),
+      prefix: entriesPrefix(region.from, this.#built.buildVersion),
       storesRemovals: this.#state.split?.isLeft === false,
       retentionMs: environment.limits.retentionMs,
     }
@@ -105,7 +105,7 @@ export class IndexBuilder {
 
   get #built(): Built {
     const end = this.#end
-    return this.#state.built ?? { ...end, generation: end.version, ids: [], isSwept: true }
+    return this.#state.built ?? { ...end, buildVersion: end.version, ids: [], isSwept: true }
   }
 
   /** Call it after the host's first commit, so that the scan sees every actor that it does not maintain itself. */
@@ -142,7 +142,7 @@ export class IndexBuilder {
       if (actorRecord.decode(value).stateVersion === 0) continue
       const row = keyText(key)
       let runs = 0
-      const run: Job['run'] = (actor) => {
+      const run: WorkItem['run'] = (actor) => {
         actor.transact((tx) => this.#index(tx, ++runs))
         actor.batch.writeAllEntries(actor)
       }
@@ -256,7 +256,7 @@ export class IndexBuilder {
   /** Retries until the row is committed, and then takes the next step. */
   #write(row: KeyText, value: Bytes | undefined, onCommitted: () => void): void {
     const { context, submit } = this.#options
-    const done: Job['done'] = (error) => {
+    const done: WorkItem['done'] = (error) => {
       if (error !== undefined)
         return context.createTimer(() => this.#write(row, value, onCommitted)).start(RETRY_MS)
       onCommitted()

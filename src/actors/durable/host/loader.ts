@@ -6,7 +6,7 @@ import { ROW_LIMITS } from '../../../core/durable/limits.ts'
 import { type ActorRecord, actorRecord } from '../../../core/durable/record.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import { MAX_LOADED_RANGES } from '../protocol.ts'
-import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { ActiveActor, QueuedItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { Loaded, LoadScan, RegionClient } from './region-client.ts'
 
@@ -22,10 +22,10 @@ const FEW_ROWS = 4
 export interface Load {
   readonly actors: readonly ActiveActor[]
   /** Each has lost the misses that were loaded. */
-  readonly jobs: readonly QueuedJob[]
+  readonly items: readonly QueuedItem[]
 }
 
-type LoadEnvironment = Pick<HostEnvironment, 'limits' | 'floors'>
+type LoadEnvironment = Pick<HostEnvironment, 'limits' | 'gc'>
 
 /**
  * Starts a round for some of `jobs`, whose actors are loaded, and of `actors`. The actors whose turn comes first are
@@ -40,8 +40,8 @@ export function loadRows(
   const round = new Round(environment)
   for (const actor of wanted.actors.toSorted((a, b) => a.virtualUs - b.virtualUs))
     if (!round.addActor(actor)) break
-  for (const queued of wanted.jobs.toSorted((a, b) => a.actor.virtualUs - b.actor.virtualUs))
-    if (!round.addJob(queued)) break
+  for (const queued of wanted.items.toSorted((a, b) => a.actor.virtualUs - b.actor.virtualUs))
+    if (!round.addItem(queued)) break
   const scans = [...round.scans.values()].map(({ scan }) => scan)
   region.load([...round.keys.keys()], scans, (result) => {
     if (result.ok) round.store(result.value)
@@ -51,7 +51,7 @@ export function loadRows(
 
 class Round implements Load {
   readonly actors: ActiveActor[] = []
-  readonly jobs: QueuedJob[] = []
+  readonly items: QueuedItem[] = []
   readonly keys = new Map<KeyText, ActiveActor>()
   /** By direction and start. */
   readonly scans = new Map<string, { readonly actor: ActiveActor; readonly scan: LoadScan }>()
@@ -73,12 +73,12 @@ class Round implements Load {
     return true
   }
 
-  addJob(queued: QueuedJob): boolean {
+  addItem(queued: QueuedItem): boolean {
     if (!this.#hasSpace) return false
     const { actor, misses, rerun } = queued
     const runs = rerun?.runs ?? 0
     const { from, to } = workRange(actor.row)
-    this.jobs.push(queued)
+    this.items.push(queued)
     if (actor.isCold) {
       actor.isCold = false
       if (isSmall(actor.record)) this.#whole.add(actor)
@@ -97,11 +97,11 @@ class Round implements Load {
   }
 
   store({ found, pages }: Loaded): void {
-    const bytesBefore = this.jobs.map(({ actor }) => actor.rows.bytes)
+    const bytesBefore = this.items.map(({ actor }) => actor.rows.bytes)
     for (const [row, stored] of found) {
       const actor = this.keys.get(row) as ActiveActor
       if (row !== actor.row) actor.rows.load(row, stored?.value)
-      else if (stored === undefined) actor.record = this.#environment.floors.absent
+      else if (stored === undefined) actor.record = this.#environment.gc.absent
       else actor.load(actorRecord.decode(stored.value))
     }
     for (const [index, { actor, scan }] of [...this.scans.values()].entries()) {
@@ -112,7 +112,7 @@ class Round implements Load {
       for (const { key, value } of rows) actor.rows.load(keyText(key), value)
       actor.rows.markComplete(reverse ? { from: next ?? from, to } : { from, to: next ?? to })
     }
-    for (const [index, queued] of this.jobs.entries()) {
+    for (const [index, queued] of this.items.entries()) {
       const { actor, misses } = queued
       queued.loadedBytes += actor.rows.bytes - (bytesBefore[index] as number)
       // More would only make its handler fail.

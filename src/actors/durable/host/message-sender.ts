@@ -21,7 +21,7 @@ import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { hostedRegion } from '../protocol.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { ActiveActor, WorkItem } from './active-actor.ts'
 import { type BatchItem, BatchSender } from './batch-sender.ts'
 
 const MAX_ATTEMPTS = 8
@@ -44,13 +44,13 @@ export interface MessageSenderOptions {
   isHere(region: RegionDescriptor): boolean
   /** Undefined unless its record is in memory. */
   loaded(actor: KeyText): ActiveActor | undefined
-  submit(job: Job): void
+  submit(item: WorkItem): void
 }
 
 export class MessageSender {
   readonly #context: Context
   readonly #limits: DurableLimits
-  readonly #submit: (job: Job) => void
+  readonly #submit: (item: WorkItem) => void
   readonly #loaded: MessageSenderOptions['loaded']
   readonly #sender: BatchSender<Transfer, 'send-messages'>
   readonly #transfers = new Map<string, Transfer>()

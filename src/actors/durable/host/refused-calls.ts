@@ -3,7 +3,7 @@
 import type { KeyText } from '../../../base/bytes.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
-import type { CallPlace } from '../../../core/durable/order.ts'
+import type { CallPosition } from '../../../core/durable/order.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 
 /** The client makes no further attempt after these. */
@@ -11,7 +11,7 @@ const REFUSALS = ['invalid', 'denied', 'key-reused']
 /** The next call usually follows at once, and is otherwise sent again. */
 const MAX_REFUSED = 256
 
-export const turnKey = (row: KeyText, { session }: CallPlace, sequence: number): string =>
+export const positionKey = (row: KeyText, { session }: CallPosition, sequence: number): string =>
   `${session} ${sequence} ${row}`
 
 export class RefusedCalls {
@@ -32,16 +32,17 @@ export class RefusedCalls {
   }
 
   #moveUp(call: RoutedCall): RoutedCall {
-    const { actor, place } = call
-    const refused = place && this.#refused.get(turnKey(actorRow(actor), place, place.after))
-    if (place === undefined || refused?.failedBatches !== this.#host.failedBatches) return call
-    return { ...call, place: { ...place, after: refused.after } }
+    const { actor, position } = call
+    const refused =
+      position && this.#refused.get(positionKey(actorRow(actor), position, position.after))
+    if (position === undefined || refused?.failedBatches !== this.#host.failedBatches) return call
+    return { ...call, position: { ...position, after: refused.after } }
   }
 
-  #add({ actor, place }: RoutedCall): void {
-    if (place === undefined) return
-    const refused = { after: place.after, failedBatches: this.#host.failedBatches }
-    this.#refused.set(turnKey(actorRow(actor), place, place.sequence), refused)
+  #add({ actor, position }: RoutedCall): void {
+    if (position === undefined) return
+    const refused = { after: position.after, failedBatches: this.#host.failedBatches }
+    this.#refused.set(positionKey(actorRow(actor), position, position.sequence), refused)
     const [oldest = ''] = this.#refused.keys()
     if (this.#refused.size > MAX_REFUSED) this.#refused.delete(oldest)
   }

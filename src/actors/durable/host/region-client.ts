@@ -3,7 +3,7 @@
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Result } from '../../../base/result.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
-import { Floors } from '../../../core/durable/floors.ts'
+import { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
 import { ttlMsOf } from '../../../core/durable/keys.ts'
 import type { RowScan } from '../../../core/durable/row-cache.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
@@ -141,12 +141,12 @@ export class RegionClient {
   }
 
   /** Call it after the header was read. If a commit has changed the floors since, the header tells. */
-  loadFloors(done: (floors: Floors | undefined) => void): void {
+  loadGcWatermarks(done: (floors: GcWatermarks | undefined) => void): void {
     const { epoch, recoveredMs } = this.descriptor
     this.#context.ask(this.#region, { kind: 'load-floors', epoch }, this.#options, (result) => {
       if (!result.ok) return done(undefined)
       const { watermarks, evictedSession } = result.value
-      done(new Floors(watermarks, { recoveredMs, evictedSession }))
+      done(new GcWatermarks(watermarks, { recoveredMs, evictedSession }))
     })
   }
 

@@ -10,7 +10,7 @@ import type { ActiveActor } from './active-actor.ts'
 /** A slice ends before a job that would probably take it beyond this. Its batches are then committed. */
 const SLICE_US = 10_000
 /** A job counts as at least this long, so that time also advances in the simulator. */
-const MIN_JOB_US = 10
+const MIN_ITEM_US = 10
 /** A job is charged at most twice its actor's highest recent charge, plus this much. */
 const MAX_CHARGE_STEP_US = 1000
 /** Among many busy actors, that step shrinks, so that paying for it takes at most this much of the others' work. */
@@ -28,11 +28,11 @@ export interface Runnable {
 }
 
 /** What one job counts towards its actor's limit, so that a large input does not keep out all others. */
-const MAX_JOB_SHARE_BYTES = 256 * 1024
+const MAX_ITEM_SHARE_BYTES = 256 * 1024
 
 export class Scheduler {
   /** The size of all jobs on the thread. */
-  jobBytes = 0
+  itemBytes = 0
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #runnable = new Set<Runnable>()
@@ -69,22 +69,22 @@ export class Scheduler {
     if (!this.#nextTurn.pending) this.#nextTurn.start(0)
   }
 
-  addJob(actor: ActiveActor, bytes: number, isBackground = false): void {
-    this.jobBytes += bytes
-    actor.jobBytes += Math.min(bytes, MAX_JOB_SHARE_BYTES)
-    if (actor.jobs++ > 0) return
+  addItem(actor: ActiveActor, bytes: number, isBackground = false): void {
+    this.itemBytes += bytes
+    actor.itemBytes += Math.min(bytes, MAX_ITEM_SHARE_BYTES)
+    if (actor.items++ > 0) return
     this.#busyActors++
     // These start one after another, so that a call need not wait for all of them.
     if (isBackground)
-      this.#backgroundUs = Math.max(this.#backgroundUs + MIN_JOB_US, this.#virtualUs)
+      this.#backgroundUs = Math.max(this.#backgroundUs + MIN_ITEM_US, this.#virtualUs)
     // An actor that was idle has saved no time.
     actor.virtualUs = Math.max(actor.virtualUs, isBackground ? this.#backgroundUs : this.#virtualUs)
   }
 
-  removeJob(actor: ActiveActor, bytes: number): void {
-    this.jobBytes -= bytes
-    actor.jobBytes -= Math.min(bytes, MAX_JOB_SHARE_BYTES)
-    if (--actor.jobs === 0) this.#busyActors--
+  removeItem(actor: ActiveActor, bytes: number): void {
+    this.itemBytes -= bytes
+    actor.itemBytes -= Math.min(bytes, MAX_ITEM_SHARE_BYTES)
+    if (--actor.items === 0) this.#busyActors--
   }
 
   /** Whether the slice has room for a handler that takes this long. The first always fits. */
@@ -104,7 +104,7 @@ export class Scheduler {
     const startUs = this.#context.stopwatchUs()
     run()
     if (this.#sliceHandlers === handlers) this.countHandler()
-    actor.costUs = Math.max(MIN_JOB_US, this.#context.stopwatchUs() - startUs)
+    actor.costUs = Math.max(MIN_ITEM_US, this.#context.stopwatchUs() - startUs)
     // It advances by each actor's fair share, or a stream of new actors could hold it back forever.
     const shareUs = actor.costUs / this.#busyActors
     this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)

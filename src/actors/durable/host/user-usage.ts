@@ -51,7 +51,7 @@ export class UserUsage {
   constructor(context: UsageContext, limits: DurableLimits) {
     this.#context = context
     this.#storedBytes = limits.userStoredBytes
-    this.queued = new Holdings(limits.queueBytes / 4, limits.queueBytes / 2)
+    this.queued = new Holdings(limits.threadMailboxBytes / 4, limits.threadMailboxBytes / 2)
     this.#time = new Debts({
       share: BURST_SECONDS * limits.userMsPerSecond,
       total: BURST_SECONDS * Math.max(TOTAL_MS_PER_SECOND, limits.userMsPerSecond),

@@ -25,7 +25,7 @@ import { backlogEntries, encodeBacklog } from '../../../core/durable/tasks.ts'
 import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { ActiveActor, WorkItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, lower, scanPages } from './scan.ts'
@@ -43,7 +43,7 @@ export interface WakeIndexOptions {
   readonly environment: HostEnvironment
   /** The header's value, or 0 if there is no header. */
   readonly indexedVersion: number
-  submit(job: Job): void
+  submit(item: WorkItem): void
   /** All three are complete. */
   onIndexed(): void
 }
@@ -137,7 +137,7 @@ export class WakeIndex {
     const { environment, region, submit } = this.#options
     let [due, pending] = [0, 0]
     let isComplete = true
-    const done: Job['done'] = (error) => {
+    const done: WorkItem['done'] = (error) => {
       isComplete &&= error === undefined
       if (--pending === 0) end(isComplete)
     }
@@ -201,7 +201,7 @@ export class WakeIndex {
       const record = actorRecord.decode(value)
       if (!record.isCounted && countsOf(row.actor, record).length > 0) {
         // The batch counts every record that it writes, so writing this one unchanged is enough.
-        const run: Job['run'] = (actor) => actor.transact((tx) => tx.update({}))
+        const run: WorkItem['run'] = (actor) => actor.transact((tx) => tx.update({}))
         submit({ actor: row.actor, bytes: 0, isBackground: true, run, done: addWork() })
       }
       const backlog = backlogEntries(region.from, row.actor, record)
@@ -215,7 +215,7 @@ export class WakeIndex {
     if (!('start' in row)) return 0
     if (row.start === region.from && (!('actor' in row) || region.contains(row.actor))) return 0
     if (row.type === 'counts') {
-      const run: Job['run'] = ({ batch }) => {
+      const run: WorkItem['run'] = ({ batch }) => {
         addCounts(batch.counts, decodeCounts(value).counts)
         batch.write(keyText(key), undefined)
       }

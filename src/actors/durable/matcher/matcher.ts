@@ -1,10 +1,10 @@
 /** Pairs polls with offers, for all queues of the cluster. It stores nothing and decides nothing, so it can be lost at any time. */
 
-import type { QueuedEffect, QueueStatus } from '../../../core/durable/queues.ts'
+import type { QueuedEffect, QueueStatus } from '../../../core/durable/task-queues.ts'
 import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
 import { type Entry, MatcherMemory } from './memory.ts'
 import { MAX_LISTED_QUEUES, type MatcherRequests, type Poll } from './protocol.ts'
-import { Queue } from './queue.ts'
+import { TaskQueue } from './task-queue.ts'
 
 const SWEEP_MS = 1000
 
@@ -13,14 +13,14 @@ type MatcherContext = Pick<Context, 'nowMs' | 'createTimer' | 'meter'>
 export class Matcher {
   readonly #context: MatcherContext
   readonly #leaseMs: number
-  readonly #queues = new Map<string, Queue>()
+  readonly #queues = new Map<string, TaskQueue>()
   readonly #timer: Timer
   readonly #memory = new MatcherMemory()
 
   readonly handlers: Handlers<MatcherRequests> = {
     offer: ({ node, region, epoch, offers }, caller) => {
       for (const offer of offers) {
-        const source = { node, region, epoch, line: offer.line }
+        const source = { node, region, epoch, partition: offer.partition }
         this.#queue(offer.queue).offer(source, offer, this.#context.nowMs)
       }
       caller.replyNow(offers.map(({ queue, effect }) => this.#queue(queue).workersFor(effect)))
@@ -75,12 +75,12 @@ export class Matcher {
   }
 
   /** Returns undefined if there is no space for a worker and its poll. */
-  #admit(name: string, entry: Entry): Queue | undefined {
+  #admit(name: string, entry: Entry): TaskQueue | undefined {
     return this.#memory.fits(name, entry) ? this.#queue(name) : undefined
   }
 
-  #queue(name: string): Queue {
-    const queue = this.#queues.get(name) ?? new Queue(name, this.#memory)
+  #queue(name: string): TaskQueue {
+    const queue = this.#queues.get(name) ?? new TaskQueue(name, this.#memory)
     this.#queues.set(name, queue)
     if (!this.#timer.pending) this.#timer.start(SWEEP_MS)
     return queue
@@ -91,7 +91,7 @@ export class Matcher {
     const byQueue = Map.groupBy(declared, ({ queue }) => queue)
     const statusOf = (name: string): QueueStatus => {
       const effects = byQueue.get(name)?.map(({ effect }) => effect)
-      return (this.#queues.get(name) ?? new Queue(name, this.#memory)).status(
+      return (this.#queues.get(name) ?? new TaskQueue(name, this.#memory)).status(
         this.#context.nowMs,
         effects,
       )

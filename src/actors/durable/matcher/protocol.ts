@@ -13,12 +13,12 @@ import {
   text,
 } from '../../../base/schema.ts'
 import { MAX_PRINCIPAL_BYTES, MAX_WORKER_BYTES } from '../../../core/durable/limits.ts'
+import { nameSchema, queueSchema } from '../../../core/durable/record.ts'
 import {
   MAX_POLLED_EFFECTS,
   type QueuedEffect,
   type QueueStatus,
-} from '../../../core/durable/queues.ts'
-import { nameSchema, queueSchema } from '../../../core/durable/record.ts'
+} from '../../../core/durable/task-queues.ts'
 import { epoch, region } from '../../../core/flaredb/region/types.ts'
 import { declareActor, type MessageOf, request } from '../../../runtime/index.ts'
 
@@ -29,7 +29,7 @@ export const MAX_LISTED_EFFECTS = 16
 /** A host repeats its offers at this interval, so a new matcher soon has them all. */
 export const OFFER_MS = 1000
 
-export const lineSchema = text(256)
+export const partitionSchema = text(256)
 export const workerSchema = text(MAX_WORKER_BYTES)
 
 const queuedEffect = { queue: queueSchema, effect: nameSchema }
@@ -37,12 +37,12 @@ const host = { node: nodeNameSchema, region, epoch }
 
 /** A line of a region's backlog. */
 export type Source = Infer<typeof source>
-const source = struct({ ...host, line: lineSchema })
+const source = struct({ ...host, partition: partitionSchema })
 
 export type Offer = Infer<typeof offer>
 const offer = struct({
   ...queuedEffect,
-  line: lineSchema,
+  partition: partitionSchema,
   /** The effects that can be taken now, and all that wait. */
   available: count,
   backlog: count,

@@ -14,7 +14,7 @@ const NONE = html`<p class="muted">None.</p>`
 /** None if the viewer may not know. @returns {readonly Pause[]} */
 export const usePauses = () => useRead(() => get(['pauses']), []).value?.pauses ?? []
 
-/** @returns {readonly import('../../../core/durable/queues.ts').QueueStatus[]} */
+/** @returns {readonly import('../../../core/durable/task-queues.ts').QueueStatus[]} */
 export const useQueues = () => useRead(() => get(['queues']), []).value?.queues ?? []
 
 /** @param {readonly Pause[]} pauses @param {string} effect @param {string | undefined} queue */

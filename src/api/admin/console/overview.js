@@ -19,7 +19,7 @@ const LONG_WAIT_MS = 5000
 export function Overview({ kinds }) {
   /** @type {{ value?: import('../../../core/durable/counts.ts').ClusterCounts, error?: unknown }} */
   const counts = useRead(() => get(['counts']), [])
-  /** @type {{ value?: { queues: import('../../../core/durable/queues.ts').QueueStatus[] }, error?: unknown }} */
+  /** @type {{ value?: { queues: import('../../../core/durable/task-queues.ts').QueueStatus[] }, error?: unknown }} */
   const queues = useRead(() => get(['queues']), [])
   const health = useRead(async () => healthNotices(await (await getPage('cluster')).json()), [])
   const all = counts.value?.kinds ?? []
@@ -104,7 +104,7 @@ const itemsOfKind = ({ kind, deadLetters, backlog }) => [
   ),
 ]
 
-/** @param {import('../../../core/durable/queues.ts').QueueStatus} status */
+/** @param {import('../../../core/durable/task-queues.ts').QueueStatus} status */
 function itemsOfQueue({ queue, unserved, oldestWaitMs }) {
   if (unserved.length > 0)
     return item('error', `No worker of the queue ${queue} runs ${unserved.join(', ')}`, {

@@ -7,7 +7,7 @@ import type {
   Requests,
 } from '../../../core/durable/operations.ts'
 import type { PauseRequest } from '../../../core/durable/pauses.ts'
-import type { WorkerReport } from '../../../core/durable/queues.ts'
+import type { WorkerReport } from '../../../core/durable/task-queues.ts'
 import type { CallAnswer } from '../../../core/durable/types.ts'
 import { callRequestOf, responseOf, storedActorOf } from '../../../formats/actors.ts'
 import type { Call, Method } from '../../../rpc/grpc/service.ts'

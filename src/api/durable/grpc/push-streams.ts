@@ -14,7 +14,7 @@ import type {
   SubscribeActorResponse,
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { ActorsDefinition } from '../../../rpc/proto/plasma/v1/actors.ts'
-import { HEARTBEAT_MS } from '../client-attachment.ts'
+import { HEARTBEAT_MS } from '../client-subscription.ts'
 import type { Attached, Sink } from '../contracts.ts'
 import type { ActorPort } from '../port.ts'
 import { attachRequestOf } from '../requests.ts'
@@ -38,7 +38,7 @@ const frames = new WeakMap<EventPage, Frame>()
 
 class PushStream<Response> implements Sink {
   isCongested = false
-  attachment: Attached | undefined
+  subscription: Attached | undefined
   readonly #call: StreamingCall<Response>
   readonly #encode: (push: ClientPush) => Frame
   readonly #heartbeat: NodeJS.Timeout
@@ -77,12 +77,12 @@ class PushStream<Response> implements Sink {
   readonly drained = (): void => {
     this.isCongested = false
     this.#unreadBytes = 0
-    this.attachment?.drained()
+    this.subscription?.drained()
   }
 
   readonly aborted = (): void => {
     clearInterval(this.#heartbeat)
-    this.attachment?.close()
+    this.subscription?.close()
   }
 }
 
@@ -101,7 +101,7 @@ export function subscribeStreams(
     const idle = () => (last === undefined ? undefined : { events: [], last })
     const stream = new PushStream(call, encode, idle)
     const message = (request: SubscribeActorRequest): void => {
-      stream.attachment = attach(
+      stream.subscription = attach(
         { ...request, type: 'subscribe', name: '', input: '' },
         call,
         stream,
@@ -119,12 +119,12 @@ export function attachStreams(
     const stream = new PushStream(call, encode, () => NO_PUSH)
     const message = ({ type, wait, ...request }: AttachActorRequest): void => {
       const { name, input } = request
-      if (stream.attachment !== undefined) stream.attachment.broadcast(name, input)
+      if (stream.subscription !== undefined) stream.subscription.broadcast(name, input)
       else if (!TYPES.includes(type)) stream.finish(NO_TYPE)
       else {
         const client = { fields: call.fields, peer: call.peer, requestBytes: input.length }
         const first = attachRequestOf({ ...request, type: type as AttachRequest['type'], wait })
-        stream.attachment = port.attach(first, client, stream)
+        stream.subscription = port.attach(first, client, stream)
       }
     }
     return { message, drained: stream.drained, aborted: stream.aborted }

@@ -7,7 +7,7 @@ import { OK_TRAILERS } from '../../../rpc/grpc/status.ts'
 import type { HttpResponse } from '../../../rpc/http.ts'
 import { respond } from '../../../rpc/json/route.ts'
 import type { HeaderFields, TransportStream } from '../../../rpc/transport.ts'
-import { HEARTBEAT_MS } from '../client-attachment.ts'
+import { HEARTBEAT_MS } from '../client-subscription.ts'
 import type { Sink } from '../contracts.ts'
 import { detailsOf, type Problem, problemResponse } from './problems.ts'
 

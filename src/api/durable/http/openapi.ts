@@ -1,5 +1,6 @@
 /** The OpenAPI 3.1 document of the durable kinds that a node has loaded. */
 
+import { hasProperties, propertiesOf } from '../../../base/properties.ts'
 import type { KindManifest } from '../../../core/durable/deployments.ts'
 import { callableHandlers, type KindAccess } from '../../../core/durable/iam.ts'
 import { MAX_IDEMPOTENCY_KEY_BYTES } from '../../../core/durable/limits.ts'
@@ -221,9 +222,9 @@ export function describeEffects({
 /** zod writes an empty list for a union or a tuple without members, which JSON Schema forbids. */
 function withoutEmptyLists(_key: string, value: unknown): unknown {
   const isEmpty = (name: string) =>
-    Array.isArray(Object(value)[name]) && Object(value)[name].length === 0
+    hasProperties(value) && Array.isArray(value[name]) && value[name].length === 0
   if (['oneOf', 'anyOf', 'enum'].some(isEmpty)) return { not: {} }
-  return isEmpty('prefixItems') ? { ...Object(value), prefixItems: undefined } : value
+  return isEmpty('prefixItems') ? { ...propertiesOf(value), prefixItems: undefined } : value
 }
 
 export function openApiDocument(manifests: Iterable<KindManifest>, isOpen: boolean): object {

@@ -6,7 +6,7 @@ import {
   type PollRequest,
   REPORT_TYPES,
   type WorkerReport,
-} from '../../../core/durable/queues.ts'
+} from '../../../core/durable/task-queues.ts'
 import { type Problem, problem } from './problems.ts'
 import { type HttpRequest, queryOf, type Route, route } from './route.ts'
 import {

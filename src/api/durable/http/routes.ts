@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
+import { propertiesOf } from '../../../base/properties.ts'
 import { fellBehind } from '../../../core/durable/events.ts'
 import type { SearchRequest } from '../../../core/durable/indexes.ts'
 import type { AttachRequest, CallRequest, Requests } from '../../../core/durable/operations.ts'
@@ -133,8 +134,9 @@ function pauseRequest({ body }: HttpRequest): Requests['pause'] | Problem {
     scope,
     name = '',
     isPaused,
-  } = Object(body.length <= MAX_PAUSE_BYTES && jsonOrText(body.toString()))
-  return { scope, name, isPaused }
+  } = propertiesOf(body.length <= MAX_PAUSE_BYTES && jsonOrText(body.toString()))
+  // The service validates these for every transport.
+  return { scope, name, isPaused } as Requests['pause']
 }
 
 function inspectRequest({ parts, headers }: HttpRequest): InspectRequest | Problem {

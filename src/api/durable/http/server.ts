@@ -100,18 +100,18 @@ export class HttpApi {
     if ('detail' in parsed)
       return void respond(stream, failureResponse(parsed, stream.fields, headers))
     const writer = new EventWriter(stream, headers)
-    const attachment = this.#options.port.attach(parsed, client, writer)
+    const subscription = this.#options.port.attach(parsed, client, writer)
     return {
       get isAdmitted() {
-        return attachment.isAdmitted
+        return subscription.isAdmitted
       },
       drained() {
         writer.isCongested = false
-        attachment.drained()
+        subscription.drained()
       },
       close() {
         writer.close()
-        attachment.close()
+        subscription.close()
       },
     }
   }

@@ -86,13 +86,13 @@ export class SocketLogin implements SocketServices {
   }
 
   attach(request: AttachRequest, sink: Sink): Attached {
-    const attachment = this.#port.attach(request, this.#clientOf(request.input.length), sink)
-    this.#streams.add(attachment.stream)
+    const subscription = this.#port.attach(request, this.#clientOf(request.input.length), sink)
+    this.#streams.add(subscription.stream)
     const close = (): void => {
-      this.#streams.delete(attachment.stream)
-      attachment.close()
+      this.#streams.delete(subscription.stream)
+      subscription.close()
     }
-    return { ...attachment, close }
+    return { ...subscription, close }
   }
 
   spend(bytes: number): boolean {

@@ -3,6 +3,7 @@
  * docs/reference/http.md describes the protocol.
  */
 
+import { propertiesOf } from '../../../base/properties.ts'
 import { MAX_INPUT_BYTES } from '../../../core/durable/limits.ts'
 import type { CallRequest } from '../../../core/durable/operations.ts'
 
@@ -86,7 +87,7 @@ export function parseMessage(text: string): ClientMessage | string {
 
 function parseHeader(text: string): Record<string, unknown> | undefined {
   try {
-    return Object(JSON.parse(text))
+    return propertiesOf(JSON.parse(text))
   } catch {
     return undefined
   }
@@ -101,9 +102,9 @@ function fits(value: unknown, expected: string): boolean {
 }
 
 function isOrder(value: unknown): boolean {
-  const { earlier, session, sequence } = Object(value)
+  const { earlier, session, sequence } = propertiesOf(value)
   const isEarlier = ({ handler, sequence, isGivenUp }: Record<string, unknown>): boolean =>
     fits(handler, 'string') && fits(sequence, 'number') && fits(isGivenUp, 'boolean?')
-  const hasPlace = fits(session, 'string?') && fits(sequence, 'number?')
-  return hasPlace && Array.isArray(earlier) && earlier.map(Object).every(isEarlier)
+  const hasPosition = fits(session, 'string?') && fits(sequence, 'number?')
+  return hasPosition && Array.isArray(earlier) && earlier.map(propertiesOf).every(isEarlier)
 }

@@ -71,13 +71,13 @@ const overloaded = (text: string): ServiceProblem => ({ code: 'overloaded', text
 const TOO_MANY = overloaded(`a socket may have ${MAX_OPERATIONS} operations at a time`)
 const UNREAD = overloaded('too many results wait for this client; read faster, or watch less')
 const RENEWED_TOO_FAST = overloaded('this user sends too much to renew its token')
-const ATTACHMENTS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect', 'wait']
+const SUBSCRIPTIONS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect', 'wait']
 
 /** Subscribers at the same position get the same page. */
 const renderedPages = new WeakMap<EventPage, string>()
 
 export const isAttachMessage = (message: ClientMessage): message is AttachMessage =>
-  ATTACHMENTS.includes(message.type)
+  SUBSCRIPTIONS.includes(message.type)
 
 export class SocketSession {
   readonly #services: SocketServices

@@ -1,22 +1,22 @@
 /** The attachments of a host without a region. A test chooses which jobs share a batch, and whether that commits. */
 
 import assert from 'node:assert/strict'
-import { Audiences } from '../../src/actors/durable/audience/audiences.ts'
-import { Budget } from '../../src/actors/durable/audience/budget.ts'
-import type { Member } from '../../src/actors/durable/audience/member.ts'
-import { Outlet } from '../../src/actors/durable/audience/outlet.ts'
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
-import { ActiveActor, type Job } from '../../src/actors/durable/host/active-actor.ts'
+import { ActiveActor, type WorkItem } from '../../src/actors/durable/host/active-actor.ts'
 import type { HostEnvironment } from '../../src/actors/durable/host/environment.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
+import { Budget } from '../../src/actors/durable/subscriptions/budget.ts'
+import { HostSubscriptions } from '../../src/actors/durable/subscriptions/host-subscriptions.ts'
+import { SendBuffer } from '../../src/actors/durable/subscriptions/send-buffer.ts'
+import type { Subscriber } from '../../src/actors/durable/subscriptions/subscriber.ts'
 import type { DurableActor } from '../../src/actors/index.ts'
 import type { Bytes, KeyText } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import type { AttachmentRequest, Push } from '../../src/core/durable/attachments.ts'
 import { Batch } from '../../src/core/durable/batch.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import { actorRecord, NEW_RECORD } from '../../src/core/durable/record.ts'
 import { runHandler } from '../../src/core/durable/run.ts'
+import type { Push, SubscriptionRequest } from '../../src/core/durable/subscriptions.ts'
 import { Transactor } from '../../src/core/durable/transactor.ts'
 import type { RegionWriteError } from '../../src/core/flaredb/region/types.ts'
 import { environmentOf } from './host-environment.ts'
@@ -27,7 +27,7 @@ import { ScriptedContext } from './scripted-context.ts'
 export const ROOM = { kind: 'room', key: 'ada' }
 export const ROUTER = 1n
 
-interface AudienceHostOptions {
+interface SubscriptionHostOptions {
   /** Replace those of `room`. */
   readonly changes?: Partial<DurableActor>
   readonly code?: Partial<UserCode>
@@ -38,10 +38,10 @@ interface AudienceHostOptions {
 
 /** Without a user, it is a principal's. */
 export const requestOf = (
-  type: AttachmentRequest['type'],
+  type: SubscriptionRequest['type'],
   user?: string,
-  others?: Partial<AttachmentRequest>,
-): AttachmentRequest => ({
+  others?: Partial<SubscriptionRequest>,
+): SubscriptionRequest => ({
   actor: ROOM,
   type,
   name: { watch: 'view', stream: 'speak', connect: '', subscribe: '', wait: '' }[type],
@@ -61,16 +61,16 @@ export const describePushes = (pushes: readonly Push[]): string[] =>
     return to.map((number) => `${number} ${type} ${text}`)
   })
 
-export class AudienceHost {
+export class SubscriptionHost {
   readonly context = new ScriptedContext(hostActor.ref(nodeName('n1'), '1'))
   readonly limits: DurableLimits
-  readonly memberBudget: Budget
+  readonly subscriberBudget: Budget
   readonly pushBudget: Budget
   readonly environment: HostEnvironment
-  readonly audiences: Audiences
-  readonly outlet: Outlet<Member>
+  readonly subscriptions: HostSubscriptions
+  readonly outlet: SendBuffer<Subscriber>
   /** Those that wait, oldest first. */
-  readonly jobs: Job[] = []
+  readonly jobs: WorkItem[] = []
   readonly stored = new Map<KeyText, Bytes>()
   /** How often a job has missed rows. */
   loads = 0
@@ -78,40 +78,47 @@ export class AudienceHost {
   hasTime = true
   readonly #actors = new Map<KeyText, ActiveActor>()
 
-  constructor(options: AudienceHostOptions = {}) {
+  constructor(options: SubscriptionHostOptions = {}) {
     const { context, submit } = this
     const limits = { ...DURABLE_LIMITS, ...options.limits }
     const code = { ...codeOf({ ...room, ...options.changes }), ...options.code }
     const scheduler = { fits: () => this.hasTime, countHandler() {} }
     this.limits = limits
-    this.memberBudget = new Budget(options.memberBytes ?? limits.attachmentBytes)
-    this.pushBudget = new Budget(options.pushBytes ?? limits.attachmentBytes)
+    this.subscriberBudget = new Budget(options.memberBytes ?? limits.subscriptionBytes)
+    this.pushBudget = new Budget(options.pushBytes ?? limits.subscriptionBytes)
     this.environment = environmentOf(context, { code, limits, scheduler })
-    const { environment, memberBudget, pushBudget } = this
-    this.audiences = new Audiences({ context, environment, code, memberBudget, pushBudget, submit })
-    this.outlet = this.newOutlet(1)
+    const { environment, subscriberBudget, pushBudget } = this
+    this.subscriptions = new HostSubscriptions({
+      context,
+      environment,
+      code,
+      subscriberBudget,
+      pushBudget,
+      submit,
+    })
+    this.outlet = this.newSendBuffer(1)
   }
 
-  readonly submit = (job: Job): void => void this.jobs.push(job)
+  readonly submit = (job: WorkItem): void => void this.jobs.push(job)
 
-  newOutlet(lease: number): Outlet<Member> {
-    return new Outlet(lease, this.pushBudget, () => {})
+  newSendBuffer(lease: number): SendBuffer<Subscriber> {
+    return new SendBuffer(lease, this.pushBudget, () => {})
   }
 
-  attach(id: number, request: AttachmentRequest, outlet = this.outlet): void {
-    this.audiences.change(ROUTER, outlet, { change: 'attach', id, request })
+  attach(id: number, request: SubscriptionRequest, outlet = this.outlet): void {
+    this.subscriptions.change(ROUTER, outlet, { change: 'attach', id, request })
   }
 
   detach(id: number, outlet = this.outlet): void {
-    this.audiences.change(ROUTER, outlet, { change: 'detach', id })
+    this.subscriptions.change(ROUTER, outlet, { change: 'detach', id })
   }
 
   broadcast(id: number, name: string, data: string): void {
-    this.audiences.change(ROUTER, this.outlet, { change: 'broadcast', id, name, data })
+    this.subscriptions.change(ROUTER, this.outlet, { change: 'broadcast', id, name, data })
   }
 
   /** Attaches these with the IDs from 1, and discards what they get at first. */
-  join(...requests: AttachmentRequest[]): void {
+  join(...requests: SubscriptionRequest[]): void {
     for (const [index, request] of requests.entries()) this.attach(index + 1, request)
     assert.doesNotMatch(this.settle().join(), /ended/)
   }
@@ -152,7 +159,7 @@ export class AudienceHost {
       if (error !== undefined) actor.unload()
     }
     for (const job of jobs) job.done(error)
-    if (error === undefined) this.audiences.onCommitted(batch)
+    if (error === undefined) this.subscriptions.onCommitted(batch)
   }
 
   /** Runs the oldest job alone. */
@@ -181,7 +188,7 @@ export class AudienceHost {
     this.context.nowMs = endMs
   }
 
-  #run(job: Job, batch: Batch): ActiveActor {
+  #run(job: WorkItem, batch: Batch): ActiveActor {
     const actor = this.actor(job.actor ?? '')
     const queued = { actor, rerun: undefined }
     for (; ; this.loads++) {

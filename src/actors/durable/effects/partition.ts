@@ -1,22 +1,22 @@
 /** The actors of one kind whose effects in one queue wait for a place, oldest first. Only its head is in memory. */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
-import { lineRange, parseBacklogRow } from '../../../core/durable/keys.ts'
+import { parseBacklogRow, partitionRange } from '../../../core/durable/keys.ts'
 import { isPaused } from '../../../core/durable/pauses.ts'
-import { applyQueue } from '../../../core/durable/run-tasks.ts'
-import { backlogEntries, decodeBacklog, parseQueueName } from '../../../core/durable/tasks.ts'
+import { applyDueTasks } from '../../../core/durable/run-tasks.ts'
+import { backlogEntries, decodeBacklog, parseTaskIndexName } from '../../../core/durable/tasks.ts'
 import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import { type UserCode, workerQueueOf } from '../code/invoke.ts'
 import type { Effect } from '../effect.ts'
-import type { Job } from '../host/active-actor.ts'
+import type { WorkItem } from '../host/active-actor.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import type { RegionClient } from '../host/region-client.ts'
 import { lower } from '../host/scan.ts'
 import type { Offer } from '../matcher/protocol.ts'
-import type { EffectRunner, WaitingLine } from './effect-runner.ts'
-import type { OfferedLine, Offers } from './offers.ts'
+import type { EffectRunner, WaitingPartition } from './effect-runner.ts'
+import type { OfferedPartition, Offers } from './offers.ts'
 import { Poll } from './poll.ts'
 
 const HEAD_ROWS = 256
@@ -24,7 +24,7 @@ export const RETRY_MS = 200
 /** The actors of an effect that the code lacks take their turns like this, and then wait for the code. */
 const MISSING = { concurrency: 16 }
 
-export interface LineOptions {
+export interface PartitionOptions {
   readonly context: HostContext
   readonly region: Pick<RegionClient, 'from' | 'scan'>
   readonly environment: () => HostEnvironment
@@ -32,14 +32,14 @@ export interface LineOptions {
   readonly effects: EffectRunner
   /** Without it, there are no workers. */
   readonly offers?: Pick<Offers, 'update' | 'remove'>
-  submit(job: Job): unknown
+  submit(item: WorkItem): unknown
 }
 
-export class Line implements WaitingLine, OfferedLine {
+export class Partition implements WaitingPartition, OfferedPartition {
   lacksWorker = false
   /** Its effects at the last census. */
   counted = 0
-  readonly #options: LineOptions
+  readonly #options: PartitionOptions
   readonly #name: string
   readonly #queue: string
   readonly #backoff: Timer
@@ -53,7 +53,7 @@ export class Line implements WaitingLine, OfferedLine {
   #reading: KeyText | undefined
   #isClosed = false
 
-  constructor(name: string, options: LineOptions) {
+  constructor(name: string, options: PartitionOptions) {
     this.#options = options
     this.#name = name
     this.#backoff = options.context.createTimer(() => this.#advance())
@@ -62,17 +62,17 @@ export class Line implements WaitingLine, OfferedLine {
 
   get effect(): Pick<Effect, 'name' | 'concurrency' | 'queue'> {
     const { handlers } = this.#options.code.kinds.get(this.#name.split('/')[0] as string) ?? {}
-    const { handler } = parseQueueName(this.#queue)
+    const { handler } = parseTaskIndexName(this.#queue)
     return handlers?.[handler]?.effect ?? { name: this.#name.split('@')[0] as string, ...MISSING }
   }
 
   get isChosen(): boolean {
-    return parseQueueName(this.#queue).queue !== undefined
+    return parseTaskIndexName(this.#queue).queue !== undefined
   }
 
   /** Undefined if its effects run on this thread. */
   get workerQueue(): string | undefined {
-    return workerQueueOf(this.#options.code, this.effect, parseQueueName(this.#queue).queue)
+    return workerQueueOf(this.#options.code, this.effect, parseTaskIndexName(this.#queue).queue)
   }
 
   get isEmpty(): boolean {
@@ -82,7 +82,7 @@ export class Line implements WaitingLine, OfferedLine {
   /** The rows that have the entries whose turn has not come. Undefined if there are none. */
   get range(): { readonly from: KeyText; readonly to: KeyText } | undefined {
     const from = [...this.#head.keys(), this.#reading, this.#rest].reduce(lower)
-    const { to } = lineRange(this.#options.region.from, this.#name)
+    const { to } = partitionRange(this.#options.region.from, this.#name)
     return from === undefined ? undefined : { from, to }
   }
 
@@ -93,7 +93,7 @@ export class Line implements WaitingLine, OfferedLine {
     return {
       queue: this.workerQueue ?? '',
       effect: this.effect.name,
-      line: this.#name,
+      partition: this.#name,
       available: this.#isHeld ? 0 : inHead,
       backlog: this.#isWhole ? inHead : Math.max(inHead, this.counted, 1),
       oldestWaitMs: first === undefined ? 0 : Math.max(0, nowMs - parseBacklogRow(first).sinceMs),
@@ -122,21 +122,21 @@ export class Line implements WaitingLine, OfferedLine {
     this.#advance()
   }
 
-  resume(done: () => void, take?: Poll): boolean {
+  dispatch(done: () => void, poll?: Poll): boolean {
     const [entry = ''] = this.#suspects.size > 0 ? this.#suspects : this.#head.keys()
     const count = this.#head.get(entry) ?? 0
     const { actor } = parseBacklogRow(entry)
-    let hasPlace = take !== undefined
+    let isRoomReserved = poll !== undefined
     this.#remove(entry)
     this.#options.submit({
       actor,
       bytes: 0,
       isBackground: true,
-      loadsAhead: take === undefined,
+      loadsAhead: poll === undefined,
       run: (loaded) => {
-        if (take && hasPlace) take.free++
-        hasPlace = false
-        this.#takeTurn(entry, loaded, take)
+        if (poll && isRoomReserved) poll.free++
+        isRoomReserved = false
+        this.#dispatchEntry(entry, loaded, poll)
       },
       done: (error) => {
         if (error !== undefined && !this.#isClosed) this.#retry(entry, count)
@@ -149,15 +149,22 @@ export class Line implements WaitingLine, OfferedLine {
 
   /** Gives a worker up to `max` attempts. Calls back with their JSON text once they are committed. */
   give(worker: string, max: number, done: (assignments: string) => void): void {
-    const turns = this.#isHeld ? 0 : Math.min(max, this.#suspects.size > 0 ? 1 : this.#head.size)
-    const take = new Poll(worker, this.workerQueue ?? '', max - turns, this.#options.environment())
-    let left = turns + 1
+    const dispatches = this.#isHeld
+      ? 0
+      : Math.min(max, this.#suspects.size > 0 ? 1 : this.#head.size)
+    const poll = new Poll(
+      worker,
+      this.workerQueue ?? '',
+      max - dispatches,
+      this.#options.environment(),
+    )
+    let left = dispatches + 1
     const end = (): void => {
       if (--left > 0) return
-      done(take.text)
+      done(poll.text)
       this.#advance()
     }
-    for (let turn = 0; turn < turns; turn++) this.resume(end, take)
+    for (let dispatched = 0; dispatched < dispatches; dispatched++) this.dispatch(end, poll)
     end()
   }
 
@@ -186,12 +193,12 @@ export class Line implements WaitingLine, OfferedLine {
     this.#suspects.delete(entry)
   }
 
-  #takeTurn(entry: KeyText, actor: Transactor, poll: Poll | undefined): void {
+  #dispatchEntry(entry: KeyText, actor: Transactor, poll: Poll | undefined): void {
     const { environment, region } = this.#options
     const { row, record, batch } = actor
     // A rebuild can restore an entry that the actor has just left.
     if (!backlogEntries(region.from, row, record).has(entry)) batch.write(entry, undefined)
-    applyQueue(actor, this.#queue, (tx, id, task, saved) =>
+    applyDueTasks(actor, this.#queue, (tx, id, task, saved) =>
       environment().attempts.reserve(tx, id, task, saved, { poll }),
     )
   }
@@ -215,7 +222,7 @@ export class Line implements WaitingLine, OfferedLine {
     const from = this.#rest
     if (from === undefined || this.#reading !== undefined || this.#head.size > this.#headRows / 2)
       return
-    const { to } = lineRange(region.from, this.#name)
+    const { to } = partitionRange(region.from, this.#name)
     const end = (rest: KeyText | undefined): void => {
       this.#reading = undefined
       this.#rest = lower(this.#rest, rest)

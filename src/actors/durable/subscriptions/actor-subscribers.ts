@@ -16,25 +16,25 @@ import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { EventPage } from '../../../core/durable/types.ts'
 import { rejected } from '../code/invoke.ts'
-import type { Job } from '../host/active-actor.ts'
+import type { WorkItem } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/user-handlers.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import { Changes } from './changes.ts'
 import {
   type CheckServices,
-  checkMember,
+  checkSubscriber,
   decide,
   shortValue,
   type Verdict,
   withinBudget,
 } from './check.ts'
-import type { Grant, Member } from './member.ts'
-import type { Outlet, Value } from './outlet.ts'
+import type { SendBuffer, Value } from './send-buffer.ts'
 import { SharedResults } from './shared-results.ts'
 import type { Stream, StreamView } from './stream.ts'
+import type { Grant, Subscriber } from './subscriber.ts'
 
 /** The members of one job. The actor's calls run between two of them. */
-const JOB_MEMBERS = 256
+const SUBSCRIBERS_PER_ITEM = 256
 const BROADCAST_BYTES = 128
 
 const GIVEN_UP: Verdict = { outcome: TOO_MANY_RUNS }
@@ -46,12 +46,12 @@ export const NO_MEMORY = rejected(
   "this actor's thread has no memory for more connections, watches and their results; try again later",
 )
 
-export interface AudienceServices extends CheckServices {
+export interface SubscriberServices extends CheckServices {
   readonly pushBudget: Budget
-  submit(job: Job): void
+  submit(item: WorkItem): void
   /** Calls back after a pause, unless the host has closed. */
   retry(again: () => void): void
-  end(member: Member, outcome: CallOutcome): void
+  end(subscriber: Subscriber, outcome: CallOutcome): void
 }
 
 export interface OutgoingBroadcast {
@@ -65,7 +65,7 @@ interface HeldBroadcast extends OutgoingBroadcast {
   /** The actor's when it was sent. */
   readonly step: number
   /** It was sent under a grant that awaits a check. */
-  readonly unchecked?: { readonly sender: Member; readonly name: string } | undefined
+  readonly unchecked?: { readonly sender: Subscriber; readonly name: string } | undefined
 }
 
 /** What has happened since the round before. */
@@ -75,81 +75,83 @@ class Round {
   /** The new events, as far as there was memory. Subscribers read the others from the store. */
   readonly pages: EventPage[] = []
   /** The members that are new, or whose request is. */
-  readonly joined = new Set<Member>()
+  readonly joined = new Set<Subscriber>()
   readonly broadcasts: HeldBroadcast[] = []
   bytes = 0
   /** The latest view of each stream. */
   readonly views = new Map<Stream, StreamView>()
   results = new SharedResults([])
-  checked: ReadonlySet<Member> = this.joined
+  checked: ReadonlySet<Subscriber> = this.joined
 }
 
-export class Audience {
+export class ActorSubscribers {
   /** By ID. */
-  readonly #members = new Map<string, Member>()
+  readonly #subscribers = new Map<string, Subscriber>()
   /** The connections that are being stored. */
-  readonly #expected = new Set<Member>()
+  readonly #expected = new Set<Subscriber>()
   readonly #row: KeyText
-  readonly #services: AudienceServices
+  readonly #services: SubscriberServices
   /** Returns the latest views of the actor's streams. */
   readonly #views: () => readonly StreamView[]
   readonly #changes = new Changes()
   /** Some member's decision may no longer hold. */
   #needsCheck = false
   /** Of the present batch: those whom one of its handlers has shut out, and its broadcasts. */
-  readonly #denied = new Map<Member, Rejected>()
+  readonly #denied = new Map<Subscriber, Rejected>()
   #uncommitted: HeldBroadcast[] = []
   #running: Round | undefined
   #next: Round | undefined
 
-  constructor(row: KeyText, services: AudienceServices, views: () => readonly StreamView[]) {
+  constructor(row: KeyText, services: SubscriberServices, views: () => readonly StreamView[]) {
     this.#row = row
     this.#services = services
     this.#views = views
   }
 
   get size(): number {
-    return this.#members.size + this.#expected.size
+    return this.#subscribers.size + this.#expected.size
   }
 
-  has(member: Member): boolean {
-    return this.#members.get(member.id) === member
+  has(subscriber: Subscriber): boolean {
+    return this.#subscribers.get(subscriber.id) === subscriber
   }
 
   /** Call it before `onConnect`. The member gets the broadcasts from now on, once it is added. */
-  expect(member: Member): void {
-    member.since = this.#changes.step
-    this.#expected.add(member)
+  expect(subscriber: Subscriber): void {
+    subscriber.since = this.#changes.step
+    this.#expected.add(subscriber)
     this.#needsCheck = true
   }
 
   /** Adds a member, or checks it again. */
-  add(member: Member): void {
-    this.#members.set(member.id, member)
-    this.#expected.delete(member)
+  add(subscriber: Subscriber): void {
+    this.#subscribers.set(subscriber.id, subscriber)
+    this.#expected.delete(subscriber)
     const round = this.#nextRound()
-    round.joined.add(member)
-    const views = member.request.type === 'stream' ? this.#views() : []
+    round.joined.add(subscriber)
+    const views = subscriber.request.type === 'stream' ? this.#views() : []
     for (const view of views) round.views.set(view.stream, view)
     this.#advance()
   }
 
-  remove(member: Member): void {
-    this.#members.delete(member.id)
-    this.#expected.delete(member)
-    this.#denied.delete(member)
-    this.#next?.joined.delete(member)
+  remove(subscriber: Subscriber): void {
+    this.#subscribers.delete(subscriber.id)
+    this.#expected.delete(subscriber)
+    this.#denied.delete(subscriber)
+    this.#next?.joined.delete(subscriber)
   }
 
   /** Runs within a job, before a handler. The rows that it misses are the job's. */
   checkBeforeChange(tx: ActorTransaction): void {
     if (!this.#needsCheck) return
-    tx.readEach([...this.#members.values(), ...this.#expected], (member) => {
-      if (!this.#mayBeShutOut(member)) return
-      const decision = withinBudget(member, this.#services.environment, () => decide(tx, member))
+    tx.readEach([...this.#subscribers.values(), ...this.#expected], (subscriber) => {
+      if (!this.#mayBeShutOut(subscriber)) return
+      const decision = withinBudget(subscriber, this.#services.environment, () =>
+        decide(tx, subscriber),
+      )
       const { denial, reads } = 'code' in decision ? { denial: decision, reads: [] } : decision
-      if (denial !== undefined) this.#denied.set(member, denial)
-      else member.passed = this.#changes.basisOf(reads)
+      if (denial !== undefined) this.#denied.set(subscriber, denial)
+      else subscriber.passed = this.#changes.basisOf(reads)
     })
     this.#needsCheck = false
   }
@@ -167,8 +169,8 @@ export class Audience {
       this.#uncommitted = []
       this.onChange(undefined, [])
     }
-    for (const [member, denial] of this.#denied)
-      this.#services.end(member, isCommitted ? denial : NOT_COMMITTED)
+    for (const [subscriber, denial] of this.#denied)
+      this.#services.end(subscriber, isCommitted ? denial : NOT_COMMITTED)
   }
 
   onCommit(before: ActorRecord, after: ActorRecord, batch: Pick<Batch, 'written'>): void {
@@ -181,13 +183,13 @@ export class Audience {
     round.hasChanges ||=
       before.state !== after.state ||
       before.collections !== after.collections ||
-      before.formerLife !== after.formerLife ||
+      before.previousGeneration !== after.previousGeneration ||
       before.lastEvent !== after.lastEvent
     this.#hold(this.#uncommitted.splice(0))
   }
 
   /** Sends a client's broadcast. */
-  relay(sender: Member, name: string, data: string): void {
+  relay(sender: Subscriber, name: string, data: string): void {
     const unchecked = this.#changes.holds(sender.grant) ? undefined : { sender, name }
     this.#hold([{ data, except: sender.id, step: this.#changes.step, unchecked }])
   }
@@ -205,11 +207,13 @@ export class Audience {
   }
 
   /** A watch shows only states in which it is admitted, and nothing reaches the others before their first check. */
-  #mayBeShutOut(member: Member): boolean {
-    const { request, grant, passed } = member
+  #mayBeShutOut(subscriber: Subscriber): boolean {
+    const { request, grant, passed } = subscriber
     if (request.user === undefined || request.type === 'watch') return false
     if (grant === undefined && request.type !== 'connect') return false
-    return !this.#changes.holds(grant) && !this.#changes.holds(passed) && !this.#denied.has(member)
+    return (
+      !this.#changes.holds(grant) && !this.#changes.holds(passed) && !this.#denied.has(subscriber)
+    )
   }
 
   #hold(broadcasts: readonly HeldBroadcast[]): void {
@@ -230,9 +234,9 @@ export class Audience {
   }
 
   /** Returns the member's grant, unless `authorize` must decide again. */
-  #keptGrant(member: Member, round: Round): Grant | undefined {
-    const isNew = round.joined.has(member) || this.#next?.joined.has(member)
-    return !isNew && this.#changes.holds(member.grant) ? member.grant : undefined
+  #keptGrant(subscriber: Subscriber, round: Round): Grant | undefined {
+    const isNew = round.joined.has(subscriber) || this.#next?.joined.has(subscriber)
+    return !isNew && this.#changes.holds(subscriber.grant) ? subscriber.grant : undefined
   }
 
   #nextRound(): Round {
@@ -245,38 +249,44 @@ export class Audience {
     if (this.#running !== undefined || round === undefined) return
     this.#running = round
     this.#next = undefined
-    const candidates = round.hasChanges ? this.#members.values() : round.joined.values()
-    const isDue = (member: Member): boolean =>
-      member.request.type === 'watch' || this.#keptGrant(member, round) === undefined
+    const candidates = round.hasChanges ? this.#subscribers.values() : round.joined.values()
+    const isDue = (subscriber: Subscriber): boolean =>
+      subscriber.request.type === 'watch' || this.#keptGrant(subscriber, round) === undefined
     round.checked = new Set(candidates.filter(isDue))
     round.results = new SharedResults(round.checked)
     this.#check(round, [...round.checked])
   }
 
   /** Checks the last of the members in one job, and then the others. */
-  #check(round: Round, members: Member[]): void {
+  #check(round: Round, subscribers: Subscriber[]): void {
     if (this.#running !== round) return
-    if (members.length === 0) {
+    if (subscribers.length === 0) {
       this.#finish(round)
       return
     }
-    const verdicts = new Map<Member, Verdict>()
+    const verdicts = new Map<Subscriber, Verdict>()
     // The members share the loads, so a run counts only if it has finished no further member.
     let [runs, mostDone] = [0, 0]
-    const run: Job['run'] = (actor) => {
+    const run: WorkItem['run'] = (actor) => {
       if (verdicts.size > mostDone) [runs, mostDone] = [0, verdicts.size]
       verdicts.clear()
-      this.#judge(actor, round, members.slice(-JOB_MEMBERS), verdicts, ++runs > MAX_RUNS)
+      this.#judge(
+        actor,
+        round,
+        subscribers.slice(-SUBSCRIBERS_PER_ITEM),
+        verdicts,
+        ++runs > MAX_RUNS,
+      )
     }
-    const done: Job['done'] = (error) => {
+    const done: WorkItem['done'] = (error) => {
       if (error !== undefined) {
         round.results.clear()
-        this.#services.retry(() => this.#check(round, members))
+        this.#services.retry(() => this.#check(round, subscribers))
         return
       }
-      for (const [member, verdict] of verdicts) this.#apply(round, member, verdict)
-      members.length -= verdicts.size
-      this.#check(round, members)
+      for (const [subscriber, verdict] of verdicts) this.#apply(round, subscriber, verdict)
+      subscribers.length -= verdicts.size
+      this.#check(round, subscribers)
     }
     this.#services.submit({ actor: this.#row, bytes: 0, isQuery: true, run, done })
   }
@@ -285,37 +295,40 @@ export class Audience {
   #judge(
     actor: Transactor,
     round: Round,
-    members: readonly Member[],
-    verdicts: Map<Member, Verdict>,
+    subscribers: readonly Subscriber[],
+    verdicts: Map<Subscriber, Verdict>,
     givesUp: boolean,
   ): void {
     let isOutOfTime = false
-    const judge = (tx: ActorTransaction, member: Member): void => {
+    const judge = (tx: ActorTransaction, subscriber: Subscriber): void => {
       // A result may be of no use after the next handler, so a slow query is not left to run once per member.
-      const hasResult = round.results.get(member, this.#changes) !== undefined
-      isOutOfTime ||= member !== members.at(-1) && !actor.hasBudget && !hasResult
+      const hasResult = round.results.get(subscriber, this.#changes) !== undefined
+      isOutOfTime ||= subscriber !== subscribers.at(-1) && !actor.hasBudget && !hasResult
       if (isOutOfTime) return
-      const grant = this.#keptGrant(member, round)
+      const grant = this.#keptGrant(subscriber, round)
       const data = { tx, changes: this.#changes, results: round.results }
       const check = () =>
-        this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
-      verdicts.set(member, givesUp ? (tx.readIfLoaded(check) ?? GIVEN_UP) : check())
+        this.has(subscriber) ? checkSubscriber(subscriber, grant, data, this.#services) : GIVEN_UP
+      verdicts.set(subscriber, givesUp ? (tx.readIfLoaded(check) ?? GIVEN_UP) : check())
     }
-    actor.transact((tx) => tx.readEach(members.toReversed(), (member) => judge(tx, member)))
+    actor.transact((tx) =>
+      tx.readEach(subscribers.toReversed(), (subscriber) => judge(tx, subscriber)),
+    )
   }
 
-  #apply(round: Round, member: Member, verdict: Verdict): void {
-    if (!this.has(member)) return
-    member.grant = verdict.grant
+  #apply(round: Round, subscriber: Subscriber, verdict: Verdict): void {
+    if (!this.has(subscriber)) return
+    subscriber.grant = verdict.grant
     // A value would make a subscriber read the events that it is about to get.
-    const needsValue = member.request.type !== 'subscribe' || round.joined.has(member)
-    if (verdict.grant === undefined) this.#services.end(member, verdict.outcome)
-    else if (verdict.value !== undefined && needsValue) this.#setValue(member, verdict.value)
+    const needsValue = subscriber.request.type !== 'subscribe' || round.joined.has(subscriber)
+    if (verdict.grant === undefined) this.#services.end(subscriber, verdict.outcome)
+    else if (verdict.value !== undefined && needsValue) this.#setValue(subscriber, verdict.value)
   }
 
-  #setValue(member: Member, value: Value): void {
-    const { outlet, request } = member
-    if (!outlet.setValue(member, value, request.user)) this.#services.end(member, NO_MEMORY)
+  #setValue(subscriber: Subscriber, value: Value): void {
+    const { sendBuffer, request } = subscriber
+    if (!sendBuffer.setValue(subscriber, value, request.user))
+      this.#services.end(subscriber, NO_MEMORY)
   }
 
   #finish(round: Round): void {
@@ -323,57 +336,63 @@ export class Audience {
     this.#running = undefined
     if (round.lastEvent !== undefined) this.#pushEvents(round, round.lastEvent)
     this.#deliver(round.broadcasts)
-    for (const member of round.views.size > 0 ? this.#admitted('stream') : []) {
+    for (const subscriber of round.views.size > 0 ? this.#admitted('stream') : []) {
       for (const view of round.views.values())
-        if (receives(member, view.stream)) member.outlet.setChunks(member, view)
+        if (receives(subscriber, view.stream)) subscriber.sendBuffer.setChunks(subscriber, view)
     }
     this.#advance()
   }
 
   #pushEvents({ pages, joined }: Round, lastEvent: number): void {
     // One that has just joined has a value that is at least as new.
-    const subscribers = this.#admitted('subscribe').filter((member) => !joined.has(member))
-    for (const [outlet, members] of Map.groupBy(subscribers, ({ outlet }) => outlet)) {
+    const earlier = this.#admitted('subscribe').filter((subscriber) => !joined.has(subscriber))
+    for (const [sendBuffer, subscribers] of Map.groupBy(earlier, ({ sendBuffer }) => sendBuffer)) {
       const pushed = pages.filter((page) =>
-        outlet.offer(members, { type: 'events', data: '', page }),
+        sendBuffer.offer(subscribers, { type: 'events', data: '', page }),
       )
       if (pushed.at(-1)?.last === lastEvent) continue
-      for (const member of members) this.#setValue(member, shortValue(`${lastEvent}`))
+      for (const subscriber of subscribers) this.#setValue(subscriber, shortValue(`${lastEvent}`))
     }
   }
 
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
-    let byOutlet: Map<Outlet<Member>, Member[]> | undefined
+    let bySendBuffer: Map<SendBuffer<Subscriber>, Subscriber[]> | undefined
     for (const { data, to, except, step, unchecked } of broadcasts) {
       if (unchecked && !this.#maySend(unchecked.sender, unchecked.name)) continue
       if (to !== undefined) {
-        const member = this.#members.get(to)
-        if (member && this.#isAdmitted(member, 'connect') && member.since <= step)
-          member.outlet.offer([member], { type: 'broadcast', data })
+        const subscriber = this.#subscribers.get(to)
+        if (subscriber && this.#isAdmitted(subscriber, 'connect') && subscriber.since <= step)
+          subscriber.sendBuffer.offer([subscriber], { type: 'broadcast', data })
         continue
       }
-      byOutlet ??= Map.groupBy(this.#admitted('connect'), ({ outlet }) => outlet)
-      for (const [outlet, members] of byOutlet) {
-        const receivers = members.filter(({ id, since }) => id !== except && since <= step)
-        outlet.offer(receivers, { type: 'broadcast', data })
+      bySendBuffer ??= Map.groupBy(this.#admitted('connect'), ({ sendBuffer }) => sendBuffer)
+      for (const [sendBuffer, subscribers] of bySendBuffer) {
+        const receivers = subscribers.filter(({ id, since }) => id !== except && since <= step)
+        sendBuffer.offer(receivers, { type: 'broadcast', data })
       }
     }
   }
 
-  #maySend(member: Member, name: string): boolean {
-    const isGranted = member.grant?.broadcasts.includes(name) === true
-    return isGranted && this.has(member) && this.#isAdmitted(member, 'connect')
+  #maySend(subscriber: Subscriber, name: string): boolean {
+    const isGranted = subscriber.grant?.broadcasts.includes(name) === true
+    return isGranted && this.has(subscriber) && this.#isAdmitted(subscriber, 'connect')
   }
 
-  #admitted(type: Member['request']['type']): Member[] {
-    return [...this.#members.values()].filter((member) => this.#isAdmitted(member, type))
+  #admitted(type: Subscriber['request']['type']): Subscriber[] {
+    return [...this.#subscribers.values()].filter((subscriber) =>
+      this.#isAdmitted(subscriber, type),
+    )
   }
 
-  #isAdmitted(member: Member, type: Member['request']['type']): boolean {
-    return member.grant !== undefined && member.request.type === type && !this.#denied.has(member)
+  #isAdmitted(subscriber: Subscriber, type: Subscriber['request']['type']): boolean {
+    return (
+      subscriber.grant !== undefined &&
+      subscriber.request.type === type &&
+      !this.#denied.has(subscriber)
+    )
   }
 }
 
 /** An effect of a former life goes on, but its chunks are not for the users of the new one. */
-const receives = ({ request, grant }: Member, { name, task }: Stream): boolean =>
-  name === request.name && task > (grant?.formerTask ?? 0)
+const receives = ({ request, grant }: Subscriber, { name, task }: Stream): boolean =>
+  name === request.name && task > (grant?.lastPreviousTask ?? 0)

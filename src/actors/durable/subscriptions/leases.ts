@@ -5,23 +5,23 @@
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
-import type { AttachmentChange, Push } from '../../../core/durable/attachments.ts'
 import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
 import { connectionRows } from '../../../core/durable/connections.ts'
 import { afterType, presenceRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { OwnCollection } from '../../../core/durable/own-collections.ts'
+import type { Push, SubscriptionChange } from '../../../core/durable/subscriptions.ts'
 import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import { waitRows } from '../../../core/durable/waits.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
-import type { Job } from '../host/active-actor.ts'
+import type { WorkItem } from '../host/active-actor.ts'
 import { NOT_READY, type RegionClient } from '../host/region-client.ts'
 import { scanPages } from '../host/scan.ts'
-import type { Audiences } from './audiences.ts'
 import type { Budget } from './budget.ts'
-import type { Member } from './member.ts'
-import { Outlet } from './outlet.ts'
+import type { HostSubscriptions } from './host-subscriptions.ts'
+import { SendBuffer } from './send-buffer.ts'
+import type { Subscriber } from './subscriber.ts'
 
 /** Time is counted in ticks, so that a pause of this process ends no lease. */
 const TICKS_PER_LEASE = 10
@@ -35,7 +35,7 @@ export interface LeaseId {
 }
 
 interface Lease {
-  readonly outlet: Outlet<Member>
+  readonly sendBuffer: SendBuffer<Subscriber>
   silentTicks: number
   poll: { readonly caller: Poller; readonly timer: Timer } | undefined
 }
@@ -44,9 +44,9 @@ export interface LeasesOptions {
   readonly context: Context
   readonly region: Pick<RegionClient, 'from' | 'scan'>
   readonly limits: DurableLimits
-  readonly audiences: Audiences
+  readonly subscriptions: HostSubscriptions
   readonly pushBudget: Budget
-  submit(job: Job): void
+  submit(item: WorkItem): void
 }
 
 const keyOf = ({ router, lease }: LeaseId): string => `${router} ${lease}`
@@ -80,13 +80,13 @@ export class Leases {
   }
 
   /** Returns false if the lease has ended. */
-  change(request: LeaseId & { isFirst: boolean; changes: readonly AttachmentChange[] }): boolean {
+  change(request: LeaseId & { isFirst: boolean; changes: readonly SubscriptionChange[] }): boolean {
     const known = this.#leases.get(keyOf(request))
     const lease = known ?? (request.isFirst ? this.#grant(request) : undefined)
     if (lease === undefined) return false
     lease.silentTicks = 0
     for (const change of request.changes)
-      this.#options.audiences.change(request.router, lease.outlet, change)
+      this.#options.subscriptions.change(request.router, lease.sendBuffer, change)
     return true
   }
 
@@ -98,11 +98,12 @@ export class Leases {
       return
     }
     // A host that was replaced without knowing it must not claim that nothing has happened.
-    const done: Job['done'] = (error) => lease.poll?.caller === caller && this.#answer(lease, error)
+    const done: WorkItem['done'] = (error) =>
+      lease.poll?.caller === caller && this.#answer(lease, error)
     const timer = context.createTimer(() => submit({ bytes: 0, isQuery: true, run() {}, done }))
     lease.silentTicks = 0
     lease.poll = { caller, timer }
-    if (lease.outlet.isEmpty) timer.start(Math.min(waitMs, limits.leaseMs / POLLS_PER_LEASE))
+    if (lease.sendBuffer.isEmpty) timer.start(Math.min(waitMs, limits.leaseMs / POLLS_PER_LEASE))
     else this.#answer(lease, undefined)
   }
 
@@ -111,21 +112,21 @@ export class Leases {
   }
 
   #grant(id: LeaseId): Lease {
-    const outlet = new Outlet<Member>(id.lease, this.#options.pushBudget, () => {
+    const sendBuffer = new SendBuffer<Subscriber>(id.lease, this.#options.pushBudget, () => {
       this.#due.add(lease)
       this.#flush.schedule()
     })
-    const lease: Lease = { outlet, silentTicks: 0, poll: undefined }
+    const lease: Lease = { sendBuffer, silentTicks: 0, poll: undefined }
     this.#leases.set(keyOf(id), lease)
     this.#startTicker()
     return lease
   }
 
   #answer(lease: Lease, error: RegionWriteError | undefined): void {
-    const { poll, outlet } = lease
+    const { poll, sendBuffer } = lease
     lease.poll = undefined
     poll?.timer.cancel()
-    if (error === undefined) poll?.caller.replyNow(outlet.take())
+    if (error === undefined) poll?.caller.replyNow(sendBuffer.take())
     else poll?.caller.rejectNow(error)
   }
 
@@ -133,7 +134,7 @@ export class Leases {
     const lease = this.#leases.get(key) as Lease
     this.#leases.delete(key)
     this.#answer(lease, NOT_READY)
-    this.#options.audiences.closeOutlet(lease.outlet)
+    this.#options.subscriptions.closeSendBuffer(lease.sendBuffer)
   }
 
   #startTicker(): void {
@@ -171,13 +172,13 @@ export class Leases {
 
   /** Ends the connections without an attachment, and gives the waits without one their time. */
   #sweepActor(row: KeyText, onDone: () => void): void {
-    const { context, audiences } = this.#options
+    const { context, subscriptions } = this.#options
     const disconnect = (id: string): void => {
-      if (audiences.has(id)) return
+      if (subscriptions.has(id)) return
       context.mark('durable.connection-swept')
-      audiences.disconnect(row, id)
+      subscriptions.disconnect(row, id)
     }
-    const expect = (id: string): void => audiences.waits.expect(row, id)
+    const expect = (id: string): void => subscriptions.waits.expect(row, id)
     this.#visit(row, connectionRows, '', disconnect, () =>
       this.#visit(row, waitRows, '', expect, onDone),
     )
@@ -200,7 +201,7 @@ export class Leases {
       const scan = { from: start + from, to, limit, reverse: false }
       if (collection.count(record) > 0) rows.scan(scan, (key) => keys.push(key.slice(start.length)))
     }
-    const done: Job['done'] = (error) => {
+    const done: WorkItem['done'] = (error) => {
       if (error !== undefined) return this.onIndexed()
       for (const key of keys) visit(decodeRowKey(key) as string)
       if (keys.length < limit) onDone()

@@ -11,7 +11,7 @@ import {
 import {
   checkStoredIam,
   otherPermission,
-  permissionOfAttachment,
+  permissionOfSubscription,
   roleOf,
   unknownKind,
 } from '../../../core/durable/iam.ts'
@@ -27,9 +27,9 @@ import { applySchema, boundedJson, decodeFromClient } from '../code/values.ts'
 import type { DurableActor } from '../definition.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import type { Changes } from './changes.ts'
-import type { Grant, Member } from './member.ts'
-import type { Value } from './outlet.ts'
+import type { Value } from './send-buffer.ts'
 import type { SharedResults } from './shared-results.ts'
+import type { Grant, Subscriber } from './subscriber.ts'
 import type { Waits } from './waits.ts'
 
 /** Only a member that stays has a grant. */
@@ -61,65 +61,70 @@ export interface Checked {
  * `grant` is the member's, if that still holds. A user without time left
  * loses what is new, her watches, and whatever has a large input. She keeps the rest, whose checks cost little.
  */
-export function checkMember(
-  member: Member,
+export function checkSubscriber(
+  subscriber: Subscriber,
   grant: Grant | undefined,
   actor: Checked,
   services: CheckServices,
 ): Verdict {
   const { usage } = services.environment
-  const { request } = member
-  const check = () => judge(member, grant, actor, services)
-  const isKept = request.type === 'connect' || (request.type !== 'watch' && !!member.grant)
+  const { request } = subscriber
+  const check = () => judge(subscriber, grant, actor, services)
+  const isKept = request.type === 'connect' || (request.type !== 'watch' && !!subscriber.grant)
   const verdict = isKept
-    ? withinBudget(member, services.environment, check)
+    ? withinBudget(subscriber, services.environment, check)
     : usage.run(request, check)
   return 'code' in verdict ? { outcome: verdict } : verdict
 }
 
 /** Charges a repeated check to the member's user. Each check parses the input again, so one with a large input needs time left. */
 export const withinBudget = <T>(
-  { request }: Member,
+  { request }: Subscriber,
   { usage }: HostEnvironment,
   check: () => T,
 ): T | Rejected =>
   isLarge(request.input) ? usage.run(request, check) : usage.charge(request, check)
 
 function judge(
-  member: Member,
+  subscriber: Subscriber,
   grant: Grant | undefined,
   actor: Checked,
   services: CheckServices,
 ): Verdict {
   const { record } = actor.tx
-  const granted = grant ?? admit(member, actor, services)
+  const granted = grant ?? admit(subscriber, actor, services)
   if ('code' in granted) return { outcome: granted }
-  const { type } = member.request
-  if (type === 'connect') return { grant: granted, value: shortValue(JSON.stringify(member.id)) }
-  if (type === 'wait') return checkWait(member, granted, actor.tx, services)
+  const { type } = subscriber.request
+  if (type === 'connect')
+    return { grant: granted, value: shortValue(JSON.stringify(subscriber.id)) }
+  if (type === 'wait') return checkWait(subscriber, granted, actor.tx, services)
   if (type !== 'watch') return { grant: granted, value: shortValue(`${record.lastEvent}`) }
-  const result = watch(member, granted, actor, services)
+  const result = watch(subscriber, granted, actor, services)
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
 }
 
 /** The member follows the wait from this job on, so that no later end of it is missed. */
 function checkWait(
-  member: Member,
+  subscriber: Subscriber,
   grant: Grant,
   tx: ActorTransaction,
   { environment, waits }: CheckServices,
 ): Verdict {
-  const { wait = '', name: handler } = member.request
-  const owner = ownerOf({ ...member.request, handler }, environment)
-  const outcome = waits.replyFor(member) ?? outcomeOfWait(tx, wait, owner)
+  const { wait = '', name: handler } = subscriber.request
+  const owner = ownerOf({ ...subscriber.request, handler }, environment)
+  const outcome = waits.replyFor(subscriber) ?? outcomeOfWait(tx, wait, owner)
   if (outcome.type === 'returned') return { grant, value: { text: outcome.reply, digest: wait } }
   if (outcome.type !== 'deferred') return { outcome }
-  waits.follow(member)
+  waits.follow(subscriber)
   return { grant }
 }
 
 /** Asks `authorize` whether the member may stay, or else whether it may send this broadcast. */
-export function decide(tx: ActorTransaction, { request }: Member, broadcast?: string): Decision {
+export function decide(
+  tx: ActorTransaction,
+  { request }: Subscriber,
+  broadcast?: string,
+): Decision {
   const { actor, type, name, input, user } = request
   if (user === undefined) return { denial: undefined, reads: [] }
   const operation: Pick<AccessRequest, 'type' | 'name'> =
@@ -129,33 +134,41 @@ export function decide(tx: ActorTransaction, { request }: Member, broadcast?: st
   return tx.host.handlers.authorize(tx, { actor, user, input, ...operation })
 }
 
-function admit(member: Member, checked: Checked, services: CheckServices): Grant | Rejected {
+function admit(
+  subscriber: Subscriber,
+  checked: Checked,
+  services: CheckServices,
+): Grant | Rejected {
   const { tx, changes } = checked
   const { record } = tx
-  const { actor, type } = member.request
-  const decision = decide(tx, member)
+  const { actor, type } = subscriber.request
+  const decision = decide(tx, subscriber)
   if (decision.denial !== undefined) return decision.denial
   const definition = services.code.kinds.get(actor.kind)
   if (definition === undefined) return rejected('not-found', unknownKind(actor.kind))
   const problem =
     checkStoredIam(actor.kind, definition, record) ??
-    checkTarget(definition, member) ??
-    checkPermission(definition, member)
+    checkTarget(definition, subscriber) ??
+    checkPermission(definition, subscriber)
   if (problem !== undefined) return rejected(problem.code, problem.text)
   const isConnection = type === 'connect'
-  if (isConnection && readConnection(record, tx.rows, member.id) === undefined) return DELETED
+  if (isConnection && readConnection(record, tx.rows, subscriber.id) === undefined) return DELETED
   const reads = [...decision.reads]
   const broadcasts: string[] = []
   for (const name of isConnection ? (definition.clientBroadcasts ?? []) : []) {
-    const permit = decide(tx, member, name)
+    const permit = decide(tx, subscriber, name)
     reads.push(...permit.reads)
     if (permit.denial === undefined) broadcasts.push(name)
   }
-  return { ...changes.basisOf(reads), broadcasts, formerTask: record.formerLife?.lastSequence ?? 0 }
+  return {
+    ...changes.basisOf(reads),
+    broadcasts,
+    lastPreviousTask: record.previousGeneration?.lastSequence ?? 0,
+  }
 }
 
 /** Returns a problem if the kind lacks the query or the effect. */
-function checkTarget(definition: DurableActor, { request: { type, name } }: Member) {
+function checkTarget(definition: DurableActor, { request: { type, name } }: Subscriber) {
   const { kind, handlers } = definition
   if (type === 'watch' && roleOf(definition, name) !== 'query')
     return rejected('not-found', `${kind} has no query ${name}; only a query can be watched`)
@@ -170,36 +183,37 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Memb
 }
 
 /** Checks that the router required the same permission as this code does. The query of a watch makes this check itself. */
-function checkPermission(definition: DurableActor, { request }: Member) {
+function checkPermission(definition: DurableActor, { request }: Subscriber) {
   const { type, access } = request
   if (type === 'watch') return undefined
-  const isSame = access?.permission === permissionOfAttachment(definition, request)
+  const isSame = access?.permission === permissionOfSubscription(definition, request)
   return isSame ? undefined : otherPermission(definition.kind)
 }
 
 /** Charges the member its part of the query, and of sending a result that has changed. */
 function watch(
-  member: Member,
+  subscriber: Subscriber,
   grant: Grant,
   { tx, changes, results }: Checked,
   { environment }: CheckServices,
 ): Value | CallOutcome {
   const { usage } = environment
-  const known = results.get(member, grant)
+  const known = results.get(subscriber, grant)
   const { result, us } = known
     ? { result: { value: known.value, isShared: true }, us: known.us }
-    : usage.measure(() => query(tx, member))
+    : usage.measure(() => query(tx, subscriber))
   const { value, isShared } = result
   const isValue = 'digest' in value
   // An exception is concealed from end users only.
-  if (isShared && isValue) results.set(member, known ?? { value, step: changes.step, us })
-  const bytes = isValue && !member.outlet.hasValue(member, value) ? value.text.length : 0
-  const payers = isShared && isValue ? results.watchersOf(member) : 1
-  usage.addTime(member.request, (us + PUSH_US_PER_BYTE * bytes) / payers)
+  if (isShared && isValue) results.set(subscriber, known ?? { value, step: changes.step, us })
+  const bytes =
+    isValue && !subscriber.sendBuffer.hasValue(subscriber, value) ? value.text.length : 0
+  const payers = isShared && isValue ? results.watchersOf(subscriber) : 1
+  usage.addTime(subscriber.request, (us + PUSH_US_PER_BYTE * bytes) / payers)
   return value
 }
 
-function query(tx: ActorTransaction, { request }: Member) {
+function query(tx: ActorTransaction, { request }: Subscriber) {
   const { actor, name: handler, input, access } = request
   let isShared = true
   const onCallerRead = (): void => {
@@ -215,7 +229,7 @@ function query(tx: ActorTransaction, { request }: Member) {
 
 /** Returns what the schema lets through of a client's broadcast. A schema is users' code too. */
 export function checkBroadcast(
-  { request: { actor, user } }: Member,
+  { request: { actor, user } }: Subscriber,
   name: string,
   data: string,
   { code, environment }: CheckServices,

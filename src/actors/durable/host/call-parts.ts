@@ -16,8 +16,8 @@ import type { Timer } from '../../../runtime/index.ts'
 import type { UserCode } from '../code/invoke.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { HostContext } from './host-context.ts'
-import type { Item } from './host-request.ts'
-import { RefusedCalls, turnKey } from './refused-calls.ts'
+import type { RequestPart } from './host-request.ts'
+import { positionKey, RefusedCalls } from './refused-calls.ts'
 import type { ResponseSize } from './response-size.ts'
 
 /** The memory of a queued call or message, besides its input. */
@@ -35,7 +35,7 @@ interface Held {
 const queryKey = (row: KeyText, { id, handler }: RoutedCall): string =>
   `${id.session} ${id.sequence} ${handler} ${row}`
 
-export class CallItems {
+export class CallParts {
   readonly #context: HostContext
   readonly #environment: HostEnvironment
   readonly #code: UserCode
@@ -53,14 +53,16 @@ export class CallItems {
   }
 
   /** The calls of one request share `response`. */
-  itemOf(call: RoutedCall, response: ResponseSize): Item<CallOutcome> {
-    const { place, user } = call
+  partOf(call: RoutedCall, response: ResponseSize): RequestPart<CallOutcome> {
+    const { position, user } = call
     const row = actorRow(call.actor)
     const isQuery = roleOf(this.#code.kinds.get(call.actor.kind), call.handler) === 'query'
     let outcome: CallOutcome | undefined
     let [wasEarly, wasHeld] = [false, false]
     const apply = (tx: ActorTransaction) => {
-      const applied = this.#refused.apply(call, (placed) => this.#apply(tx, placed, isQuery))
+      const applied = this.#refused.apply(call, (positioned) =>
+        this.#apply(tx, positioned, isQuery),
+      )
       if (applied === EARLY && !wasEarly) {
         wasEarly = true
         rehearseCall(tx, call)
@@ -82,11 +84,11 @@ export class CallItems {
         return outcome
       },
       isHeld: (resume) => {
-        if (place === undefined) return false
+        if (position === undefined) return false
         const isHeld = outcome === EARLY && !wasHeld
         wasHeld ||= isHeld
-        if (isHeld) this.#hold(turnKey(row, place, place.after), resume)
-        else if (this.#held.size > 0) this.#release(turnKey(row, place, place.sequence))
+        if (isHeld) this.#hold(positionKey(row, position, position.after), resume)
+        else if (this.#held.size > 0) this.#release(positionKey(row, position, position.sequence))
         return isHeld
       },
     }
@@ -119,17 +121,17 @@ export class CallItems {
     return outcome
   }
 
-  #hold(turn: string, resume: () => void): void {
-    const timer = () => this.#context.createTimer(() => this.#release(turn))
-    const held = this.#held.get(turn) ?? { timer: timer(), resumes: [] }
-    this.#held.set(turn, held)
+  #hold(order: string, resume: () => void): void {
+    const timer = () => this.#context.createTimer(() => this.#release(order))
+    const held = this.#held.get(order) ?? { timer: timer(), resumes: [] }
+    this.#held.set(order, held)
     this.#context.mark('durable.call-held')
     if (held.resumes.push(resume) === 1) held.timer.start(HOLD_MS)
   }
 
-  #release(turn: string): void {
-    const held = this.#held.get(turn)
-    this.#held.delete(turn)
+  #release(order: string): void {
+    const held = this.#held.get(order)
+    this.#held.delete(order)
     held?.timer.cancel()
     // Each goes to the front of the queue.
     for (const resume of held?.resumes.toReversed() ?? []) resume()

@@ -5,10 +5,10 @@ import { checkSize, MAX_BROADCAST_BYTES, MAX_NAME_LENGTH } from '../../core/dura
 import type { AttachRequest, ClientPush, ServiceProblem } from '../../core/durable/operations.ts'
 import type { Rejected, Threw } from '../../core/durable/outcomes.ts'
 import type { VerifiedUser } from '../../core/durable/types.ts'
-import type { Attachment, OnPush } from './attachments.ts'
 import { problemFor } from './concealment.ts'
 import type { ActorRouter, Attached, Origin, Sink } from './contracts.ts'
-import { Subscription } from './subscription.ts'
+import { EventSubscription } from './event-subscription.ts'
+import type { OnPush, Subscription } from './router-subscriptions.ts'
 
 /** Lets clients notice a dead node, and keeps proxies from closing an idle stream. */
 export const HEARTBEAT_MS = 15_000
@@ -18,13 +18,13 @@ const TOO_FAST: ServiceProblem = {
   text: 'the broadcast was dropped, because this user sends too much',
 }
 
-export class ClientAttachment implements Attached {
+export class ClientSubscription implements Attached {
   readonly #request: AttachRequest
   readonly #origin: Origin
   readonly #sink: Sink
   readonly #onClose: () => void
+  #eventSubscription: EventSubscription | undefined
   #subscription: Subscription | undefined
-  #attachment: Attachment | undefined
   /** Its user's token was renewed before it was open. */
   #renewed: VerifiedUser | undefined
   #isClosed = false
@@ -46,11 +46,16 @@ export class ClientAttachment implements Attached {
       },
     }
     if (type === 'subscribe')
-      this.#subscription = new Subscription(this.#request, router, events, this.#origin.account)
+      this.#eventSubscription = new EventSubscription(
+        this.#request,
+        router,
+        events,
+        this.#origin.account,
+      )
     const request = { actor: { kind, key }, type, name, input, wait, ...this.#origin.identity }
     router.attach(request, this.#onPush, (opened) => {
       if (!opened.ok) return this.#push({ type: 'ended', problem: opened.problem })
-      this.#attachment = opened.value
+      this.#subscription = opened.value
       if (this.#isClosed) opened.value.close()
       else if (this.#renewed !== undefined) opened.value.renew(this.#renewed)
     })
@@ -70,30 +75,31 @@ export class ClientAttachment implements Attached {
       checkSize('the broadcast', data, MAX_BROADCAST_BYTES)
     if (this.#origin.account?.spend(data.length) !== undefined) this.#refuse(TOO_FAST)
     else if (text !== undefined) this.#refuse({ code: 'invalid', text })
-    else this.#attachment?.broadcast(name, data)
+    else this.#subscription?.broadcast(name, data)
   }
 
   renew(user: VerifiedUser): void {
-    if (this.#attachment === undefined) this.#renewed = user
-    else this.#attachment.renew(user)
+    if (this.#subscription === undefined) this.#renewed = user
+    else this.#subscription.renew(user)
   }
 
   drained(): void {
-    this.#subscription?.advance()
+    this.#eventSubscription?.advance()
   }
 
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#eventSubscription?.close()
     this.#subscription?.close()
-    this.#attachment?.close()
     this.#onClose()
   }
 
   readonly #onPush: OnPush = ({ type, data, page }) => {
     if (type === 'ended' || type === 'refused') this.#onOutcome(type, JSON.parse(data))
-    else if (type === 'events') this.#subscription?.onPage(must(page, 'events come in a page'))
-    else if (this.#subscription !== undefined) this.#subscription.onLastEvent(Number(data))
+    else if (type === 'events') this.#eventSubscription?.onPage(must(page, 'events come in a page'))
+    else if (this.#eventSubscription !== undefined)
+      this.#eventSubscription.onLastEvent(Number(data))
     else if (type !== 'broadcast' || !this.#sink.isCongested) this.#push({ type, data })
   }
 

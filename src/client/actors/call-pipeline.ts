@@ -33,7 +33,7 @@ const MAX_GIVEN_UP = 64
  */
 const [MAX_CALL_BYTES, MAX_SENT_BYTES] = [256 * 1024, 768 * 1024]
 
-export class CallLine {
+export class CallPipeline {
   /** The number of calls that have ended. */
   ends = 0
   /** In order. */
@@ -64,7 +64,7 @@ export class CallLine {
   }
 
   /** Calls back, perhaps before it returns, once the call has a session and counts as sent. */
-  awaitTurn(call: OpenCall, current: string, resolve: () => void): void {
+  awaitEarlierCalls(call: OpenCall, current: string, resolve: () => void): void {
     this.#waiters.set(call, { current, resolve })
     this.#advance()
   }

@@ -40,7 +40,7 @@ export interface Recovery {
   readonly evictedSession: Timestamp
 }
 
-export class Floors {
+export class GcWatermarks {
   readonly counters: Counters
   readonly low: LowWatermark
   /** What an actor without a record starts with. */
@@ -57,8 +57,9 @@ export class Floors {
       ...NEW_RECORD,
       lastSequence,
       evicted: laterTs(composeTs(stored.sessionMs, 0), evictedSession),
-      formerLife: lastSequence === 0 ? undefined : { lastSequence, overflowTo: 0, lastEvent: 0 },
-      eventFloor: stored.event || undefined,
+      previousGeneration:
+        lastSequence === 0 ? undefined : { lastSequence, overflowTo: 0, lastEvent: 0 },
+      eventWatermark: stored.event || undefined,
     }
     this.#recovery = recovery
   }
@@ -73,16 +74,16 @@ export class Floors {
   }
 
   /** Returns itself if nothing changes. */
-  raise(counters: Partial<Counters>, low = this.low): Floors {
+  raise(counters: Partial<Counters>, low = this.low): GcWatermarks {
     const floors = NAMES.map((name) => Math.max(this.counters[name], counters[name] ?? 0))
     if (low === this.low && NAMES.every((name, i) => floors[i] === this.counters[name])) return this
-    return new Floors({ low, floors }, this.#recovery)
+    return new GcWatermarks({ low, floors }, this.#recovery)
   }
 
   /** The floors under which this record may be deleted. */
-  covering({ evicted, lastSequence, eventFloor = 0 }: ActorRecord): Floors {
+  covering({ evicted, lastSequence, eventWatermark = 0 }: ActorRecord): GcWatermarks {
     const sessionMs = evicted > this.absent.evicted ? physicalMs(evicted) + 1 : 0
-    const raised = this.raise({ sessionMs, sequence: lastSequence, event: eventFloor })
+    const raised = this.raise({ sessionMs, sequence: lastSequence, event: eventWatermark })
     assert(raised.absent.evicted >= evicted, "a deleted record's sessions stay evicted")
     assert(raised.absent.lastSequence >= lastSequence, "a deleted record's numbers stay used")
     return raised
@@ -92,7 +93,7 @@ export class Floors {
 /** Whether the actor does not exist, and has nothing left to do. */
 export const isFinished = (record: ActorRecord): boolean =>
   !exists(record) &&
-  record.timers.length + record.queues.length === 0 &&
+  record.timers.length + record.taskIndexes.length === 0 &&
   !hasOverflow(record) &&
   !hasDroppedEntries(record) &&
   (record.wakeMs ?? record.sweepFrom ?? record.sessionRows) === undefined
@@ -113,5 +114,5 @@ export const emptied = (record: ActorRecord): ActorRecord => ({
   evictMs: undefined,
   history: undefined,
   lastEvent: 0,
-  eventFloor: Math.max(record.eventFloor ?? 0, record.lastEvent) || undefined,
+  eventWatermark: Math.max(record.eventWatermark ?? 0, record.lastEvent) || undefined,
 })

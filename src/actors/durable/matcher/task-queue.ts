@@ -1,6 +1,6 @@
 /** What the matcher knows of one queue: its workers, their polls, and the offers of hosts. All of it expires. */
 
-import type { QueueStatus } from '../../../core/durable/queues.ts'
+import type { QueueStatus } from '../../../core/durable/task-queues.ts'
 import type { Entry, MatcherMemory } from './memory.ts'
 import { MAX_LISTED_EFFECTS, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
 
@@ -19,9 +19,9 @@ interface KnownOffer extends Pick<Offer, 'effect' | 'backlog'> {
   readonly atMs: number
 }
 
-const idOf = ({ region, line }: Source): string => `${region} ${line}`
+const idOf = ({ region, partition }: Source): string => `${region} ${partition}`
 
-export class Queue {
+export class TaskQueue {
   readonly #name: string
   readonly #memory: MatcherMemory
   readonly #workers = new Map<string, Entry & { readonly atMs: number }>()

@@ -19,7 +19,7 @@ const EVENT_BYTES = 128
 const USER_EVENTS_PER_READ = 64
 const RATE_POLL_MS = 250
 
-export class Subscription {
+export class EventSubscription {
   readonly #request: SubscribeRequest
   readonly #store: EventStore
   readonly #sink: Sink
@@ -97,7 +97,7 @@ export class Subscription {
           : ({ ok: true, value: known } as const)
       this.#knowsFirst = known === 0 || record.lastEvent > 0
       if (start.ok && start.value === 0 && record.lastEvent > 0)
-        return { ok: true, value: record.eventFloor ?? 0 }
+        return { ok: true, value: record.eventWatermark ?? 0 }
       if (!start.ok || start.value <= record.lastEvent) return start
       const last = `the actor's last event is ${record.lastEvent}, not ${start.value}`
       return fellBehind(`${last}, as after a deletion, a restore or a forced recovery`)

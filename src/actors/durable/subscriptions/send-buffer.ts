@@ -4,9 +4,9 @@
  */
 
 import { Fifo } from '../../../base/fifo.ts'
-import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/attachments.ts'
 import { pageBytes } from '../../../core/durable/events.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
+import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/subscriptions.ts'
 import type { VerifiedUser } from '../../../core/durable/types.ts'
 import { type Budget, LOSSY_SHARE } from './budget.ts'
 import type { Stream, StreamView } from './stream.ts'
@@ -14,7 +14,7 @@ import type { Stream, StreamView } from './stream.ts'
 /** A reply ends with the push that reaches this size. */
 const REPLY_BYTES = 256 * 1024
 /** So that a dead router does not take the whole budget before its lease ends. */
-const MAX_QUEUE_BYTES = 4 * 1024 * 1024
+const MAX_PENDING_BYTES = 4 * 1024 * 1024
 const PUSH_BYTES = 128
 const RECEIVER_BYTES = 8
 
@@ -35,17 +35,20 @@ const bytesOf = ({ to, data, page }: Push): number =>
   PUSH_BYTES + RECEIVER_BYTES * to.length + data.length + (page ? pageBytes(page) : 0)
 
 /** `number` is a member's ID at its router. */
-export class Outlet<Member extends { readonly number: number }> {
+export class SendBuffer<Subscriber extends { readonly number: number }> {
   /** The number of the router's lease. A member never moves to an earlier one. */
   readonly lease: number
   readonly #budget: Budget
   readonly #onPush: () => void
-  readonly #members = new Map<Member, Progress>()
+  readonly #subscribers = new Map<Subscriber, Progress>()
   /** By text: the members that have yet to get it, and the user of the first, who pays for it. */
-  readonly #values = new Map<string, { members: Set<Member>; payer: VerifiedUser | undefined }>()
-  readonly #chunks = new Map<Member, Map<Stream, StreamView>>()
-  readonly #queue = new Fifo<Push>()
-  #queueBytes = 0
+  readonly #values = new Map<
+    string,
+    { subscribers: Set<Subscriber>; payer: VerifiedUser | undefined }
+  >()
+  readonly #chunks = new Map<Subscriber, Map<Stream, StreamView>>()
+  readonly #pending = new Fifo<Push>()
+  #pendingBytes = 0
 
   /** `onPush` must not take the pushes before it returns. */
   constructor(lease: number, budget: Budget, onPush: () => void) {
@@ -54,57 +57,61 @@ export class Outlet<Member extends { readonly number: number }> {
     this.#onPush = onPush
   }
 
-  get members(): Member[] {
-    return [...this.#members.keys()]
+  get subscribers(): Subscriber[] {
+    return [...this.#subscribers.keys()]
   }
 
   get isEmpty(): boolean {
-    return this.#values.size + this.#chunks.size + this.#queue.size === 0
+    return this.#values.size + this.#chunks.size + this.#pending.size === 0
   }
 
-  add(member: Member): void {
-    this.#members.set(member, { digest: undefined, unsent: undefined, positions: undefined })
+  add(subscriber: Subscriber): void {
+    this.#subscribers.set(subscriber, {
+      digest: undefined,
+      unsent: undefined,
+      positions: undefined,
+    })
   }
 
-  remove(member: Member): void {
-    this.#dropValue(member)
-    this.#chunks.delete(member)
-    this.#members.delete(member)
+  remove(subscriber: Subscriber): void {
+    this.#dropValue(subscriber)
+    this.#chunks.delete(subscriber)
+    this.#subscribers.delete(subscriber)
   }
 
-  hasValue(member: Member, { digest }: Value): boolean {
-    return this.#members.get(member)?.digest === digest
+  hasValue(subscriber: Subscriber, { digest }: Value): boolean {
+    return this.#subscribers.get(subscriber)?.digest === digest
   }
 
   /** Does nothing if the member has this value already. Returns false if there is no memory for it. */
-  setValue(member: Member, { text, digest }: Value, payer?: VerifiedUser): boolean {
-    const progress = this.#members.get(member)
+  setValue(subscriber: Subscriber, { text, digest }: Value, payer?: VerifiedUser): boolean {
+    const progress = this.#subscribers.get(subscriber)
     if (progress === undefined || progress.digest === digest) return true
-    this.#dropValue(member)
+    this.#dropValue(subscriber)
     if (!this.#values.has(text)) {
       if (!this.#budget.fitsFor(payer, text.length)) return false
       this.#budget.addFor(payer, text.length)
-      this.#values.set(text, { members: new Set(), payer })
+      this.#values.set(text, { subscribers: new Set(), payer })
     }
-    this.#values.get(text)?.members.add(member)
+    this.#values.get(text)?.subscribers.add(subscriber)
     progress.digest = digest
     progress.unsent = text
     this.#onPush()
     return true
   }
 
-  setChunks(member: Member, view: StreamView): void {
-    const views = this.#chunks.get(member) ?? new Map<Stream, StreamView>()
-    this.#chunks.set(member, views.set(view.stream, view))
+  setChunks(subscriber: Subscriber, view: StreamView): void {
+    const views = this.#chunks.get(subscriber) ?? new Map<Stream, StreamView>()
+    this.#chunks.set(subscriber, views.set(view.stream, view))
     this.#onPush()
   }
 
   /** Returns false if it was dropped for some, because memory is short. */
-  offer(members: readonly Member[], content: Omit<Push, 'to'>): boolean {
-    for (let start = 0; start < members.length; start += MAX_RECEIVERS) {
-      const to = members.slice(start, start + MAX_RECEIVERS).map(({ number }) => number)
+  offer(subscribers: readonly Subscriber[], content: Omit<Push, 'to'>): boolean {
+    for (let start = 0; start < subscribers.length; start += MAX_RECEIVERS) {
+      const to = subscribers.slice(start, start + MAX_RECEIVERS).map(({ number }) => number)
       const push = { ...content, to }
-      if (this.#queueBytes >= MAX_QUEUE_BYTES || !this.#budget.fits(bytesOf(push), LOSSY_SHARE))
+      if (this.#pendingBytes >= MAX_PENDING_BYTES || !this.#budget.fits(bytesOf(push), LOSSY_SHARE))
         return false
       this.#enqueue(push)
     }
@@ -128,56 +135,56 @@ export class Outlet<Member extends { readonly number: number }> {
 
   /** Frees its memory. It must have no members. */
   close(): void {
-    while (this.#queue.size > 0) this.#dequeue()
+    while (this.#pending.size > 0) this.#dequeue()
   }
 
   /** Values come first, because one tells a client that it has joined. */
   *#drain(): Generator<Push> {
     for (const [data, group] of this.#values) {
-      const members = group.members.values().take(MAX_RECEIVERS).toArray()
-      for (const member of members) this.#dropValue(member)
-      yield { type: 'value', to: members.map(({ number }) => number), data }
+      const subscribers = group.subscribers.values().take(MAX_RECEIVERS).toArray()
+      for (const subscriber of subscribers) this.#dropValue(subscriber)
+      yield { type: 'value', to: subscribers.map(({ number }) => number), data }
     }
-    while (this.#queue.size > 0) yield this.#dequeue()
-    for (const [member, views] of this.#chunks) {
-      for (const view of views.values()) yield this.#takeChunks(member, view)
+    while (this.#pending.size > 0) yield this.#dequeue()
+    for (const [subscriber, views] of this.#chunks) {
+      for (const view of views.values()) yield this.#takeChunks(subscriber, view)
     }
   }
 
-  #takeChunks(member: Member, view: StreamView): Push {
+  #takeChunks(subscriber: Subscriber, view: StreamView): Push {
     const { stream } = view
-    const progress = this.#members.get(member) as Progress
-    const views = this.#chunks.get(member)
+    const progress = this.#subscribers.get(subscriber) as Progress
+    const views = this.#chunks.get(subscriber)
     views?.delete(stream)
-    if (views?.size === 0) this.#chunks.delete(member)
+    if (views?.size === 0) this.#chunks.delete(subscriber)
     progress.positions ??= new WeakMap()
     const data = stream.render(view, progress.positions.get(stream) ?? 0)
     progress.positions.set(stream, view.end)
-    return { type: 'chunks', to: [member.number], data }
+    return { type: 'chunks', to: [subscriber.number], data }
   }
 
-  #dropValue(member: Member): void {
-    const progress = this.#members.get(member)
+  #dropValue(subscriber: Subscriber): void {
+    const progress = this.#subscribers.get(subscriber)
     const text = progress?.unsent
     if (progress === undefined || text === undefined) return
     progress.unsent = undefined
     const group = this.#values.get(text)
-    group?.members.delete(member)
-    if (group?.members.size !== 0) return
+    group?.subscribers.delete(subscriber)
+    if (group?.subscribers.size !== 0) return
     this.#values.delete(text)
     this.#budget.addFor(group.payer, -text.length)
   }
 
   #enqueue(push: Push): void {
-    this.#queue.push(push)
-    this.#queueBytes += bytesOf(push)
+    this.#pending.push(push)
+    this.#pendingBytes += bytesOf(push)
     this.#budget.bytes += bytesOf(push)
     this.#onPush()
   }
 
   #dequeue(): Push {
-    const push = this.#queue.shift() as Push
-    this.#queueBytes -= bytesOf(push)
+    const push = this.#pending.shift() as Push
+    this.#pendingBytes -= bytesOf(push)
     this.#budget.bytes -= bytesOf(push)
     return push
   }

@@ -9,7 +9,7 @@ import type { WaitChange } from '../../../core/durable/outcomes.ts'
 import type { CallResult } from '../../../core/durable/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { HostContext } from '../host/host-context.ts'
-import type { Member } from './member.ts'
+import type { Subscriber } from './subscriber.ts'
 
 /** Beyond this, the oldest are withdrawn at once. */
 const MAX_UNATTENDED = 50_000
@@ -21,7 +21,7 @@ interface Wait {
 
 const keyOf = ({ row, id }: Wait): string => `${id} ${row}`
 
-const waitOf = ({ request }: Member): Wait => ({
+const waitOf = ({ request }: Subscriber): Wait => ({
   row: actorRow(request.actor),
   id: request.wait ?? '',
 })
@@ -30,11 +30,11 @@ export class Waits {
   readonly #context: HostContext
   readonly #graceMs: number
   readonly #withdraw: (row: KeyText, id: string) => void
-  readonly #followers = new Map<string, Set<Member>>()
+  readonly #followers = new Map<string, Set<Subscriber>>()
   /** Oldest first. */
   readonly #unattended = new Map<string, Wait & { readonly dueMs: number }>()
   /** Those whose waits have ended, so that their leaving means nothing. The reply may be too costly to store. */
-  readonly #answered = new WeakMap<Member, CallResult | undefined>()
+  readonly #answered = new WeakMap<Subscriber, CallResult | undefined>()
   readonly #timer: Timer
 
   constructor(context: HostContext, graceMs: number, withdraw: (row: KeyText, id: string) => void) {
@@ -49,22 +49,22 @@ export class Waits {
   }
 
   /** Call it only for a member that was admitted to the wait. */
-  follow(member: Member): void {
-    const key = keyOf(waitOf(member))
-    this.#followers.set(key, (this.#followers.get(key) ?? new Set<Member>()).add(member))
+  follow(subscriber: Subscriber): void {
+    const key = keyOf(waitOf(subscriber))
+    this.#followers.set(key, (this.#followers.get(key) ?? new Set<Subscriber>()).add(subscriber))
     this.#unattended.delete(key)
   }
 
-  replyFor(member: Member): CallResult | undefined {
-    return this.#answered.get(member)
+  replyFor(subscriber: Subscriber): CallResult | undefined {
+    return this.#answered.get(subscriber)
   }
 
-  leave(member: Member): void {
-    const wait = waitOf(member)
+  leave(subscriber: Subscriber): void {
+    const wait = waitOf(subscriber)
     const followers = this.#followers.get(keyOf(wait))
-    if (!followers?.delete(member) || followers.size > 0) return
+    if (!followers?.delete(subscriber) || followers.size > 0) return
     this.#followers.delete(keyOf(wait))
-    if (!this.#answered.has(member)) this.expect(wait.row, wait.id)
+    if (!this.#answered.has(subscriber)) this.expect(wait.row, wait.id)
   }
 
   /** Call it for a wait that has begun, or that an earlier host has left. */
@@ -77,13 +77,13 @@ export class Waits {
   }
 
   /** Call it once the end of a wait is committed. Returns the members that must learn of it. */
-  end(row: KeyText, { id, reply }: WaitChange): Member[] {
+  end(row: KeyText, { id, reply }: WaitChange): Subscriber[] {
     const key = keyOf({ row, id })
-    const members = [...(this.#followers.get(key) ?? [])]
-    for (const member of members) this.#answered.set(member, reply?.result)
+    const subscribers = [...(this.#followers.get(key) ?? [])]
+    for (const subscriber of subscribers) this.#answered.set(subscriber, reply?.result)
     this.#unattended.delete(key)
     if (this.#unattended.size === 0) this.#timer.cancel()
-    return members
+    return subscribers
   }
 
   #expire(): void {

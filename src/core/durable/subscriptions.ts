@@ -6,7 +6,7 @@
 import type { CallAccess } from './iam.ts'
 import type { ActorId, ClientIdentity, EventPage } from './types.ts'
 
-export interface AttachmentRequest extends ClientIdentity {
+export interface SubscriptionRequest extends ClientIdentity {
   readonly actor: ActorId
   readonly type: 'connect' | 'subscribe' | 'watch' | 'stream' | 'wait'
   /** Of the query, the effect or the call that waits. Otherwise empty, like `input`. */
@@ -18,8 +18,8 @@ export interface AttachmentRequest extends ClientIdentity {
 }
 
 /** `id` is unique for its router. */
-export type AttachmentChange =
-  | { readonly change: 'attach'; readonly id: number; readonly request: AttachmentRequest }
+export type SubscriptionChange =
+  | { readonly change: 'attach'; readonly id: number; readonly request: SubscriptionRequest }
   | { readonly change: 'detach'; readonly id: number }
   | {
       readonly change: 'broadcast'
@@ -55,7 +55,7 @@ export const broadcastText = (name: string, data: string, from?: object): string
   `{"name":"${name}"${data && `,"data":${data}`}${from ? `,"from":${JSON.stringify(from)}` : ''}}`
 
 /** The ID of an attachment in the whole cluster, and so of a connection. */
-export const attachmentId = (router: bigint, id: number): string =>
+export const subscriptionId = (router: bigint, id: number): string =>
   `${router.toString(36)}-${id.toString(36)}`
 
 /** Of one request or reply. */

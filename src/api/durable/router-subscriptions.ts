@@ -7,15 +7,15 @@
 import { hostedRegion } from '../../actors/durable/protocol.ts'
 import { type Bytes, keyBytes } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
-import {
-  type AttachmentChange,
-  type AttachmentRequest,
-  MAX_CHANGES,
-  type Push,
-} from '../../core/durable/attachments.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import { REQUEST_BYTES } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import {
+  MAX_CHANGES,
+  type Push,
+  type SubscriptionChange,
+  type SubscriptionRequest,
+} from '../../core/durable/subscriptions.ts'
 import type { ActorProblem, VerifiedUser } from '../../core/durable/types.ts'
 import type { RoutedRegion, Timestamp } from '../../core/flaredb/region/types.ts'
 import { Backoff } from '../backoff.ts'
@@ -40,7 +40,7 @@ const LEASE_ENDED = errorOutcome('unavailable', "the actor's host does not keep 
 
 export type OnPush = (push: Omit<Push, 'to'>) => void
 
-export interface Attachment {
+export interface Subscription {
   /** Of a connection. `data` is JSON text. */
   broadcast(name: string, data: string): void
   /** The same user has a new token, so `authorize` decides again. */
@@ -51,7 +51,7 @@ export interface Attachment {
 
 interface Entry {
   readonly id: number
-  request: AttachmentRequest
+  request: SubscriptionRequest
   /** Undefined once it is closed. */
   onPush: OnPush | undefined
   group: Group | undefined
@@ -71,7 +71,7 @@ interface Group {
 interface Lease {
   readonly number: number
   readonly region: RoutedRegion
-  readonly unsent: Fifo<AttachmentChange>
+  readonly unsent: Fifo<SubscriptionChange>
   unsentBytes: number
   isSending: boolean
   isGranted: boolean
@@ -85,14 +85,14 @@ export const endedBy = (problem: ActorProblem): Omit<Push, 'to'> => ({
 const keyOf = ({ descriptor }: RoutedRegion): string =>
   `${descriptor.id} ${descriptor.epoch.version}`
 
-function bytesOf(change: AttachmentChange): number {
+function bytesOf(change: SubscriptionChange): number {
   if (change.change !== 'attach') return CHANGE_BYTES + ('data' in change ? change.data.length : 0)
   const { actor, input, principal = '', user } = change.request
   const callerLength = principal.length + (user ? user.id.length + user.claims.length : 0)
   return CHANGE_BYTES + actor.key.length + input.length + callerLength
 }
 
-export class Attachments {
+export class RouterSubscriptions {
   readonly #clients: Clients
   readonly #groups = new Map<string, Group>()
   /** Names this router in the whole cluster, also after a restart or a restore. */
@@ -104,7 +104,7 @@ export class Attachments {
     this.#clients = clients
   }
 
-  open(request: AttachmentRequest, onPush: OnPush): Attachment {
+  open(request: SubscriptionRequest, onPush: OnPush): Subscription {
     const entry: Entry = { id: ++this.#lastId, request, onPush, group: undefined }
     const { id } = entry
     this.#identify(entry)
@@ -169,7 +169,7 @@ export class Attachments {
 
   /** Begins a lease. */
   #declare(group: Group, region: RoutedRegion): void {
-    const unsent = new Fifo<AttachmentChange>()
+    const unsent = new Fifo<SubscriptionChange>()
     const number = ++this.#lastLease
     const lease = { number, region, unsent, unsentBytes: 0, isSending: false, isGranted: false }
     group.lease = lease
@@ -178,7 +178,7 @@ export class Attachments {
     this.#flush(group, lease)
   }
 
-  #send(group: Group | undefined, change: AttachmentChange): void {
+  #send(group: Group | undefined, change: SubscriptionChange): void {
     const lease = group?.lease
     if (group === undefined || lease === undefined) return
     if (change.change === 'broadcast' && lease.unsentBytes >= MAX_UNSENT_BYTES) return
@@ -271,16 +271,16 @@ export class Attachments {
   }
 }
 
-function enqueue(lease: Lease, change: AttachmentChange): void {
+function enqueue(lease: Lease, change: SubscriptionChange): void {
   lease.unsent.push(change)
   lease.unsentBytes += bytesOf(change)
 }
 
-function takeChanges(lease: Lease): AttachmentChange[] {
-  const changes: AttachmentChange[] = []
+function takeChanges(lease: Lease): SubscriptionChange[] {
+  const changes: SubscriptionChange[] = []
   const limit = lease.unsentBytes - REQUEST_BYTES
   while (lease.unsent.size > 0 && changes.length < MAX_CHANGES && lease.unsentBytes > limit) {
-    const change = lease.unsent.shift() as AttachmentChange
+    const change = lease.unsent.shift() as SubscriptionChange
     lease.unsentBytes -= bytesOf(change)
     changes.push(change)
   }

@@ -1,25 +1,25 @@
 /** An attachment, as its host keeps it. */
 
-import type { AttachmentRequest } from '../../../core/durable/attachments.ts'
+import type { SubscriptionRequest } from '../../../core/durable/subscriptions.ts'
 import type { Basis } from './changes.ts'
-import type { Outlet } from './outlet.ts'
+import type { SendBuffer } from './send-buffer.ts'
 
 /** What a member may do, until something that `authorize` has read changes. */
 export interface Grant extends Basis {
   /** The broadcasts that a connection may send. */
   readonly broadcasts: readonly string[]
   /** The last ID that a task of the actor's former life can have. */
-  readonly formerTask: number
+  readonly lastPreviousTask: number
 }
 
-export interface Member {
-  /** The result of `attachmentId`. */
+export interface Subscriber {
+  /** The result of `subscriptionId`. */
   readonly id: string
   /** Its ID at its router. */
   readonly number: number
   /** Both change when its router declares it again. */
-  request: AttachmentRequest
-  outlet: Outlet<Member>
+  request: SubscriptionRequest
+  sendBuffer: SendBuffer<Subscriber>
   /** Undefined until its first check. It gets nothing before that. */
   grant: Grant | undefined
   /** The last decision between two handlers, which has let it stay. */
