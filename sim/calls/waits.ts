@@ -1,4 +1,8 @@
-/** Waits. Clients and actors queue at a gate, and give up in every way that there is. The gate notes how each wait has ended. */
+/**
+ * The part of the `calls` suite that tests waits, which are calls whose reply the actor has deferred. Clients and
+ * actors wait at a gate actor, and give up by timing out, cancelling, disconnecting or deleting themselves. The gate
+ * records how each wait has ended, which must be by exactly one reply or one withdrawal.
+ */
 
 import assert from 'node:assert/strict'
 import { defineDurableActor, handler, z } from '../../src/actors/index.ts'

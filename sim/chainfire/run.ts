@@ -1,4 +1,7 @@
-/** The suite of Chainfire, optionally with IAM. */
+/**
+ * The simulation suite of Chainfire, the etcd-compatible store. It runs the clients in `workload/` and whichever other
+ * workloads the schedule enables, such as IAM's, and passes the recorded history to `checkers/`.
+ */
 
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { WatchMemory } from '../../src/api/chainfire/watch-sender.ts'

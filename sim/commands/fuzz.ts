@@ -1,4 +1,7 @@
-/** `plasma sim fuzz`. */
+/**
+ * `plasma sim fuzz`: runs seeds on a pool of threads for a given time, and prints the progress and the failures. The
+ * search itself is in engine/failure/fuzz.ts.
+ */
 
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'

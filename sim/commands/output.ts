@@ -1,4 +1,7 @@
-/** A terminal gets text and a progress line. A pipe gets JSON lines, and messages on stderr. */
+/**
+ * Prints the output of `plasma sim` commands. A terminal gets text and a progress line. In a pipe, or with `--json`,
+ * results are JSON lines and messages go to stderr.
+ */
 
 export interface OutputFlags {
   readonly json?: boolean

@@ -1,4 +1,7 @@
-/** Decodes the actors' logs in backups, and the rows that any backup could have. */
+/**
+ * Decodes stored rows for checkers/backups.ts: the ledger actors' logs in each backup, and each version of an outbox or
+ * a cursor that is written, which a backup at another timestamp could contain.
+ */
 
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
 import { type Bytes, keyBytes, keyText } from '../../src/base/bytes.ts'

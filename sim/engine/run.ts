@@ -1,4 +1,4 @@
-/** The one run loop: every suite, built in or a user's, goes through these stages. */
+/** Runs one schedule from setup to report. Every suite (suite.ts), built in or a user's, goes through this loop. */
 
 import { type Log, NOOP_LOG } from '../../src/base/ports.ts'
 import type { Schedule } from './faults/schedule.ts'

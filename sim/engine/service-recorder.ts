@@ -1,4 +1,7 @@
-/** Records what a suite's history lacks to measure the service: leaders, exits and refused connections. */
+/**
+ * Records elections, exits of nodes and refused connections. service.ts needs these to measure outages and leader
+ * changes, and a suite's history of calls does not contain them.
+ */
 
 import type { ServiceCall, ServiceHistory } from './service.ts'
 import type { ServedCall } from './suite.ts'

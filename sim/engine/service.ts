@@ -1,4 +1,7 @@
-/** Measures the service that clients got, and compares it with a schedule's limits. */
+/**
+ * Measures the quality of service that clients got in a run: the longest outage, the success rate, latencies and leader
+ * changes. Compares these with the limits that the schedule sets.
+ */
 
 import { DURATION, PERCENTAGE } from './faults/fields.ts'
 import {

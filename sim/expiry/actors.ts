@@ -1,4 +1,7 @@
-/** The actors of the `expiry` suite. A call leaves everything that expires, and is noted where nothing does. */
+/**
+ * The actors of the `expiry` suite. A call to a `till` leaves data that expires: a stored result, an event and a
+ * history entry. The till also reports the call to the `register`, which keeps for ever when each call was applied.
+ */
 
 import { defineDurableActor, handler, internalHandler, z } from '../../src/actors/index.ts'
 

@@ -1,6 +1,7 @@
 /**
- * The suite of what takes time: sessions, large replies, idempotency keys, events and histories expire after their real
- * lifetimes, because the clocks are set ahead while all clients sleep. Faults strike at those moments.
+ * The `expiry` suite. It checks that sessions, large replies, idempotency keys, events and histories expire on time.
+ * They have their production lifetimes, which a run can afford because the clocks are set ahead while all clients
+ * sleep. Faults are triggered shortly before something expires.
  */
 
 import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'

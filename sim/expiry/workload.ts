@@ -1,6 +1,6 @@
 /**
- * The clients of the `expiry` suite. Each operation makes some calls, and then looks for what they have left: shortly
- * before that expires, while it does, and afterwards.
+ * The clients of the `expiry` suite. Each operation makes some calls, and then looks for their stored results, events
+ * or history entries shortly before, during and after the expiry. checkers/lifetimes.ts judges what was found.
  */
 
 import type { ActorError } from '../../src/client/actors/error.ts'

@@ -1,4 +1,7 @@
-/** The suite of FlareDB. It checks the history against the durable state. */
+/**
+ * The simulation suite of FlareDB. It runs the clients in `workload/`, and has `checkers/` compare the history of their
+ * calls with what the nodes have stored durably.
+ */
 
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'

@@ -1,4 +1,7 @@
-/** The actors of the `lifetime` suite: couriers that come and go under a few keys, and depots that stay. */
+/**
+ * The actors of the `lifetime` suite. Couriers send numbered messages, delete themselves, and are created again under
+ * the same few keys. Depots are never deleted, and record every message that arrives.
+ */
 
 import {
   ApplicationError,

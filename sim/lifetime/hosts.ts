@@ -1,4 +1,7 @@
-/** The faults that aim at a collection, and are too slow or too rare among the engine's. They strike at each host. */
+/**
+ * Wraps the actors' hosts to inject faults that are aimed at garbage collection: lost deliveries and acknowledgements,
+ * late duplicates, slow scans, and clocks that are behind. The engine's faults cause these too slowly or too rarely.
+ */
 
 import type { HostProtocol } from '../../src/actors/durable/protocol.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'

@@ -1,4 +1,8 @@
-/** A user who is shut out and admitted again, within one batch where the host can manage that. */
+/**
+ * Checks that a connected user gets no broadcast from a moment at which `authorize` would deny that user. The `lounge`
+ * actor revokes access, broadcasts a secret and restores access, in three messages that the host may commit in one
+ * batch.
+ */
 
 import assert from 'node:assert/strict'
 import { defineDurableActor, handler, z } from '../../src/actors/index.ts'

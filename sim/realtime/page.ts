@@ -1,4 +1,7 @@
-/** A page that follows a room in every way, and checks each thing that it gets against those before it. */
+/**
+ * A simulated browser page of the `realtime` suite. It follows a room (room.ts) through a connection, an event
+ * subscription, a watch and a stream at once, and checks what arrives, for example for duplicates and wrong order.
+ */
 
 import assert from 'node:assert/strict'
 import type { z } from '../../src/actors/index.ts'

@@ -1,4 +1,7 @@
-/** The actor of the `realtime` suite. Whatever it sends out has the version of the commit that has caused it. */
+/**
+ * The main actor of the `realtime` suite. Each change raises the room's version. Events, broadcasts, query results and
+ * chunks carry that version, so that the checks can tell which commit caused them.
+ */
 
 import {
   collection,

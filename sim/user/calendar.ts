@@ -1,6 +1,7 @@
 /**
- * The date and the sleeps of clients. Nodes are never idle, so days would take them hours. While everything waits for
- * a distant date, all clocks are therefore set ahead.
+ * Implements `nowMs()` and `sleep()` for simulated clients. Simulated nodes are never idle, so a sleep of days would
+ * take hours of real time. While everything waits for a distant date, the calendar therefore sets all clocks ahead,
+ * which is called a jump.
  */
 
 import { showDuration } from '../../src/formats/history.ts'

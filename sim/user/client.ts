@@ -1,4 +1,7 @@
-/** The shipped client, for a program or a browser. Its calls, joins and subscriptions are recorded. */
+/**
+ * Extends the production `ActorClient` to record the calls, joins and event subscriptions of a simulated program or
+ * browser, in client-state.ts.
+ */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { must } from '../../src/base/assert.ts'

@@ -1,4 +1,7 @@
-/** The shipped service of actors, as a simulated client reaches it. The identity is given, so there is no gate and no rate limit. */
+/**
+ * Connects simulated clients to the production `ActorService`. A client's identity is taken on trust, so its requests
+ * pass through neither the authorization gate nor a rate limit.
+ */
 
 import { indexesOf } from '../../src/actors/durable/code/index-entries.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'

@@ -73,7 +73,7 @@ export interface Connection extends Pick<ActorTransport, 'request'> {
 
 export interface Route {
   readonly connection: Connection
-  /** Carries its attachments. */
+  /** The socket that carries the client's subscriptions. */
   readonly socket: SocketTransport
   readonly after: ClientClock['after']
   /** For the jitter of its retries. */

@@ -1,4 +1,8 @@
-/** Decides which timers run while a simulation settles. One that repeats or sets itself again would never let it. */
+/**
+ * Decides which of the actors' timers run while a simulation settles, that is, finishes its pending work before
+ * `check`. A timer that repeats or sets itself again would keep the run busy for ever, so it is paused after a number
+ * of runs.
+ */
 
 import type { PendingTimer } from '../../src/core/durable/record.ts'
 import type { CommittedStates } from './states.ts'

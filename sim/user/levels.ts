@@ -37,7 +37,7 @@ export interface Level {
   accept(timing: RandomStream): Endpoint | undefined
   /** Without faults, whatever a commit or a broadcast pushes to browsers arrives within this time. */
   readonly pushUs: number
-  /** Returns a router for code that runs inside the cluster, as a job does. Undefined if no node is running. */
+  /** Returns a router for code that runs inside the cluster, such as a bulk job, or undefined if no node is running. */
   router(timing: RandomStream): ActorRouter | undefined
   /** Tells the hosts that the effects which are paused have changed. */
   onPausesChanged(): void

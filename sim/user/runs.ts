@@ -1,6 +1,7 @@
 /**
- * Follows the runs of users' handlers: it finds the origin of each, lets faults postpone it, and once it is
- * committed adds it to the journal and reports what no correct program does.
+ * Intercepts every run of a user's handler. It finds the run's origin, which identifies the call, message, timer or
+ * task that caused the run, and lets faults postpone the run. Once the run is committed, it is added to the journal
+ * (story/journal.ts), and unexpected exceptions, dead letters and mistakes of workflows are reported as violations.
  */
 
 import type { Intercept, OnAuthorizeThrew } from '../../src/actors/durable/code/invoke.ts'

@@ -1,4 +1,7 @@
-/** The saved values of one attempt of a fake. A fault can make it run twice, or stop it at a save. */
+/**
+ * Keeps the values that an effect's fake saves during one attempt. A fault in fakes.ts can run the fake twice within
+ * the attempt, and stop the first run at a save. The second run then sees what the first has saved.
+ */
 
 import type { ReservedAttempt } from '../../src/actors/durable/effects/attempt.ts'
 import type { AttemptLink } from '../../src/attempts/effects.ts'

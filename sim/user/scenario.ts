@@ -26,9 +26,11 @@ const MAX_HOPS = 200
 const WORKLOAD = workloadOf('c0')
 
 /**
- * Runs `steps` once, without faults, and rejects with what it throws. It also rejects if a handler or a fake fails as
- * it would in `simulate`, if `steps` waits for something that never comes, or if it does not await a call. The work of
- * actors that is pending when `steps` returns is dropped.
+ * Runs a unit test of actors: calls `steps` once, in virtual time and without faults. Work that the actors still have
+ * pending when `steps` returns is dropped.
+ *
+ * Rejects if `steps` throws, waits for something that never comes, or does not await a call. Also rejects if a handler
+ * or an effect's fake fails in a way that would fail `simulate`.
  */
 export async function scenario<A extends Actors>(
   options: ScenarioOptions<A>,

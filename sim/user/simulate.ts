@@ -22,19 +22,26 @@ import { Vacuity } from './vacuity.ts'
 const SEEDS = { actor: 1000, cluster: 20 }
 const SHRINK_MS = 30_000
 
-/** A run that failed. The message explains the failure, and how to replay it. */
+/** The error with which `simulate` rejects when a run fails. The message explains the failure, and how to replay it. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
   /**
-   * What failed: `invariant.NAME`; `setup`, `workload`, `effect.NAME` or `check`, with the line that threw;
-   * `exception` or `dead-letter`, with the handler's line; `determinism`; `trace-hash`, if a repeat differs; `liveness`; or one of Plasma's own checks.
+   * The name of what failed:
+   * - `invariant.NAME`: one of your invariants.
+   * - `setup`, `workload`, `effect.NAME` or `check`: that function, followed by the line that threw.
+   * - `exception` or `dead-letter`: a handler, followed by its line.
+   * - `determinism`: your code used a real clock, timer, random source or I/O.
+   * - `trace-hash`: a repeat of the run differed from the original.
+   * - `liveness`: a stage of the run did not finish.
+   *
+   * Other names belong to Plasma's own checks.
    */
   declare readonly violation: string
   /** The seed of the first run that failed. */
   declare readonly seed: number
   /** The path of the smallest schedule that was found to fail in the same way. */
   declare readonly scheduleFile: string
-  /** The path of the diagram. Undefined if the run could not be repeated. */
+  /** The path of an HTML page with a diagram of the run. Undefined if the run could not be repeated. */
   declare readonly htmlFile: string | undefined
   /** The shell command that runs the schedule again. */
   declare readonly replay: string

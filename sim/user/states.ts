@@ -66,7 +66,7 @@ class Committed {
   /** Includes the timers that wait for a retry. */
   get tasks(): number {
     const { timers, tasks, taskIndexes: queues } = this.record
-    // Those of a former life are only in the queues.
+    // The tasks of a previous generation of the actor are counted only in the task indexes.
     const queued = queues.reduce((sum, { count }) => sum + count, 0)
     return Math.max(tasks, queued) + timers.filter(({ attempts }) => attempts > 0).length
   }

@@ -67,7 +67,7 @@ export class Upgrade {
     return isNew ? this.#next : [...this.#kinds.old.values()]
   }
 
-  /** The code that runs an actor's next job in the model. */
+  /** Returns the code that runs an actor's next work item in the model. */
   kindsOf(actor: ActorId, { stateVersion }: ActorRecord): Kinds {
     const { old, next } = this.#kinds
     if (this.#stage !== 'mixed') return this.#stage === 'done' ? next : old

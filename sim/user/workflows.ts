@@ -1,4 +1,7 @@
-/** What the simulator knows of the actors that `defineWorkflow` makes. */
+/**
+ * The simulator's special handling of workflows: recognizes their actors, detects likely mistakes such as unread
+ * signals, and summarizes the state of a run.
+ */
 
 import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'

@@ -1,4 +1,7 @@
-/** The actors of the suite of workers. Each job is an effect, in a worker or on a node, whose result its actor records. */
+/**
+ * The actor and the effects of the `workers` suite. In this suite, a `Job` is one effect, which runs in a worker or on
+ * a node. The `workshop` actor starts the effect and records its result.
+ */
 
 import {
   declareEffect,
@@ -72,7 +75,7 @@ export const workshop = defineDurableActor({
   kind: 'workshop',
   state,
   handlers: {
-    /** Without a queue, the job runs on the node. */
+    /** Starts an effect. Without a task queue, the effect runs on the node. */
     start: handler(
       job.extend({ queue: z.string().optional() }),
       (shop, { queue, ...job }, context) => {

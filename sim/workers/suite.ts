@@ -1,4 +1,7 @@
-/** The suite of workers that pause, die, stop and report late, and of saved values. It runs on nodes. */
+/**
+ * The `workers` suite. It tests effects and their saved values while workers pause, die, stop and report late. It runs
+ * on simulated nodes.
+ */
 
 import assert from 'node:assert/strict'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
@@ -18,9 +21,12 @@ import { work } from './work.ts'
 import { SimWorker } from './worker.ts'
 
 const SHOPS = ['a', 'b', 'c', 'd']
-/** Of the workers that run at a time. The last queue is one that calls choose. */
+/**
+ * The task queue of each worker that runs at a time. An effect goes to the last queue only if its call chooses that
+ * queue.
+ */
 const QUEUES = ['main', 'main', 'side']
-/** The worker in this place has older code than the deployment. */
+/** The index in `QUEUES` of the worker that has older code than the deployment. */
 const OLD_WORKER = 1
 /** They run a fake twice within one attempt, which the checker would take for a fault. */
 const OF_FAKES: readonly ActorFault[] = ['repeat-effects', 'delay-effects', 'lose-results']
@@ -163,7 +169,7 @@ export class WorkersSuite extends UserSuite<Plant> {
     this.#plant = plant
   }
 
-  /** In most seeds no row stays in memory, and a line has a short head. */
+  /** In most seeds no row stays cached, and only a few entries of each partition of the backlog are in memory. */
   override defineActors(options: NodeActorOptions, deps: NodeActorDeps): ActorDefinition[] {
     const small = this.sim.schedule.seed % 3 !== 0 && { rowCacheBytes: 1, pageRows: 2 }
     const durable = { ...DURABLE_LIMITS, leaseMs: LEASE_MS, ...small }

@@ -1,4 +1,7 @@
-/** The code of a job. It notes what it is given and what is acknowledged, for the checker. */
+/**
+ * The code that the effects of the `workers` suite run. Each attempt records the saved values that it finds and the
+ * saves that are acknowledged, for checkers/attempts.ts.
+ */
 
 import { ApplicationError, type EffectContext } from '../../src/actors/index.ts'
 import { type Job, LEASE_MS } from './actors.ts'

@@ -18,7 +18,7 @@ const THREAD = { runUserCode: <T>(_: unknown, run: () => T) => run(), environmen
 
 export class SimWorker {
   readonly queue: string
-  /** The IDs of its attempts that take a place. */
+  /** The IDs of the attempts that hold one of this worker's concurrency permits. */
   readonly running = new Set<string>()
   /** True once a suspect has run beside another attempt. */
   hasMixedSuspect = false

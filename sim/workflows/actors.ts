@@ -149,7 +149,7 @@ class Interpreter {
       added: Object.fromEntries(Array.from({ length: count }, (_, i) => [i, true])),
       label: `${flow.id}/${name}`,
       plan: 'plan' in node ? node.plan : 'ok',
-      // The order of results is promised only within one try, so it is checked only in runs that are never retried.
+      // The order of results is not promised across retries, so it is checked only in runs that are never retried.
       seen: isRepaired(flow.key) ? -1 : this.#seen,
     }
     if (node.type === 'run') return flow.run(name, node.isLimited ? limited : patient, input)

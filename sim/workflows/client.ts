@@ -1,4 +1,4 @@
-/** What the clients of the suite share. */
+/** The workflow keys, and the `shared` state, that all clients of the `workflows` suite use. */
 
 import type { Schedule } from 'plasma-cluster/workflows'
 import type { defineJob } from '../../src/actors/durable/bulk/job.ts'

@@ -1,4 +1,4 @@
-/** Checks the order and the rate at which a limiter gives out its places. */
+/** Checks that a limiter grants its permits by priority and then in order of arrival, and no faster than its rate. */
 
 import assert from 'node:assert/strict'
 import type { Invocation } from '../../src/core/durable/invocation.ts'

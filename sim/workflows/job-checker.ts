@@ -1,4 +1,7 @@
-/** A naive model of one bulk job. It sees each handler that the job has made a run commit, and what the job reports. */
+/**
+ * Checks one bulk job against the handlers that it has caused in workflow runs. The job must act at most once on each
+ * run, only on runs that match and that its author may call, and must report the true outcomes.
+ */
 
 import assert from 'node:assert/strict'
 import type { JobStatus } from '../../src/core/durable/bulk.ts'

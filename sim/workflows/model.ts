@@ -1,7 +1,8 @@
 // biome-ignore-all lint/correctness/noVoidTypeReturn: a continuation is a tail call
 /**
- * A naive interpreter of the rules of a run, which shares no code with the library. It is told when a step begins or
- * ends, and when the run is cancelled, and knows from that what the program must do. It has no journal, and no bug.
+ * A reference model of a workflow run: a naive interpreter of programs (program.ts) that shares no code with the
+ * workflow library. run-checker.ts tells it when a step begins or ends and when the run is cancelled, and the model
+ * derives what the program must do next. The model has no journal, and ignores the bugs that the suite injects.
  */
 
 import { type Node, PAUSE } from './program.ts'
@@ -65,7 +66,7 @@ export interface Pending {
   begun?: Begun
 }
 
-/** The end of a step in an earlier try. */
+/** The end that a step reached before the run was retried. */
 interface KeptEnd {
   readonly order: number
   outcome(): Outcome
@@ -91,7 +92,7 @@ export class Round {
   readonly #keptEnds = new Map<Pending, KeptEnd>()
   readonly #compensations: Extract<Node, { type: 'onFailure' }>[] = []
   #undoes: readonly string[] = []
-  /** Marks a step as begun if an earlier try has begun it, and returns its end if it has one. */
+  /** Marks a step as begun if it began before a retry, and returns its end if it has one. */
   recall: (step: Pending) => KeptEnd | undefined = () => undefined
   #isCompensating = false
   #seen = 0

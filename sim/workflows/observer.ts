@@ -1,4 +1,7 @@
-/** Follows every committed handler of the suite's actors, and checks what a key does with starts, signals and cancellations. */
+/**
+ * Follows every committed handler in the `workflows` suite, and feeds the checkers of runs, limiters, bulk jobs and the
+ * schedule. The observer itself checks how each workflow key responds to starts, signals and cancellations.
+ */
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'

@@ -55,7 +55,10 @@ const GATES = 2
 interface Scope {
   /** No cancellation reaches it, so each wait must end by itself. */
   readonly isProtected: boolean
-  /** Places are taken in the order of their limiters, so that runs cannot wait for each other. */
+  /**
+   * The first limiter that may still be used. Permits are acquired in the limiters' order, so that runs cannot
+   * deadlock.
+   */
   readonly firstGate: number
 }
 

@@ -1,16 +1,19 @@
-/** A naive statement of what a retry does again, and under which key. It goes by the program's tree, and not by the steps' IDs. */
+/**
+ * A reference model of the retry of a workflow run: which steps the retry supersedes, so that they run again, and
+ * whether each keeps its idempotency key. The model works from the program's tree, and not from the steps' IDs.
+ */
 
 import assert from 'node:assert/strict'
 import type { End } from '../../src/workflows/journal.ts'
 import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
 import type { Begun, Outcome, Pending } from './model.ts'
 
-/** A step that has begun. It stays the same object in later tries, unless it is replaced. */
+/** A step that has begun. It stays the same object across retries, unless a retry supersedes it. */
 export interface Past extends Begun {
   readonly step: Pending
-  /** When the program first came to it, in any try. */
+  /** The step's rank in the order in which the program first reached its steps, across all retries. */
   readonly order: number
-  /** What the compensations that have begun after it undo, in any try. */
+  /** The names of the steps that are undone by compensations which began after this step, across all retries. */
   readonly compensated: Set<string>
   end?: End
   stopOrder?: number
@@ -108,12 +111,13 @@ function answered(
   return { kept: kept.difference(discarded), discarded }
 }
 
-/** What a retry does with the key of a step that it replaces. `confirmed` keeps it even for another request. */
+/** What a retry does with the idempotency key of a superseded step. `confirmed` keeps the key even for another request. */
 export type KeyChoice = 'new' | 'same' | 'confirmed'
 
 /**
- * Returns the key of each replaced step, and whether the run's cancellation stays in force. `dormant` has the steps that were
- * replaced under their old keys, and have not begun again. Throws if the retry should have been refused.
+ * Returns the choice of key for each step that a retry supersedes, and whether the run's cancellation stays in force.
+ * `dormant` has the steps that were superseded under their old keys, and have not begun again. Throws if the retry
+ * should have been refused.
  */
 export function replacedSteps(
   all: readonly Past[],
@@ -185,7 +189,7 @@ export function replacedSteps(
   return { replaced: new Map(steps.map((each) => [each, keyOf(each)])), staysFailed }
 }
 
-/** A place at a limiter is needed again if it was held while a replaced step began, or to the end. */
+/** Adds to `steps` those whose permit is needed again, because it was held while a superseded step began, or to the end. */
 function addPlaces(steps: Past[], candidates: readonly Past[], last: Past | undefined): void {
   for (const each of candidates.toReversed()) {
     const { order, stopOrder = 0 } = each

@@ -76,7 +76,7 @@ export class RunChecker {
     | undefined
   /** Those of the handler that is being followed. */
   retryOptions: RunRetryOptions = {}
-  /** Of all its tries that have ended. */
+  /** The outcome of each time that the run has ended. A run that is retried can end several times. */
   readonly outcomes: Outcome[] = []
   isCancelled = false
   isForced = false
@@ -93,12 +93,13 @@ export class RunChecker {
   readonly #children = new Map<string, Past>()
   #carried: unknown = null
   #state: RunStatus | undefined
-  /** Of this round, in order, without what retries have replaced. */
+  /** The events of this round, in order, without those that retries have superseded. */
   #events: ({ readonly began: Past } | { readonly ended: Past } | 'cancel')[] = []
-  /** By the IDs of the steps: when each has first begun, and the key of one that was replaced and has not begun again. */
+  /** The order in which the steps first began, by step ID. */
   #orders = new Map<string, number>()
+  /** The superseded steps that have not begun again, each with its choice of key, by step ID. */
   #redone = new Map<string, { readonly past: Past; readonly key: KeyChoice }>()
-  /** The steps of earlier tries that the program has not come to again. */
+  /** The steps from before a retry that the program has not reached again. */
   readonly #kept = new Set<Past>()
   #position = 0
   #isRetried = false
@@ -111,7 +112,7 @@ export class RunChecker {
     this.#round = new Round(program.rounds[0] as Node, null, program.rounds.length === 1)
   }
 
-  /** The limiters at which it has a place. */
+  /** The limiters at which the run holds a permit. */
   get gates(): number[] {
     return this.isForced ? [] : [...this.#round.places].map((node) => Object(node).gate)
   }
@@ -242,7 +243,7 @@ export class RunChecker {
         : [outcome.isCancellation ? 'cancelled' : 'failed', outcome.code]
     assert.deepEqual([status, status === 'completed' ? value : error?.code], expected)
     if (!this.isForced) assert.equal(view, round.view ?? this.#view)
-    // The journal keeps the refusals of earlier tries, and the model has only those of the last.
+    // The journal keeps all refusals, while the model has only those since the last retry.
     const refused = this.#isRetried
       ? round.refused.filter((name) => this.#refused.includes(name))
       : this.#refused

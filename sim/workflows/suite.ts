@@ -118,7 +118,7 @@ export class WorkflowsSuite extends UserSuite<Shared> {
     this.setPauses(name === undefined ? [] : [{ scope: 'effect', name }])
   }
 
-  /** The model has no queues, and runs the effect's fake instead. */
+  /** Replaces the worker. The model of the cluster has no task queues, and runs the effect's fake instead. */
   #replaceWorker(): void {
     const { world, schedule } = this.sim
     if (schedule.cluster.nodes === 0) return

@@ -1,6 +1,6 @@
 /**
- * What the client port and the users' port share: the service of actors, and a listener that carries the calls of a gRPC
- * server and the service's other codecs.
+ * Sets up the service for durable actors on one port, with a listener that serves it over gRPC, HTTP and WebSocket.
+ * Both the client port (`server.ts`) and the port for end users (`users-server.ts`) are built on this file.
  */
 
 import type { RequestListener } from 'node:http'

@@ -1,4 +1,7 @@
-/** The port for end users alone. It has only the methods that they may use. */
+/**
+ * Opens the port for end users, who log in with the application's identity provider. Unlike the client port
+ * (`server.ts`), this port serves only the methods of durable actors that end users may call.
+ */
 
 import { GrpcServer } from '../rpc/grpc/server.ts'
 import { serve } from '../rpc/http.ts'

@@ -1,4 +1,7 @@
-/** Makes an attempt of what a worker has got from its poll. The simulator's workers use it too. */
+/**
+ * Converts an `Assignment`, which a worker gets from a poll, to the `Attempt` that `effects.ts` runs. The simulator's
+ * workers use this too.
+ */
 
 import type { Effect } from '../actors/durable/effect.ts'
 import type { Assignment } from '../core/durable/task-queues.ts'
@@ -6,7 +9,7 @@ import type { Attempt } from './effects.ts'
 
 const textOf = (value: unknown): string => JSON.stringify(value) ?? ''
 
-/** `publish` gets each chunk as JSON text. */
+/** Returns the attempt for an assignment. `publish` is called with each chunk, as JSON text. */
 export function attemptOf(
   effect: Effect,
   queue: string,

@@ -1,4 +1,9 @@
-/** Runs the asynchronous code of effects, outside of any actor. Workers use it too, and so does the simulator, with fakes. */
+/**
+ * Runs one attempt of an effect, which is asynchronous user code that runs outside of any actor. This file parses the
+ * input, builds the effect's context, and converts the output or the exception to a result that can be stored and
+ * contains no secrets (`secrets.ts`). Nodes, workers and the simulator share this code, and each gives it its own
+ * `AttemptLink` to the actor's host.
+ */
 
 import { encodeOutput, idempotencyKeyOf, unstorable } from '../actors/durable/code/effect-values.ts'
 import { exceptionOf } from '../actors/durable/code/exception.ts'
@@ -18,7 +23,7 @@ import type { ActorId, AttemptResult, RunUserCode } from '../core/durable/types.
 import { type Commit, Progress, Unsavable } from './progress.ts'
 import { Secrets } from './secrets.ts'
 
-/** One attempt of an effect. On a node, it is the host's `Claim`. A worker builds it with `attemptOf`. */
+/** One attempt of an effect. On a node, it is the host's `ReservedAttempt`. A worker builds it with `attemptOf`. */
 export interface Attempt {
   readonly effect: Effect
   readonly actor: ActorId
@@ -27,7 +32,7 @@ export interface Attempt {
   readonly trace?: string | undefined
   readonly task: Pick<Task, 'id' | 'attempts' | 'input' | 'queue'>
   readonly chunks?: Pick<ChunkLog, 'isRead' | 'append'> | undefined
-  /** Of a worker's. Its host applies the schemas to the output and the chunks. */
+  /** Set if the attempt runs in a worker. The host then applies the schemas to the output and the chunks again. */
   readonly remote?: { readonly idempotencyKey: string }
 }
 
@@ -36,17 +41,18 @@ export interface AttemptLink {
   end(result: AttemptResult): void
   /** Only a worker has this. It is called instead of `end` if the worker's schema rejects the input. */
   rejectInput?(message: string): void
-  /** It has appended chunks to its log. */
+  /** Tells the host that `Attempt.chunks` has new chunks to read. */
   onPublished(): void
   readonly save: Commit
 }
 
+/** What an attempt needs from the thread on which it runs. */
 export interface EffectThread {
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly userLog?: UserLog | undefined
   readonly stackOf?: ((error: unknown) => string) | undefined
-  /** Default: the effect's own `run`. */
+  /** Replaces the effect's own `run`. The simulator uses it to run fakes. */
   run?(effect: Effect, input: unknown, context: EffectContext<string>): Promise<unknown>
 }
 
@@ -57,7 +63,7 @@ const REASONS = {
   cancelled: () => new DOMException('the effect is no longer needed', 'AbortError'),
 }
 
-/** Returns a function that aborts the attempt's signal. */
+/** Starts an attempt, which reports its result through `link`. Returns a function that aborts the attempt's signal. */
 export function runAttempt(
   claim: Attempt,
   link: AttemptLink,
@@ -70,7 +76,8 @@ export function runAttempt(
     input: claim.task.input,
     isEffect: true,
   }
-  // Like the start, the listeners of the signal must not run within an actor's input.
+  // The effect and its abort listeners are user code. Defer them, so that they never run while the host actor handles
+  // an input.
   const later = <T>(code: () => T | Promise<T>): Promise<T> =>
     Promise.resolve().then(() => thread.runUserCode(label, code))
   const secrets = new Secrets(claim.effect.secrets, thread.environment)
@@ -110,13 +117,17 @@ async function perform(
       effect.run(input.value, context))
     return resultOf(claim, output, secrets)
   } catch (error) {
-    // Such as those of the calls that have succeeded beside the one that threw.
+    // Let pending saves finish, such as those of `once` calls that succeeded in parallel, so that the next attempt
+    // finds them.
     await progress.flushed
     throw error
   }
 }
 
-/** The work is done, so nothing that fails here may cause another attempt. */
+/**
+ * Encodes the effect's output. The effect has done its work, so a failure here is final, and must not cause another
+ * attempt.
+ */
 function resultOf({ effect, remote }: Attempt, output: unknown, secrets: Secrets): AttemptResult {
   try {
     const encoded = encodeOutput(effect, output)
@@ -130,7 +141,10 @@ function resultOf({ effect, remote }: Attempt, output: unknown, secrets: Secrets
   }
 }
 
-/** Whether the schema leaves its own output as it is. Otherwise a host must get what the schema was given. */
+/**
+ * Returns whether parsing the schema's output `json` again leaves it unchanged. If not, a worker must send the unparsed
+ * value, because the host applies the schema too.
+ */
 function isFixedPoint(schema: Effect['output'], json: string): boolean {
   try {
     const again = parseWith(schema, parseJson(json))
@@ -165,21 +179,26 @@ function publisher({ effect, chunks, remote }: Attempt, link: AttemptLink, secre
     const text = !remote || isFixedPoint(schema, encoded) ? encoded : given.text || 'null'
     const secret = secrets.findIn(text)
     if (secret) throw new TypeError(`a chunk of ${name} contains the secret ${secret}`)
-    // One message until the host has read the log, or a loop would fill its mailbox.
+    // Notify the host only once until it has read the log. Otherwise an effect that publishes in a loop would flood the
+    // host.
     if (chunks?.isRead) link.onPublished()
     chunks?.append(text)
   }
 }
 
-/** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
+/**
+ * Converts an exception to the attempt's result, and never throws. Secrets are removed before the message is shortened,
+ * which could otherwise leave a part of a secret.
+ */
 function failureOf(error: unknown, secrets: Secrets, { stackOf }: EffectThread): AttemptResult {
   const edit = (text: string): string => secrets.hide(text)
   if (Unsavable.is(error)) return invalidOutput(edit(error.message))
   const causes = causesOf(error, { edit, stackOf })
-  // `fetch` says only "fetch failed". The message of a refusal may reach an end user.
+  // Append the cause, because `fetch` says only "fetch failed". An `ApplicationError` gets none, since its message may
+  // reach an end user.
   const reason = !isApplicationError(error) && (causes[1]?.message || causes[1]?.code)
   const exception = exceptionOf(error, (text) => (reason ? `${edit(text)}: ${reason}` : edit(text)))
-  // A refusal is final, even if it cannot be stored.
+  // An `ApplicationError` must not cause another attempt, even if it cannot be stored.
   if (exception.code === undefined && isApplicationError(error))
     return invalidOutput(exception.message)
   const secret = secrets.findIn(`${exception.data ?? ''} ${JSON.stringify(exception.code ?? '')}`)

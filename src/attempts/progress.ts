@@ -1,4 +1,8 @@
-/** What one attempt of an effect has saved, and what the attempts before it have. */
+/**
+ * Implements `saved`, `save` and `once` of an effect's context, for `effects.ts`. An attempt saves named values, so
+ * that a later attempt can skip the work that is already done. Values are committed one at a time, and `saved` returns
+ * only committed values.
+ */
 
 import type { EffectContext } from '../actors/durable/effect.ts'
 import { uuidOf } from '../base/crypto.ts'
@@ -9,16 +13,22 @@ import { abbreviate } from '../core/durable/limits.ts'
 import { checkSaved, type SavedValues } from '../core/durable/saved.ts'
 import type { Secrets } from './secrets.ts'
 
-/** Resolves once the value is committed. It is not called again before then. */
+/** Stores a saved value, and resolves once the value is committed. An attempt has at most one such call in flight. */
 export type Commit = (name: string, json: string) => Promise<void>
 
 export type ProgressMethods = Pick<EffectContext, 'saved' | 'save' | 'once'>
 
-/** Another attempt would only repeat the work, and fail in the same way. */
+/**
+ * The error for an invalid use of `save` or `once`. It is not retried, because another attempt would repeat the work
+ * and fail in the same way.
+ */
 export class Unsavable extends TypeError {
   readonly #brand = true
 
-  /** Unlike `instanceof`, it runs no code of the thrown value. */
+  /**
+   * Returns whether the value is an `Unsavable`. Unlike `instanceof`, this check cannot run a proxy trap of the thrown
+   * value.
+   */
   static is(thrown: unknown): thrown is Unsavable {
     return #brand in propertiesOf(thrown)
   }
@@ -29,11 +39,14 @@ export class Progress {
   readonly #commit: Commit
   readonly #secrets: Secrets
   readonly #committed: Map<string, string>
-  /** With those that are not committed yet. */
+  /** The latest value of each name as JSON text, including values that are not committed yet. */
   readonly #latest: Map<string, string>
-  /** The saves that have not begun. A later value takes the place of one with its name, so a loop cannot fill the memory. */
+  /**
+   * The saves that have not begun, by name. A later value replaces a waiting value of the same name, so a loop cannot
+   * fill the memory.
+   */
   readonly #waiting = new Map<string, Promise<void>>()
-  /** The names of `once` that have a value or are running. */
+  /** The names of this attempt's `once` calls that have succeeded or are running. */
   readonly #used = new Set<string>()
   #last: Promise<unknown> = Promise.resolve()
 
@@ -41,7 +54,7 @@ export class Progress {
     saved: (name) => parseJson(this.#committed.get(name) ?? ''),
     save: (name, value) => {
       const saving = this.#save(name, value)
-      // One that only reports progress need not be awaited, and must not end the process.
+      // An effect need not await a save that only reports progress, so an unhandled rejection must not end the process.
       saving.catch(() => {})
       return saving
     },
@@ -78,7 +91,7 @@ export class Progress {
   }
 
   async #once(name: string, run: (idempotencyKey: string) => unknown): Promise<unknown> {
-    // Otherwise a loop would get the value of its first round, again and again.
+    // Without this check, a loop that reuses a name would silently get the value of its first iteration every time.
     if (this.#used.has(name))
       throw new Unsavable(
         `once has got the name ${abbreviate(name, 100)} twice; give each call its own`,
@@ -94,6 +107,7 @@ export class Progress {
   }
 
   async #runAndSave(name: string, run: (idempotencyKey: string) => unknown): Promise<void> {
+    // Check the name and the limits first, so that the work is not done if no value could be saved.
     this.#encode(name, undefined)
     await this.#save(name, await run(uuidOf(`${this.#idempotencyKey}/${name}`)))
   }

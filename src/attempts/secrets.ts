@@ -1,9 +1,19 @@
-/** The secrets of an effect, which must not be stored. A message is edited; a value is never changed. */
+/**
+ * Reads an effect's *secrets*, which are the environment variables that it declares, and keeps them out of storage and
+ * logs. In an error message or a log line, `hide` replaces a secret with its name. Data such as an output is never
+ * altered: callers check it with `findIn`, and reject it.
+ */
 
-/** Plasma's config and credentials, and those with which `etcdctl` reaches it. Windows ignores the case. */
+/**
+ * Matches the variables that are withheld from actor code: Plasma's config and credentials, and those of `etcdctl`. The
+ * match ignores case, as Windows does.
+ */
 export const RESERVED_VARIABLE = /^(?:PLASMA|ETCDCTL)_/i
 
-/** A shorter secret is often a part of an ID by chance, so it does not count next to a letter or a digit. */
+/**
+ * A secret below this length often occurs in an ID by chance, so `findIn` ignores a match that is next to a letter or a
+ * digit.
+ */
 const MIN_UNIQUE_LENGTH = 12
 const ALPHANUMERIC = /[A-Za-z0-9]/
 
@@ -16,7 +26,7 @@ export class Secrets {
     this.#environment = environment
   }
 
-  /** Throws if one is not set. */
+  /** Returns the secrets by name. Throws if a secret is empty or not set. */
   values(): Record<string, string> {
     const values: Record<string, string> = {}
     for (const name of this.#names) {
@@ -50,7 +60,7 @@ export class Secrets {
     return this.#names.find((name) => this.#formsOf(name).some((form) => contains(text, form)))
   }
 
-  /** As it is, in a URL and in JSON. */
+  /** Returns the forms in which a secret may appear: verbatim, URL-encoded and JSON-escaped. */
   #formsOf(name: string): string[] {
     const value = this.#environment[name]?.trim()
     if (!value) return []
@@ -58,7 +68,7 @@ export class Secrets {
   }
 }
 
-/** Why an actor process lacks a variable, and the fix. */
+/** Explains why an actor process lacks an environment variable, and how to provide it. */
 export function explainMissing(name: string): { problem: string; remedy: string } {
   const prefix = RESERVED_VARIABLE.exec(name)?.[0]
   return prefix === undefined

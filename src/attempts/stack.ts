@@ -7,7 +7,7 @@ export const DEPLOYED_ROOT = '/deployed/'
 
 const DEPLOYED_FRAME = new RegExp(`([( ])(?:file://)?${DEPLOYED_ROOT}`, 'g')
 
-/** The frames of an exception, down to where the node has called users' code. */
+/** Returns the stack frames of an exception, down to where the node has called users' code, within `MAX_STACK_BYTES`. */
 export function stackOf(error: unknown): string {
   let stack = ''
   try {

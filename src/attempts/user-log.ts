@@ -1,13 +1,19 @@
-/** Writes the lines of a thread's handlers and effects to the node's log, at a bounded rate. */
+/**
+ * Writes what a thread's handlers and effects log to the log of the node or worker. Lines above a rate limit are
+ * dropped and counted.
+ */
 
 import type { LogLine, UserLog } from '../actors/durable/logger.ts'
 import { LogLimit } from '../base/log-limit.ts'
 import type { Log, LogLevel } from '../base/ports.ts'
 
 const WINDOW_MS = 1000
-/** Half of what the thread may log, so that users' lines leave space for its warnings. */
+/**
+ * The total length of users' lines per window. It is half of what the thread may log, which leaves space for the
+ * thread's own warnings.
+ */
 const WINDOW_LENGTH = 128 * 1024
-/** What a line costs besides its text and origin, which also limits their number. */
+/** The length that each line is charged besides its text and origin, so that the number of short lines is limited too. */
 const LINE_LENGTH = 256
 
 export class NodeUserLog implements UserLog {

@@ -1,6 +1,9 @@
 /**
- * Shares a rate among users. Each pays off its debt at its own rate, or at an equal part of the total rate if that is
- * less, as in generalized processor sharing (Parekh and Gallager, 1993). A debt ends only by being paid.
+ * A rate limiter with a limit for each user and a limit for all users together.
+ *
+ * Whatever a user consumes is added to that user's *debt*, and a user who owes too much is refused. Debts drain over
+ * time, as in a leaky bucket: at the rate for one user, or at an equal part of the total rate if that is less. This is
+ * generalized processor sharing (Parekh and Gallager, 1993). A debt is never evicted before it has drained.
  */
 
 import { Heap } from './heap.ts'

@@ -1,6 +1,7 @@
 /**
- * Shares memory among users by dynamic thresholds (Choudhury and Hahne, 1998): a user's share shrinks as the total
- * fills. So the total holds, and those who have much always leave some for those who have little.
+ * Counts the memory that each user holds, and limits it by dynamic thresholds (Choudhury and Hahne, 1998). A user may
+ * hold `share` times the fraction of `total` that is still free. That limit shrinks as the memory fills, so heavy users
+ * always leave some room for light ones.
  */
 
 export class Holdings {

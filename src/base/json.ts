@@ -40,7 +40,10 @@ export function strictJson(value: unknown, name: string, depth = 0): string {
   )
 }
 
-/** Like `strictJson`, but checks nothing. */
+/**
+ * Encodes `value` like `strictJson`, including `Uint8Array`s, but does not check for values that JSON would change or
+ * drop.
+ */
 export const stringifyJson = (value: unknown): string => JSON.stringify(markBytes(value)) ?? ''
 
 /** The inverse of `strictJson`. Throws a `SyntaxError` if `text` is neither JSON nor empty. */

@@ -1,4 +1,7 @@
-/** Limits what is logged in an interval, which begins with its first line. Times are monotonic. */
+/**
+ * A rate limit for log lines: each interval has a fixed budget, and begins with the first line after the previous
+ * interval. Times are monotonic.
+ */
 export class LogLimit {
   readonly #intervalMs: number
   readonly #budget: number

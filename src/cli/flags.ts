@@ -65,7 +65,10 @@ export function parseNumber(name: string, text: string, max = Number.MAX_SAFE_IN
   return number
 }
 
-/** Parses a positive integer. */
+/**
+ * Parses `text` as a positive integer of at most `max`. Otherwise throws a `NodeError` that mentions `name`, the flag's
+ * name.
+ */
 export function parseCount(name: string, text: string, max?: number): number {
   const number = parseNumber(name, text, max)
   if (!Number.isInteger(number)) throw new NodeError(`${name} ${text} is not an integer`)
@@ -75,7 +78,10 @@ export function parseCount(name: string, text: string, max?: number): number {
 /** Node's timers take at most 2^31 - 1 ms. */
 export const MAX_TIMEOUT_SECONDS = 2_000_000
 
-/** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
+/**
+ * Parses a positive number of seconds, such as `1.5`, and returns milliseconds. The result is at least 1, because 0
+ * would mean no limit. For invalid text, throws a `NodeError` that mentions `name`, the flag's name.
+ */
 export const parseDurationMs = (name: string, text: string, maxSeconds?: number): number =>
   Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))
 

@@ -14,8 +14,9 @@ import { printNotice } from './output.ts'
 const STARTUP_MS = 10_000
 
 /**
- * Unless endpoints are given, takes them and the TLS files from the configs in the working directory. Without
- * any credential, uses the bootstrap credential of those nodes.
+ * Points `command` at the nodes whose config files are in the working directory, by setting its endpoints and TLS
+ * flags. If those nodes use IAM and the user has no credential, it also sets `--token` to their bootstrap credential.
+ * Does nothing if the user has given endpoints.
  */
 export async function useLocalNode(command: Command): Promise<void> {
   if (command.getOptionValueSource('endpoints') !== 'default') return
@@ -52,9 +53,11 @@ export async function useLocalNode(command: Command): Promise<void> {
 }
 
 /**
- * The absolute paths of the TLS files in `flags`, by flag name, for a file that may leave this machine. It
- * omits those that hold a private key of a node in the working directory, which `useLocalNode` may have
- * chosen, and prints a notice if the cluster needs another certificate.
+ * Returns the TLS files in `flags` as pairs of flag name and absolute path, for use in a config that may leave this
+ * machine.
+ *
+ * `useLocalNode` may have chosen a node's own certificate and private key. Those two files are left out, and a notice
+ * is printed if the cluster requires a client certificate.
  */
 export async function shareableTlsFiles(
   flags: ConnectionFlags,

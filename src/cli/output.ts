@@ -77,7 +77,7 @@ export class Output {
     else this.table(columns, items.map(rowOf))
   }
 
-  /** Prints nothing in JSON mode. */
+  /** Prints `message`, except in JSON mode. */
   print(message: string): void {
     if (!this.json) console.log(message)
   }
@@ -163,6 +163,7 @@ export function escapeBytes(bytes: Uint8Array): string {
 export const dateOf = (timestamp: bigint): string =>
   new Date(Number(timestamp >> 16n)).toISOString()
 
+/** Formats a number of bytes in binary units, such as `1.5 MiB`. */
 export function formatSize(bytes: number | bigint): string {
   let size = Number(bytes)
   for (const unit of ['B', 'KiB', 'MiB', 'GiB']) {

@@ -4,7 +4,10 @@ import { createInterface, type Interface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { NodeError } from '../node/error.ts'
 
-/** Asks on the terminal. Throws `NodeError` if there is none, or if the answer is not `yes`. */
+/**
+ * Asks the user to confirm `question` by typing `yes`. Throws `NodeError` after any other answer, or if there is no
+ * terminal.
+ */
 export async function confirm(question: string): Promise<void> {
   if (!process.stdin.isTTY || !process.stdout.isTTY) {
     throw new NodeError('nothing was changed; run the command in a terminal, or confirm with --yes')

@@ -19,9 +19,10 @@ export interface ClusterFlags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+/** What `withSession` passes to a command. */
 export interface Session<Flags extends ClusterFlags = ClusterFlags> {
   readonly client: PlasmaClient
-  /** In JSON mode with `--json`, and if standard output is not a terminal. */
+  /** Prints the command's results. It prints JSON if `--json` is given or standard output is not a terminal. */
   readonly out: Output
   readonly flags: Flags
 }

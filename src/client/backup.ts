@@ -13,7 +13,7 @@ export interface BackupChunk {
 }
 
 export interface BackupOptions {
-  /** How long the server may send nothing. Default: 60 000. */
+  /** The backup fails if the server sends nothing for this many milliseconds. Default: 60 000. */
   readonly idleMs?: number
 }
 

@@ -32,10 +32,17 @@ export interface ConnectOptions {
   readonly user?: UserCredentials | undefined
   /** The timeout per request, including retries. Default: 10 000. */
   readonly timeoutMs?: number
-  /** Gets what throws no exception in `actors`: a broadcast that was refused, or why the client must reconnect. */
+  /**
+   * Called with the problems of `actors` that throw no exception: a broadcast that was refused, or the reason why the
+   * client must reconnect.
+   */
   readonly onWarning?: ActorClientOptions['onWarning']
 }
 
+/**
+ * A client for a cluster's durable actors, Chainfire, IAM and administration. Create it with `connect`, and `close` it
+ * when you are done.
+ */
 export class PlasmaClient {
   readonly actors: Actors
   readonly deployments: Deployments
@@ -61,12 +68,12 @@ export class PlasmaClient {
     this.tokens = new Tokens(this.#endpoints)
   }
 
-  /** Short for `actors.actor`. */
+  /** Returns an actor's handlers as methods that you can call. Short for `actors.actor`. */
   actor<A extends DurableActor>(of: A | string, key: string, options?: ActorOptions): Calls<A> {
     return this.actors.actor(of, key, options)
   }
 
-  /** Short for `actors.workflow`. */
+  /** Returns a handle on the workflow run with this key, without starting the run. Short for `actors.workflow`. */
   workflow<W extends Workflow>(
     of: W | string,
     key: string,
@@ -94,5 +101,8 @@ export class PlasmaClient {
   }
 }
 
-/** Connects lazily, on the first request. */
+/**
+ * Creates a client for a cluster. The client connects on its first request, so an unreachable cluster causes no error
+ * here.
+ */
 export const connect = (options: ConnectOptions): PlasmaClient => new PlasmaClient(options)

@@ -49,7 +49,7 @@ const { fullName, methods } = DeploymentsDefinition
 /** Longer than the server waits for a node. */
 const IDLE_MS = 90_000
 
-/** Its methods reject with `CallFailed`. */
+/** Deploys the code of durable actors, and lists and rolls back deployments. The methods reject with `CallFailed`. */
 export class Deployments {
   readonly #endpoints: Endpoints
 
@@ -57,7 +57,10 @@ export class Deployments {
     this.#endpoints = endpoints
   }
 
-  /** `bytes` is one ES module, compressed with zlib. `file` names it in the history. */
+  /**
+   * Uploads a bundle and switches the cluster to it. `bytes` is one ES module, compressed with zlib. `file` is the
+   * bundle's name in the history.
+   */
   async deploy(
     { file, bytes }: { readonly file: string; readonly bytes: Uint8Array },
     options: DeployOptions = {},
@@ -81,7 +84,7 @@ export class Deployments {
     return this.#switch({ hash: '', file: '', number }, options)
   }
 
-  /** Oldest first. The last one is current. */
+  /** Returns the deployments, oldest first. The last one is current. */
   async history(): Promise<readonly Deployment[]> {
     return (await this.#endpoints.read(fullName, methods.history, {})).deployments
   }

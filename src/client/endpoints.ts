@@ -134,7 +134,10 @@ export async function* responsesOf<Response>(
   }
 }
 
-/** A credential, or a function that returns the current one. It is called before every request, which concurrent calls to actors may share. */
+/**
+ * A token or API key, or a function that returns the current one. The function is called before every request.
+ * Concurrent calls to actors may share one request.
+ */
 export type TokenSource = string | (() => Promise<string>)
 
 export interface EndpointsOptions {
@@ -204,7 +207,10 @@ export class Endpoints {
     this.#current = (this.#current + 1) % this.#clients.length
   }
 
-  /** Call it before a request. Its result is true, at most once, if another login may fix a failure. */
+  /**
+   * Returns a function that tells whether logging in again may fix a request's failure. Create the function before the
+   * request. It returns true at most once.
+   */
   loginCheck(): (failure: CallFailed) => boolean {
     const before = this.#login?.rejections
     let hasRetried = false
@@ -215,7 +221,10 @@ export class Endpoints {
     }
   }
 
-  /** Call it before a request. Its result is true if a failure was a challenge that is now answered. */
+  /**
+   * Returns a function that answers a local node's challenge to prove access to its key. The function returns true if
+   * the failure was such a challenge, and the request can now be retried. Create one for each request.
+   */
   challengeCheck(): (failure: CallFailed) => boolean {
     let challenges = 0
     return (failure) => {

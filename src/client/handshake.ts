@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 
-/** PEM contents, as in etcdctl's `--cacert`, `--cert` and `--key`. */
+/** A client's TLS settings, like etcdctl's `--cacert`, `--cert` and `--key`. Each value is PEM text, not a path. */
 export interface ClientTls {
   /** The CAs that verify server certificates. Default: Node's trust store. */
   readonly ca?: string | undefined

@@ -1,4 +1,7 @@
-/** Answers the challenge of a node on this machine that has `access: open`. */
+/**
+ * The client's side of `formats/local-proof.ts`. When a local node with `access: open` refuses a call with a challenge,
+ * this file reads the node's key from its data directory, and computes the proof for the retry.
+ */
 
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'

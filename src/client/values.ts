@@ -4,7 +4,10 @@ import { type Bytes, prefixEnd } from '../base/bytes.ts'
 import type { KeyValue as KeyValueMessage } from '../rpc/proto/mvccpb/kv.ts'
 import { encodeUtf8 } from '../rpc/protobuf.ts'
 
-/** Text is sent as UTF-8. An unpaired surrogate throws. */
+/**
+ * A key or value, as bytes or as a string. A string is sent as UTF-8, and causes an exception if it has an unpaired
+ * surrogate.
+ */
 export type Text = string | Bytes
 
 export interface KeyValue {

@@ -1,4 +1,7 @@
-/** Sequential code over callbacks. Unlike `await`, it needs no microtasks, so the simulator decides when it continues. */
+/**
+ * Lets storage code write a sequence of callback-based operations as a generator, with `yield* perform(...)` in place
+ * of `await`. A generator needs no microtasks, so the simulator decides when the code continues.
+ */
 
 import type { Callback } from './store.ts'
 

@@ -1,4 +1,8 @@
-/** Runs the attempts of a worker on its main thread, with the code that runs them on a node. */
+/**
+ * Runs the attempts of a worker on its main thread, with the code that also runs them on a node
+ * (`attempts/effects.ts`). Their chunks, saved values and results are posted to `thread.ts`, which reports them to the
+ * cluster.
+ */
 
 import { attemptOf } from '../attempts/assignment.ts'
 import {
@@ -16,7 +20,7 @@ import { type Claim, type ToThread, winClaim } from './messages.ts'
 
 interface Running {
   readonly abort: ReturnType<typeof runAttempt>
-  /** Of the save in flight. */
+  /** Settles the promise of the save that is in flight. An attempt has at most one. */
   onSaved?: ((error: string | undefined) => void) | undefined
 }
 
@@ -33,6 +37,7 @@ export class Attempts {
     this.#thread = { runUserCode: (_, run) => run(), environment: process.env, userLog, stackOf }
   }
 
+  /** Begins an attempt, unless the other thread has already given it back because this thread was blocked. */
   start(queue: string, assignment: Assignment, claim: Claim): void {
     if (!winClaim(claim)) {
       this.#post({ type: 'free' })

@@ -3,12 +3,15 @@
 import type { z } from 'zod'
 import type { DeclaredEffect, EffectContext } from '../actors/durable/effect.ts'
 
-/** The result of `implement`. */
+/** A declared effect together with its code. `implement` returns it, and `serve` takes it. */
 export interface Implementation extends DeclaredEffect {
   readonly isImplemented: true
 }
 
-/** `run` is like that of `defineEffect`. Throws a `TypeError` unless the effect is one of `declareEffect`. */
+/**
+ * Gives a declared effect its code, for use with `serve`. `run` gets the input and a context, and returns the output,
+ * as in `defineEffect`. Throws a `TypeError` unless `effect` is a result of `declareEffect` and `run` is a function.
+ */
 export function implement<
   Input extends z.ZodType,
   Output extends z.ZodType,

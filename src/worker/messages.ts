@@ -1,4 +1,7 @@
-/** What passes between a worker's main thread, which runs the effects, and the thread that talks to the cluster. */
+/**
+ * The messages between a worker's main thread (`serve.ts`), which runs the effects, and the thread that talks to the
+ * cluster (`thread.ts`).
+ */
 
 import type { LogLevel } from '../base/ports.ts'
 import type { Problem } from '../client/actors/transport.ts'
@@ -22,7 +25,7 @@ export const newClaim = (): Claim => new Int32Array(new SharedArrayBuffer(4))
 /** Returns true for the first caller only. */
 export const winClaim = (claim: Claim): boolean => Atomics.exchange(claim, 0, 1) === 0
 
-/** `id` is that of an assignment. */
+/** A message from the main thread. `id` is the ID of an attempt's `Assignment`. */
 export type ToThread =
   | { readonly type: 'publish'; readonly id: string; readonly text: string }
   | { readonly type: 'save'; readonly id: string; readonly name: string; readonly json: string }

@@ -1,4 +1,8 @@
-/** Runs a worker until it is asked to stop. */
+/**
+ * Implements `serve`, which makes the user's process a worker. Effects run on the main thread (`attempts.ts`). A second
+ * thread (`thread.ts`) polls the task queues and renews the leases, so that an effect which blocks the main thread
+ * keeps its lease.
+ */
 
 import { on } from 'node:events'
 import { hostname } from 'node:os'
@@ -14,19 +18,31 @@ import type { Implementation } from './implement.ts'
 import type { ThreadData, ToMain, ToThread } from './messages.ts'
 
 export interface ServeOptions extends Pick<ConnectOptions, 'tls' | 'user'> {
-  /** As for `connect`. Default: `PLASMA_ENDPOINTS`, or else `127.0.0.1:2379`. */
+  /** The addresses of the nodes, as for `connect`. Default: `PLASMA_ENDPOINTS`, or else `127.0.0.1:2379`. */
   readonly endpoints?: readonly string[] | undefined
-  /** An access token or an API key. A function is called every 10 s. Default: `PLASMA_TOKEN`. */
+  /**
+   * An access token or an API key, or a function that returns one. The function is called every 10 s. Default:
+   * `PLASMA_TOKEN`.
+   */
   readonly token?: string | (() => Promise<string>) | undefined
   /** The most attempts at a time from each queue. Default: 10. */
   readonly concurrency?: number | undefined
-  /** It takes all its effects from each of these. Default: each effect from its own. */
+  /**
+   * The task queues to poll, each for all of the worker's effects. By default, each effect is polled from the queue
+   * that it declares.
+   */
   readonly queues?: readonly string[] | undefined
-  /** Shown with the tasks that it runs. No other worker may have it. Default: the host's name and the process ID. */
+  /**
+   * The worker's name, which is shown with the tasks that it runs, and must be unique. Default: the machine's hostname
+   * and the process ID.
+   */
   readonly name?: string | undefined
-  /** Stops it. Default: the first SIGINT or SIGTERM. */
+  /**
+   * Stops the worker, which first finishes its running attempts. By default, the first SIGINT or SIGTERM stops the
+   * worker.
+   */
   readonly signal?: AbortSignal | undefined
-  /** Gets its own lines and those of `context.log`. Default: JSON on standard output. */
+  /** The logger for the worker's own messages and for `context.log`. Default: JSON on standard output. */
   readonly log?: Log | undefined
 }
 
@@ -45,14 +61,20 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 const TOKEN_MS = 10_000
 
 /**
- * Takes attempts of these effects, and resolves once it has been stopped and has finished them. It waits for a cluster
- * that is away. Rejects with a `TypeError` if an option is invalid, and with an `ActorError` if its first poll is refused.
+ * Runs a worker, which polls the cluster for attempts of these effects and runs them in this process. Resolves once the
+ * worker has been stopped and has finished its attempts. While the cluster is unavailable, the worker keeps trying.
+ *
+ * Rejects with a `TypeError` if an option is invalid or a secret is not set, and with an `ActorError` if the first poll
+ * is refused.
+ *
+ * @example
+ * await serve({ concurrency: 4 }, implement(resize, (input) => resizeImage(input)))
  */
 export async function serve(options: ServeOptions, ...effects: Implementation[]): Promise<void> {
   const data = await threadDataOf(options, effects)
   const { log = pino({ base: { worker: data.name }, timestamp: pino.stdTimeFunctions.isoTime }) } =
     options
-  // Node's --watch uses the thread's own port.
+  // Use a separate channel, because Node's --watch sends its own messages over the thread's built-in port.
   const { port1: port, port2 } = new MessageChannel()
   const threadOptions = {
     workerData: { ...data, port: port2 },
@@ -145,7 +167,10 @@ function checkQueues(worker: string, queues: ThreadData['queues']): string | und
   ).find(Boolean)
 }
 
-/** Returns a function that stops listening. After the first signal, another ends the process as usual. */
+/**
+ * Calls `stop` when `signal` aborts or, without a signal, at the first SIGINT or SIGTERM. A second one ends the process
+ * as usual. Returns a function that stops listening.
+ */
 function onStop(signal: AbortSignal | undefined, stop: () => void): () => void {
   const remove = (): void => {
     signal?.removeEventListener('abort', listener)
@@ -161,7 +186,10 @@ function onStop(signal: AbortSignal | undefined, stop: () => void): () => void {
   return remove
 }
 
-/** The other thread cannot wait for this one, which may be blocked. Returns a function that ends it. */
+/**
+ * Periodically posts a new token to the other thread. That thread cannot ask when it needs a token, because the main
+ * thread may be blocked. Returns a function that stops the renewals.
+ */
 function renewToken(
   token: ServeOptions['token'],
   post: (message: ToThread) => void,

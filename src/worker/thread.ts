@@ -1,4 +1,8 @@
-/** The entry point of the thread that talks to the cluster. It keeps the leases while an effect blocks the main thread. */
+/**
+ * The entry point of a worker's second thread, which `serve.ts` starts. It runs a `QueueWorker` for each task queue,
+ * passes attempts to the main thread, and reports their results to the cluster. It runs no user code, so it can renew
+ * leases while an effect blocks the main thread.
+ */
 
 import { type MessagePort, workerData } from 'node:worker_threads'
 import type { LogLevel } from '../base/ports.ts'
@@ -11,7 +15,10 @@ import type { Abort, RemoteAttempt } from '../client/workers/remote-attempt.ts'
 import type { Assignment } from '../core/durable/task-queues.ts'
 import { newClaim, type ThreadData, type ToMain, type ToThread, winClaim } from './messages.ts'
 
-/** An attempt goes back to its queue if the main thread has not begun it within this share of its timeout, or within `maxMs`. */
+/**
+ * An attempt goes back to its queue if the main thread has not begun it within this share of its timeout, clamped to
+ * `minMs` and `maxMs`.
+ */
 const BEGIN = { share: 0.1, minMs: 20, maxMs: 1000 }
 
 const { port, ...data } = workerData as ThreadData & { readonly port: MessagePort }
@@ -27,6 +34,7 @@ const log = {
 
 const running = new Map<string, { readonly attempt: RemoteAttempt; onAborted(): void }>()
 let { token } = data
+/** Is set while the main thread is blocked, and resolved when that thread is free again. */
 let freed: PromiseWithResolvers<void> | undefined
 
 function start(assignment: Assignment, attempt: RemoteAttempt): Abort {

@@ -17,9 +17,9 @@ import type { RunState } from './state.ts'
 import { namesOf, withoutCounters } from './step-ids.ts'
 
 export interface AnsweredSteps {
-  /** The steps that the retry must not replace. */
+  /** The steps that the retry must not supersede. */
   readonly kept: ReadonlySet<PastStep>
-  /** The steps that it must replace. Their IDs will serve another signal, so they need new keys. */
+  /** The steps that the retry must supersede. Their IDs will serve another signal, so they need new idempotency keys. */
   readonly discarded: ReadonlySet<PastStep>
 }
 
@@ -29,7 +29,11 @@ interface RetryRequest {
   isUndone(step: PastStep): boolean
 }
 
-/** Throws an `ApplicationError` with the code `answered` if the retry could only contradict a reply, or `unclear` if it would forget work. */
+/**
+ * Decides for `retry-plan.ts` which steps of answered signals are kept and which are discarded. Throws an
+ * `ApplicationError` with the code `answered` if the retry could only contradict a reply, or `unclear` if it would
+ * forget work or a waiting sender.
+ */
 export function answeredSteps(all: readonly PastStep[], request: RetryRequest): AnsweredSteps {
   const { run, from, isUndone } = request
   const bySignal = Map.groupBy(all, (step) => step.answers)
@@ -57,7 +61,7 @@ export function answeredSteps(all: readonly PastStep[], request: RetryRequest): 
       reply === undefined ||
       reply.told === 'interrupted' ||
       (reply.told === 'refused' && (hasLostWork || hasEndedRun))
-    // Work that is done again needs its places at limiters, and the rivals in its races.
+    // Work that is done again needs its limiter permits, and the cancelled branches of its races.
     const mayRepeat = (step: PastStep) =>
       hasLostWork && (isLost(step) || step.status === 'cancelled' || step.type === 'limit')
     // Outer signals come first, so this one is kept only if the handler that has taken it is kept.
@@ -75,7 +79,10 @@ export function answeredSteps(all: readonly PastStep[], request: RetryRequest): 
   return answered
 }
 
-/** The code's state will lack what a discarded handler has done, such as a payout, and its sender may ask for that again. */
+/**
+ * Throws `unclear` if a discarded handler may have done work that still stands, such as a payout. The code would forget
+ * that work, and the sender might ask for it again.
+ */
 function refuseForgetting(discardedWork: readonly PastStep[]): void {
   const standing = discardedWork.filter((step) => !step.isRefused || step.type === 'child')
   if (standing.length === 0) return

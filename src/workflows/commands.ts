@@ -1,4 +1,8 @@
-/** What each type of step does when it begins, and when it is withdrawn. */
+/**
+ * Defines the *command* of each type of workflow step: a description of the step, with functions that begin and
+ * withdraw its work. `flow.ts` creates commands whenever the code runs, also in a replay, so creating a command has no
+ * side effects. Only `driver.ts` calls the functions.
+ */
 
 import {
   type ActorId,
@@ -27,24 +31,25 @@ import {
 import type { Receiver, Workflow } from './types.ts'
 import { hashOf } from './values.ts'
 
-/** What a step leaves to wait for, or its value if it has ended at once. */
+/** The result of beginning a step: the task or time to wait for, or the step's value if it ended at once. */
 export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value: unknown }
 
-/** The place of a step in its run. */
+/** What a command needs to know about its step and its run in order to begin. */
 export interface Origin {
-  /** It must come back with the result. */
+  /** The ticket that identifies the step. It must come back with the result. */
   readonly data: EncodedTicket
-  /** It is the same after a restore, and for each attempt. */
+  /** The text from which the step's idempotency key is derived. It is the same for each attempt, and after a restore. */
   readonly key: string
-  /** An earlier try has begun the step with it. */
+  /** True if the step had already begun with this key before the run was retried. */
   readonly hasOldKey: boolean
-  /** The run's ID, and its unread signals by name. */
+  /** The run's ID. */
   readonly run: string
+  /** The number of unread signals, by name. */
   readonly unread: Readonly<Record<string, number>> | undefined
   readonly repeats?: ResultOptions['repeats']
-  /** What is left of its timeout. */
+  /** The time that is left of the step's timeout. */
   readonly timeoutMs: number | undefined
-  /** The run's ancestors and the run itself, with the places at limiters that the step's branch holds. */
+  /** The run's ancestors and the run itself, with the limiter permits that the ancestors and the step's branch hold. */
   readonly lineage: Lineage
 }
 
@@ -55,15 +60,15 @@ export interface Command {
   readonly target?: string
   /** For a reply: what it tells the signal's sender. */
   readonly told?: Told
-  /** For an effect that runs in workers: the queue that the step has chosen, or null for the effect's own. */
+  /** For an effect that runs in workers: the task queue that the step has chosen, or null for the effect's own. */
   readonly queue?: string | null | undefined
   readonly input?: unknown
-  /** Of its value. */
+  /** The schema of the step's value. */
   readonly schema?: z.ZodType
   readonly timeoutMs?: number | undefined
   /** Does the work. It is called again only after a fault. */
   begin(context: RunContext, origin: Origin): Begun
-  /** With this, a cancelled step waits for its result, which this hastens. */
+  /** Asks the receiver to end the work early. A cancelled step that has this function still waits for its result. */
   readonly withdraw?: ((context: RunContext, task: number) => void) | undefined
 }
 
@@ -74,9 +79,9 @@ export interface Call {
   readonly input: unknown
 }
 
-/** A longer chain of children costs each of them more, and is unlikely to return to its start. */
+/** Bounds the lists in a `Lineage`. Every child stores them, and a longer chain of children is unlikely to form a cycle. */
 const MAX_LINEAGE = 64
-/** Leaves space for a suffix in the key of an actor. */
+/** The most bytes that a child's key takes from its parent's key, which leaves space for the suffix. */
 const MAX_STEM_BYTES = 480
 
 export const hashOfActor = ({ kind, key }: ActorId): string => hashOf([kind, key])
@@ -93,13 +98,17 @@ export const extendLineage = (
 /** Removes what `childKey` has added. */
 export const withoutSuffix = (key: string): string => key.replace(/~[0-9a-z]+$/, '')
 
-/** It begins like its parent's, so that it has the same tenant or project. */
+/**
+ * Derives the key of a child from the IDs of its parent, round (`journal`) and step. The key begins like the parent's,
+ * so that the child has the same tenant or project.
+ */
 export function childKey(parent: ActorId, journal: string, step: string): string {
   const stem = withoutSuffix(parent.key)
   const { read } = new TextEncoder().encodeInto(stem, new Uint8Array(MAX_STEM_BYTES))
   return `${stem.slice(0, read)}~${hashOf([parent.kind, parent.key, journal, step])}`
 }
 
+/** Returns the command of a step that ends at once, with the value that `read` returns. */
 export const immediate = (
   name: string,
   type: StepType,
@@ -114,7 +123,10 @@ export const unreadCommand = (signal: string): Command => ({
   begin: (_, { unread }) => ({ value: unread?.[signal] ?? 0 }),
 })
 
-/** `copy` runs in place of `effect`. */
+/**
+ * Returns the command that runs an effect. `copy` is what actually runs: the same effect, with its output schema
+ * wrapped by `storingOutput`.
+ */
 export const effectCommand = (
   name: string,
   effect: Effect,
@@ -140,7 +152,10 @@ const describeCall = ({ actor, key, method, input }: Call) => ({
 
 const isWorkflow = (actor: Receiver): boolean => 'role' in actor && actor.role === 'workflow'
 
-/** A run that a step starts is named by that step. */
+/**
+ * Turns a call that starts a workflow into a `startWith` with this `id`, so that the new run's ID follows from the
+ * step. Returns other calls unchanged.
+ */
 function named(call: Call, id: string): Pick<Call, 'method' | 'input'> {
   const { actor, method, input } = call
   if (!isWorkflow(actor) || (method !== 'start' && method !== 'startWith')) return call
@@ -161,7 +176,7 @@ export const sendCommand = (name: string, call: Call): Command => ({
 
 export function requestCommand(name: string, call: Call, timeoutMs: number | undefined): Command {
   const { actor, key, method } = call
-  // It changes nothing, so a cancellation need not wait for it.
+  // Asking for a run's result changes nothing, so a cancellation need not wait for that request.
   const isResult = isWorkflow(actor) && method === 'result'
   const begin: Command['begin'] = (context, origin) => {
     const { data, repeats, lineage, key: id } = origin
@@ -235,7 +250,10 @@ export function limitCommand(
   return { name, type: 'limit', target: nameOf(gate), begin }
 }
 
-/** The sender of the signal may have stopped waiting, or may not have asked. */
+/**
+ * Returns the command that replies to a signal's sender. The command sends nothing if the sender has stopped waiting,
+ * or never asked for a reply.
+ */
 export function replyCommand(name: string, number: number | undefined, outcome: Outcome): Command {
   const reply = (context: RunContext): void => {
     const { waiters } = context.collections

@@ -1,4 +1,7 @@
-/** Makes a durable actor of a workflow. */
+/**
+ * Turns a workflow's options into a kind of durable actor, in which each key holds one run at a time. `state.ts`
+ * defines what the actor stores, and `handlers.ts` defines its handlers and timers.
+ */
 
 import {
   type ActorIam,
@@ -60,13 +63,16 @@ export function defineWorkflow<
   return definition as never
 }
 
-/** Throws if the run could not go on with this code. */
+/**
+ * Checks a stored run against this code, as for a deployment. Throws if an index or the replay fails, or if the code
+ * could not take an unread signal.
+ */
 function checkRun(
   workflow: Settings,
   state: RunState,
   context: Pick<QueryContext<typeof collections>, 'self' | 'collections' | 'memory'>,
 ): void {
-  // A check that goes on from its memory has done this.
+  // A check that continues from its memory has already evaluated the indexes.
   if (context.memory.value === undefined) valuesOf(workflow, state, context)
   if (!isLive(state)) return
   const execution = Execution.recall(workflow, state, context)

@@ -1,9 +1,10 @@
 /**
- * One handler's work on a run: it replays what is not in memory, records what has happened, and begins the steps that
- * follow, all in one commit.
+ * Advances a workflow run during one handler. The driver replays the part of the journal that the in-memory execution
+ * (`execution.ts`) has not seen, records the event that caused the handler, and begins the steps that the code asks for
+ * next, all in one commit. Work that exceeds the handler's budget continues in the timer `proceed`.
  *
- * A handler that is discarded after it has advanced the code costs a whole replay. So it reads all its rows first, and
- * sends nothing into a full outbox.
+ * Generators cannot be rewound, so a handler that is discarded after it has advanced the code costs a full replay. The
+ * driver therefore reads the rows that it needs first, and sends nothing into a full outbox.
  */
 
 import { declareDurableActor, parseJson, stringifyJson, z } from 'plasma-cluster/actors'
@@ -36,12 +37,18 @@ import type { RunOutcome } from './status.ts'
 import type { OpenStep } from './step-table.ts'
 import { hashOf, type Stored, sizeOf } from './values.ts'
 
-/** What a handler must have left for the largest step, which is a checkpoint. */
+/** The write budget that a handler must have left to begin a step. It covers the largest step, which is a checkpoint. */
 const STEP_BUDGET = { rows: 400, bytes: 2_260_000 }
 const MAX_CANCELS = 32
-/** An input of 1 MiB in the journal, whose rows escape it again. */
+/**
+ * The limit on an input entry's size. It allows for an input of 1 MiB, whose JSON is escaped again in the journal's
+ * rows.
+ */
 const MAX_INPUT_ENTRY_BYTES = 2_100_000
-/** A handler reads the tasks that it cancels, so only one of those may be larger. */
+/**
+ * The size above which an effect's input is large. Cancelling a task reads it, so a handler cancels at most one large
+ * task.
+ */
 const SMALL_BYTES = 65_536
 const SLOW_STEP_MS = 1000
 const REPLAY_BACKOFF_MS = 500
@@ -53,7 +60,7 @@ type Progress = 'advanced' | 'out-of-budget' | 'outbox-full' | 'waiting'
 
 export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)
 
-/** Begins the round `id`. */
+/** Begins the round `id`, at a run's start or a checkpoint, by replacing the journal with one that begins with `input`. */
 export function beginJournal(
   state: RunState,
   context: RunContext,
@@ -69,10 +76,14 @@ export function beginJournal(
   append(journal, note ? [encodedEntry, encodeEntry(note)] : [encodedEntry])
   if (replaced.count() > 0) replaced.clear()
   Object.assign(state, { journal: id, tries: undefined })
-  // It may be from a discarded handler, which had the same ID.
+  // The execution in memory may come from a discarded handler that began a round with the same ID.
   context.memory.value = undefined
 }
 
+/**
+ * Records `entry`, if given, and advances the run as far as this handler can. Does nothing unless the run is running or
+ * parked.
+ */
 export function advance(
   workflow: Settings,
   state: RunState,
@@ -109,16 +120,17 @@ class Driver {
     const { journal } = context.collections
     const isReplayed = execution.replay(context, context.log) === 'done'
     context.memory.bytes = execution.bytes
-    // A put reads the row that it replaces.
+    // Prefetch the row after the journal's end, which append() will read. A cache miss at that point would discard this
+    // handler after the code has advanced, and force a full replay.
     journal.range({ from: journal.count(), limit: 1 })
-    // Without a view, an index may have to wait for the code to publish one.
+    // An index may need the view, so put off this check if the code may be about to publish its first view.
     if (!isReplayed || !this.#workflow.view || this.#state.view !== undefined)
       this.#haltOnError(() => this.#checkIndexes())
     if (isReplayed && entry === undefined) this.#haltOnError(() => this.#handleTasks())
     this.#faults.readAhead()
     if (isReplayed) this.#inbox.readAhead(this.#workflow, execution.steps.waits)
     if (context.hasMissedRows) {
-      // What it has thrown may be due to that.
+      // The missing rows may have caused the failure, so the rerun must not find the halted execution.
       if (execution.failure !== undefined) context.memory.value = undefined
       return
     }
@@ -132,7 +144,8 @@ class Driver {
       execution.failure !== undefined || execution.reader.row === journal.count(),
       'the code sees new entries only after a complete replay',
     )
-    // The memory is invalid if this handler throws before it has written what it applies.
+    // If this handler is discarded before it writes the entries that it applies, this position makes `Execution.recall`
+    // drop the execution.
     execution.reader.row = Infinity
     if (entry?.entry === 'end') this.#noteIfSlow(entry)
     for (const each of entry ? [entry] : this.#faults.ends) this.#record(each)
@@ -149,7 +162,10 @@ class Driver {
     }
   }
 
-  /** An index that throws would fail every handler of the run. */
+  /**
+   * Throws if one of the user's indexes fails, so that the run parks. Otherwise that index would fail every handler of
+   * the run.
+   */
   #checkIndexes(): void {
     const [workflow, state, execution] = [this.#workflow, this.#state, this.#execution]
     if (workflow.indexes === undefined || state.forced !== undefined) return
@@ -164,7 +180,10 @@ class Driver {
     if (ms >= (this.#state.slowest?.ms ?? SLOW_STEP_MS)) this.#state.slowest = { step: id, ms }
   }
 
-  /** Replays that do not fit in memory together would evict each other forever, so they back off. */
+  /**
+   * Schedules the next slice of a long replay. A replay that has lost its progress backs off, because replays that do
+   * not fit in memory together would evict each other forever.
+   */
   #continueReplay(): void {
     const { row } = this.#execution.reader
     const { row: before = 0, losses = 0 } = this.#state.replay ?? {}
@@ -192,7 +211,10 @@ class Driver {
     })
   }
 
-  /** What keeps this handler from doing more, or from doing this step's work. */
+  /**
+   * Returns what keeps this handler from doing more, including the work of `step` if given, or undefined if nothing
+   * does.
+   */
   #obstacleTo(step: OpenStep | undefined): 'out-of-budget' | 'outbox-full' | undefined {
     const { write, messageBytes } = this.#context.budget
     if (write.rows < STEP_BUDGET.rows || write.bytes - this.#pendingBytes < STEP_BUDGET.bytes)
@@ -209,7 +231,10 @@ class Driver {
     }
   }
 
-  /** Throws what parks the run. */
+  /**
+   * Advances the code as far as possible, and updates the run's state and timers. An exception from this method parks
+   * the run.
+   */
   #proceed(): void {
     const [workflow, state, context] = [this.#workflow, this.#state, this.#context]
     const execution = this.#execution
@@ -252,7 +277,10 @@ class Driver {
     return 'advanced'
   }
 
-  /** Code that has caught its cancellation usually expects its next step to run, so operators must learn that it did not. */
+  /**
+   * Records and logs that a cancellation kept a step from beginning. Code that has caught its cancellation usually
+   * expects its next step to run, so operators must learn that it did not.
+   */
   #refuse(refusal: Refusal): void {
     const { id: step, type, isRepeated } = refusal
     const { log, nowMs: atMs } = this.#context
@@ -328,7 +356,10 @@ class Driver {
     this.#record({ entry: 'stop', id, atMs: this.#context.nowMs })
   }
 
-  /** Goes by when signals arrived and sleeps were due, so that a late handler does not change who wins a race. */
+  /**
+   * Ends one sleep or wait for a signal, if any can end. The order follows the signals' arrival times and the sleeps'
+   * due times, so that a late handler does not change who wins a race.
+   */
   #endFirstWait(): Progress {
     const { waits } = this.#execution.steps
     const atMs = this.#context.nowMs
@@ -348,7 +379,7 @@ class Driver {
     this.#record(end)
   }
 
-  /** The code gets the entry as a replay would read it. */
+  /** Buffers an entry for the journal and applies it. The code gets a copy decoded from JSON, exactly as in a replay. */
   #record(entry: Entry): void {
     const encodedEntry = encodeEntry(entry)
     this.#pendingEntries.push(encodedEntry)
@@ -399,6 +430,7 @@ class Driver {
   }
 }
 
+/** Tells whether beginning, withdrawing or stopping the step, whichever is next, needs space in the outbox. */
 function sends({ start, command, waiter }: OpenStep): boolean {
   if (start === undefined) return command !== undefined && STEP_TYPES[command.type].sends
   return waiter !== undefined || start.onStop !== undefined

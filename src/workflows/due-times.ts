@@ -34,7 +34,10 @@ export function lastTimeOf(range: TimeRange, calendar: Calendar): number {
   return lastMs
 }
 
-/** Counts the times of a range. Those of a cron expression are found one by one, so it stops at `limit`, and returns the rest. */
+/**
+ * Counts the times of a range. A cron expression's times are found one by one, so counting stops at `limit`, and `rest`
+ * is the uncounted range.
+ */
 export function countTimes(range: TimeRange, limit: number, calendar: Calendar) {
   const { repeat, fromMs, toMs } = range
   if (repeat !== undefined && 'everyMs' in repeat)

@@ -1,4 +1,8 @@
-/** What end users may do with a run and see of it, whatever its `authorize` allows. */
+/**
+ * Restricts what end users can do with a workflow run and see of it, whatever the workflow's `authorize` allows. End
+ * users cannot call the methods that are meant for operators. They also do not see the message of an unexpected
+ * exception: a run's error gives them an ID instead, which an operator can find in the log.
+ */
 
 import type { Operation } from 'plasma-cluster/actors'
 import { RETRY_RUN, type RunContext, type RunState } from './state.ts'
@@ -20,6 +24,10 @@ type Authorize = (request: Request) => boolean
 
 const callOf = (name: string, input?: unknown): Operation => ({ type: 'call', name, input })
 
+/**
+ * Wraps a workflow's `authorize`. The wrapper refuses operators' calls, and authorizes `result` as `status`, which
+ * reveals as much.
+ */
 export const forEndUsers =
   (authorize: Authorize): Authorize =>
   (request) => {
@@ -42,10 +50,14 @@ const withOperation = (request: Request, operation: Operation, state = request.s
   state,
 })
 
-/** As the start, and then as the signal to a run of this user. */
+/**
+ * Authorizes `startWith` as a call of `start`, and then as a call of its signal. For a new run, the second check sees
+ * the run as started by this user.
+ */
 function mayStartWith(authorize: Authorize, request: Request, options: Members): boolean {
   const { input, reuse = 'never', signal, id } = options
-  // It would let a user do again what a key is meant to allow once, or choose the keys of its steps.
+  // `reuse` would let a user repeat what a key is meant to allow once, and `id` would let a user choose the steps'
+  // idempotency keys.
   if (reuse !== 'never' || id !== undefined) return false
   if (authorize(withOperation(request, callOf('start', input))) !== true) return false
   if (signal === undefined) return true
@@ -62,7 +74,7 @@ const isUnexpected = ({ status, error }: Run): boolean =>
 const errorIdOf = ({ startedMs }: Run, { kind, key }: RunContext['self']): string =>
   hashOf([kind, key, startedMs])
 
-/** The run's error as an end user gets it. */
+/** Returns the run's error as an end user may see it. */
 export function errorForUser(run: Run, self: RunContext['self']): RunError | undefined {
   if (run.error === undefined) return undefined
   const { message, code, data, isUndetermined } = run.error
@@ -71,11 +83,11 @@ export function errorForUser(run: Run, self: RunContext['self']): RunError | und
   return { ...error, message: `an unexpected error has occurred (ID ${errorIdOf(run, self)})` }
 }
 
-/** The message of an error in the reply to an end user's signal. */
+/** Returns the message that an end user sees when the reply to a signal is an error. */
 export const replyForUser = ({ code, message }: { code: string; message: string }): string =>
   UNEXPECTED.includes(code) ? 'an unexpected error has occurred' : message
 
-/** Lets an operator find the exception behind that ID. */
+/** Logs an unexpected error with the ID that `errorForUser` shows in its place, so that an operator can find it. */
 export function logConcealed(run: Run, { self, log }: RunContext): void {
   if (!isUnexpected(run)) return
   const fields = { errorId: errorIdOf(run, self), error: run.error?.message }

@@ -1,4 +1,8 @@
-/** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
+/**
+ * Holds a workflow run's *execution*: its generators in memory, advanced as far as the journal has been applied. Only
+ * journal entries advance an execution, and it writes nothing, so it can be dropped at any time and rebuilt by a
+ * replay. `driver.ts` feeds it new entries, and `step-table.ts` matches the entries with the code's steps.
+ */
 
 import type { ActorMemory, Logger } from 'plasma-cluster/actors'
 import { assert } from '../base/assert.ts'
@@ -23,11 +27,18 @@ import { type OpenStep, StepTable } from './step-table.ts'
 import { isSupersededId, RetryFilter, SupersededSteps } from './superseded-steps.ts'
 import { load } from './values.ts'
 
-/** The characters that one handler replays: about 500 small steps. */
+/** The number of journal characters that one handler replays, which is about 500 small steps. */
 const SLICE_LENGTH = 100_000
-/** For estimates of memory. Code that has seen many values has probably dropped most of them. */
+/**
+ * The terms of the estimate of an execution's memory. The estimate is capped, because code that has seen many values
+ * has probably dropped most of them.
+ */
 const [BASE_BYTES, STEP_BYTES, MAX_BYTES] = [6144, 2048, 4 * 1024 * 1024]
 
+/**
+ * The state that an execution was built for. `journal` is the ID of the round (the part of the run since its last
+ * checkpoint), and `tries` is the retry number.
+ */
 type Identity = Pick<RunState, 'id' | 'journal' | 'forced' | 'tries'>
 
 export class Execution {
@@ -35,7 +46,7 @@ export class Execution {
   readonly steps: StepTable
   /** Set once the code has ended. */
   ending: Ending | undefined
-  /** The handlers in a row that have found the outbox full. */
+  /** The number of consecutive handlers that have found the outbox full. */
   stalls = 0
   /** The round and the view for which the indexes are known to work. */
   indexed: string | undefined
@@ -44,17 +55,21 @@ export class Execution {
   readonly #key: string
   readonly #identity: Identity
   readonly #scheduler: Scheduler
-  /** The runs to which it has sent a start. */
+  /** The runs to which this run has sent a start message, as `kind/key`. */
   readonly #started = new Set<string>()
   #filter: RetryFilter | undefined
   #keys: StepKeys | undefined
   #past: PastSteps | undefined
   #root: Fiber | undefined
   #flow: RunFlow | undefined
-  /** Set while the code runs for the first time. */
+  /** The target of `flow.log`. It is undefined during a replay, so that lines are not logged twice. */
   #log: Logger | undefined
 
-  /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
+  /**
+   * Returns the execution in the actor's memory, or a new execution if there is none or it is stale. An execution is
+   * stale after a new round, a retry or a forced cancellation, or if a discarded handler has advanced it beyond the
+   * journal.
+   */
   static recall(
     workflow: Settings,
     { id, journal, forced, tries }: Identity,
@@ -85,7 +100,7 @@ export class Execution {
     return this.#scheduler.failure
   }
 
-  /** The first that the journal lacks. */
+  /** The first step that a cancellation has kept from beginning, and that the journal has yet to record. */
   get refusal(): Refusal | undefined {
     return this.#scheduler.refusals[0]
   }
@@ -94,7 +109,7 @@ export class Execution {
     return this.#scheduler.isCompensating
   }
 
-  /** What the compensation that runs has named. */
+  /** The names of the steps that the running compensation undoes. */
   get undoes(): readonly string[] | undefined {
     return this.#scheduler.undoes
   }
@@ -141,14 +156,21 @@ export class Execution {
     if (this.failure !== undefined) throw this.failure
   }
 
-  /** Reads a slice of the rows, apart from the replay. Undefined if that has not reached their end. */
+  /**
+   * Reads another slice of the journal to plan a retry, independently of the replay. Returns the steps once the whole
+   * journal is read, and undefined until then.
+   */
   readPast(rows: RunRows): PastSteps | undefined {
     const superseded = this.#past?.superseded ?? SupersededSteps.read(this.#identity, rows)
     this.#past ??= superseded && new PastSteps(superseded)
     return this.#past?.read(rows.collections.journal) ? this.#past : undefined
   }
 
-  /** Applies a slice of the rows. A rerun of a handler ends at the same place, so it needs few loads. */
+  /**
+   * Applies the next slice of the journal. Returns `done` at the journal's end or after a failure, `more` at the
+   * slice's end, and `missed` if a row is not loaded. Slices end at fixed offsets, so a handler that is rerun after a
+   * cache miss stops at the same point, and needs few loads.
+   */
   replay(rows: RunRows, log?: Logger): 'done' | 'more' | 'missed' {
     const { reader } = this
     const { journal } = rows.collections
@@ -170,7 +192,7 @@ export class Execution {
     return 'missed'
   }
 
-  /** Runs the code until it waits again. Without `log`, what it logs is discarded. */
+  /** Applies one entry, and runs the code until it waits again. Without `log`, the code's log lines are discarded. */
   apply(recorded: Entry, log?: Logger): void {
     const entry = this.#filter ? this.#filter.translate(recorded) : recorded
     if (this.failure !== undefined || entry === undefined) return
@@ -183,7 +205,7 @@ export class Execution {
     if (this.#identity.forced !== undefined) this.steps.abandonUnclaimed()
   }
 
-  /** Runs the code that `work` has resumed. */
+  /** Calls `work`, and then runs the fibers that `work` has resumed. */
   #runAfter<T>(work: () => T): T | undefined {
     try {
       return work()
@@ -207,7 +229,8 @@ export class Execution {
     else if (entry.entry === 'withdraw') this.steps.onWithdraw(entry.id)
     else if (entry.entry === 'refused') this.#scheduler.refusals.shift()
     else if (entry.entry === 'cancel') {
-      // It would hide a new step, by interrupting it.
+      // Verify first, because the cancellation would interrupt a step that the code has added, and so hide the
+      // mismatch.
       this.steps.verifyOrder()
       this.#root?.cancel(entry.message)
     } else if (entry.entry !== 'parked' && entry.entry !== 'unread' && entry.entry !== 'retried') {

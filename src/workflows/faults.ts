@@ -1,6 +1,10 @@
 /**
- * The steps that have failed without anyone's decision. The code never learns of that, and neither does the journal, so
- * an outage adds nothing to it. Each has a row until it has been repeated with success, or is no longer awaited.
+ * Tracks a workflow run's *faults*: the failures of steps that come from a bug or an outage, and not from a decision of
+ * the application (`results.ts` tells them apart). A fault parks the run. Neither the code nor the journal learns of
+ * it, so an outage does not make the journal grow.
+ *
+ * Each fault has a row until its step has a result or is no longer needed. A *review* goes through the rows and repeats
+ * the steps that are due, on a timer that `parking.ts` sets. A fault is *idle* while no repetition is in flight.
  */
 
 import type { ResultError } from 'plasma-cluster/actors'
@@ -12,10 +16,13 @@ import type { Fault, RunContext, RunState } from './state.ts'
 import { INPUT_CHANGED, isSameRequest, KeyConflict } from './step-keys.ts'
 import type { OpenStep, StepTable } from './step-table.ts'
 
-/** The rows that one handler looks at. */
+/** The number of faults that a handler reads at a time. */
 const PAGE = 32
 
-/** A receiver that cannot take a request says so sooner. After that, it has deferred its reply. */
+/**
+ * The time after which a repeated request counts as accepted, and no longer parks the run. A receiver that cannot take
+ * the request says so sooner, so silence means that it has deferred its reply.
+ */
 const ACCEPTED_MS = 45_000
 
 const WITHDRAWN: ResultError = {
@@ -42,7 +49,7 @@ const isIdle = (fault: Fault | undefined): boolean =>
   fault !== undefined && fault.repeatedMs === undefined
 
 export class Faults {
-  /** Of the steps that are no longer tried. The handler must record them. */
+  /** The end entries of the faulted steps that `review` found cancelled or timed out. The driver must record them. */
   readonly ends: End[] = []
   readonly #state: RunState
   readonly #context: RunContext
@@ -57,14 +64,14 @@ export class Faults {
     this.#steps = execution.steps
   }
 
-  /** Call it before the code goes on. */
+  /** Prefetches the first page of faults. Call it before the code advances, while a cache miss is still cheap. */
   readAhead(): void {
     const { faults } = this.#context.collections
     if (faults.count() > 0)
       this.#first = faults.range({ limit: PAGE }).map(({ key, value }) => ({ ...value, task: key }))
   }
 
-  /** The oldest that holds up the code. */
+  /** The oldest fault that holds up the code. */
   get current(): Fault | undefined {
     return this.#first.find((fault) => {
       const { repeatedMs = Infinity } = fault
@@ -74,7 +81,7 @@ export class Faults {
     })
   }
 
-  /** When the first of their steps times out. */
+  /** The earliest time at which the step of a prefetched fault times out, or infinity. */
   get dueMs(): number {
     return Math.min(...this.#first.map((fault) => this.#dueMsOf(fault)))
   }
@@ -86,7 +93,7 @@ export class Faults {
     return this.#state.retry !== undefined || this.#first.some(isOver)
   }
 
-  /** Whether nothing is in flight for the step with this task. */
+  /** Tells whether this task has a fault, and no repetition in flight. */
   isIdle(task: number): boolean {
     const { faults } = this.#context.collections
     return faults.count() > 0 && isIdle(faults.get(task))
@@ -136,7 +143,10 @@ export class Faults {
     return { ...fault, repeatedMs: this.#context.nowMs }
   }
 
-  /** After a retry, another task may have its step. */
+  /**
+   * Returns the fault's step if the code still waits for it. The task must match, because a retry may have begun the
+   * step again with another task.
+   */
   #stepOf({ step: id, task }: TaskFault): Required<OpenStep> | undefined {
     const step = this.#steps.awaited(id)
     return step?.start.task === task ? step : undefined
@@ -144,17 +154,20 @@ export class Faults {
 
   #drop(task: number, fault: Fault): void {
     this.#context.collections.faults.delete(task)
-    // That deletes what its effect has saved.
+    // Cancelling the task deletes the values that its effect has saved.
     if (isIdle(fault)) this.#context.cancel(task)
   }
 
-  /** Why its step ends after all. */
+  /** Returns the error that ends a faulted step if the step was cancelled or has timed out. */
   #errorOf(fault: TaskFault): ResultError | undefined {
     if (isIdle(fault) && this.#stepOf(fault)?.isCancelled) return WITHDRAWN
     return this.#dueMsOf(fault) <= this.#context.nowMs ? TIMED_OUT : undefined
   }
 
-  /** A request in flight times out by itself, and a compensation does not give up. */
+  /**
+   * Returns the time at which the run must time out a faulted step. That is never for a request in flight, which times
+   * out by itself, or for a compensation, which does not give up.
+   */
   #dueMsOf(fault: TaskFault): number {
     const step = this.#stepOf(fault)
     if (step === undefined || !isIdle(fault) || this.#execution.isCompensating) return Infinity

@@ -1,4 +1,8 @@
-/** Runs the generators of one run, one at a time, in the order in which they were resumed. */
+/**
+ * Schedules the generators of one workflow run. A *fiber* is the generator of the run's function or of one concurrent
+ * branch. Fibers run one at a time, in the order in which they were resumed, so a replay interleaves them in the same
+ * way. `step-table.ts` resumes a fiber when its step ends, and `group.ts` creates the fibers of branches.
+ */
 
 import { causesOf } from 'plasma-cluster/actors'
 import type { Refusal } from './journal.ts'
@@ -8,7 +12,7 @@ export type Outcome =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly error: unknown }
 
-/** The only thing that a generator may yield. Its step has arranged for `resume` before. */
+/** The only value that a fiber may yield. Before a step yields it, the step arranges for `Fiber.resume` to be called. */
 export const SUSPENSION = { 'use yield* with a step of flow': true } as const
 export type Suspension = typeof SUSPENSION
 export type Steps<T = unknown> = Generator<Suspension, T, unknown>
@@ -18,13 +22,16 @@ const MAX_ID_LENGTH = 500
 export class Scheduler {
   /** The names of the steps that the running code has created, and not used yet. */
   readonly unused = new Map<object, string>()
-  /** A bug, or a journal that does not fit. No generator is resumed or closed after it. */
+  /**
+   * The error that halted the code: a bug, or a mismatch with the journal. Once it is set, no generator is resumed or
+   * closed.
+   */
   failure: Error | undefined
-  /** Those that the journal lacks. */
+  /** The steps that a cancellation has kept from beginning, and that the journal has yet to record. */
   readonly refusals: Refusal[] = []
   /** The run's function has ended, and its compensations run. */
   isCompensating = false
-  /** The names of the steps that the present one undoes. */
+  /** The names of the steps that the running compensation undoes. */
   undoes: readonly string[] | undefined
   /** The groups in progress, by their IDs. */
   readonly groups = new Map<string, { admit(branch: string): boolean }>()
@@ -36,6 +43,7 @@ export class Scheduler {
     return this.#current
   }
 
+  /** Stops all fibers for good, which makes the driver park the run. Returns the first error that halted them. */
   halt(error: unknown): Error {
     this.failure ??= error instanceof Error ? error : asError(error)
     return this.failure
@@ -64,7 +72,7 @@ export class Scheduler {
     this.#ready.length = 0
   }
 
-  /** Returns the fiber's outcome, if it has ended. */
+  /** Resumes a fiber until it suspends or ends. Returns the fiber's outcome if it has ended. */
   #advance({ steps }: Fiber, outcome: Outcome): Outcome | undefined {
     this.unused.clear()
     try {
@@ -91,26 +99,29 @@ export class Scheduler {
 const asError = (thrown: unknown): Error =>
   withoutStack(new Error(`it threw ${causesOf(thrown)[0]?.message}`, { cause: thrown }))
 
-/** For an error that no line of the user's code has thrown. */
+/** Clears an error's stack trace. Use it for an error that no line of the user's code has thrown. */
 export const withoutStack = (error: Error): Error => Object.assign(error, { stack: '' })
 
 /** The run's function, or one of its branches. */
 export class Fiber {
   readonly steps: Steps
   readonly onEnd: (outcome: Outcome) => void
-  /** Begins the IDs of its steps. */
+  /** The prefix of the IDs of this fiber's steps, such as `group/branch/`. It is empty for the run's function. */
   readonly path: string
-  /** The depth of `uninterruptible`. */
+  /** The number of nested sections, such as `uninterruptible`, that hold back this fiber's cancellation. */
   shields = 0
-  /** It is one step in a race. No other step can take its ID, and no code could use its late result. */
+  /**
+   * True if the fiber is a race's branch that consists of one step. No other step can take that step's ID, and no code
+   * could use its late result.
+   */
   isLoneRacer = false
-  /** Hashes of the limiters' keys at which it, or a branch around it, has a permit. */
+  /** Hashes of the limiters at which this fiber, or a branch around it, holds a permit. */
   permits: readonly string[] = []
-  /** The IDs of the signal steps whose handlers it is within, outermost first. */
+  /** The IDs of the signal steps whose `flow.answer` handlers enclose the fiber's current code, outermost first. */
   answering: readonly string[] = []
-  /** How often it has been thrown its cancellation. */
+  /** The number of times that the fiber has been thrown its cancellation. */
   interruptions = 0
-  /** Interrupts what it waits for. */
+  /** Interrupts the step or group that the fiber waits for. */
   onCancel: (() => void) | undefined
   readonly #scheduler: Scheduler
   readonly #counts = new Map<string, number>()
@@ -135,6 +146,7 @@ export class Fiber {
     return `${this.path}${escapeName(name)}${count > 1 ? `#${count}` : ''}`
   }
 
+  /** Allocates the ID of the fiber's next step with this name: the path, followed by `name`, then `name#2`, and so on. */
   nextId(name: string): string {
     const id = this.peekId(name)
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
@@ -162,5 +174,5 @@ export class Fiber {
   }
 }
 
-/** So that no name can give the ID of another step. */
+/** Escapes the separators of step IDs in a name, so that no name can produce the ID of another step. */
 export const escapeName = (name: string): string => name.replace(/[%/#]/g, encodeURIComponent)

@@ -1,4 +1,11 @@
-/** The `flow` that a workflow's function gets. Each of its steps becomes a command, or a group of branches. */
+/**
+ * Implements the `flow` object that a workflow's function gets. A simple step builds a command (`commands.ts`),
+ * registers it in the step table (`step-table.ts`), and suspends its fiber until the step ends. A *fiber* is the
+ * generator of the function or of one concurrent branch. Steps such as `all` and `race` run a group of fibers instead
+ * (`group.ts`).
+ *
+ * This code also runs in every replay, so it only describes work. The driver begins the work.
+ */
 
 import {
   type Effect,
@@ -44,6 +51,7 @@ export type Ending = Outcome | { readonly checkpoint: unknown }
 
 interface Run extends Pick<Flow, 'key' | 'id' | 'log'> {
   readonly workflow: Settings
+  /** The ID of the current round, which changes at each checkpoint. */
   readonly journal: string
 }
 
@@ -51,9 +59,12 @@ type SleepArguments = [ms: number] | [name: string, ms: number]
 type Concurrency = { readonly concurrency?: number }
 type GroupOf = Omit<GroupOptions, 'id'> & { readonly name: string; readonly type: string }
 
-/** A branch that has been thrown its cancellation so often is not going to end. */
+/**
+ * How often a branch may be thrown its cancellation. A branch that still goes on is assumed never to end, and halts the
+ * run.
+ */
 const MAX_INTERRUPTIONS = 100
-/** Every commit of the run writes it. */
+/** The limit on a view's size. The view is part of the state, so every commit of the run writes it. */
 const MAX_VIEW_BYTES = 32 * 1024
 
 /** `Flow` has the types and the documentation. */
@@ -91,7 +102,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#workflow.definition()
   }
 
-  /** The user's function, followed by its compensations. */
+  /** Runs the user's function, and then its compensations if the function throws an `ApplicationError`. */
   *main(input: unknown): Steps {
     try {
       return yield* this.#workflow.run(input, this as never)
@@ -241,7 +252,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#step('checkpoint', () => this.#checkpoint(input))
   }
 
-  /** `isSingle`: it runs none of the user's code. */
+  /**
+   * Wraps a generator function as a `Step`, and tracks the step until it is used, to detect a forgotten `yield*`.
+   * `isSingle` means that the step runs none of the user's code.
+   */
   #step(name: string, steps: () => Steps, isSingle = false): Step<unknown> {
     this.#require(typeof name === 'string' && name !== '', name, '')
     const { unused } = this.#scheduler
@@ -265,7 +279,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return yield SUSPENSION
   }
 
-  /** The fiber must suspend next. */
+  /**
+   * Registers a command under the current fiber's next step ID, or throws the fiber's cancellation. The caller must
+   * suspend next.
+   */
   *#ask(command: Command): Steps<OpenStep> {
     const fiber = this.#scheduler.current
     yield* this.#refuseIfCancelled(command)
@@ -284,7 +301,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     }
     const fix = `throw a StepError again if its reason is 'cancelled'`
     scheduler.halt(new Error(`the code keeps catching its cancellation, at step "${id}"; ${fix}`))
-    // It would catch an exception too.
+    // Suspend forever instead of throwing, because the code would catch that exception too.
     yield SUSPENSION
   }
 
@@ -292,7 +309,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     const [name, ms] = args.length === 2 ? args : ['sleep', args[0]]
     this.#require(Number.isFinite(ms), name, `needs a number of milliseconds, not ${ms}`)
     const begin: Command['begin'] = ({ nowMs }) => ({ dueMs: Math.ceil(dueMsOf(ms, nowMs)) })
-    // Without a name, only its length tells it from a sleep that is added before it.
+    // An unnamed sleep records its length, because nothing else tells it from a sleep that later code adds before it.
     const input = args.length === 2 ? undefined : { ms }
     return this.#command({ name, type: 'sleep', input, begin })
   }
@@ -384,12 +401,13 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   *#race(group: GroupOf): Steps {
     const { id, decision } = yield* this.#join(group)
     const { name: winner, outcome } = decision as NonNullable<typeof decision>
-    // Code that would choose another winner then does not fit the journal.
+    // Record the winner, so that a replay detects code that would choose another.
     this.#table.ask(id, { ...immediate(group.name, 'race', () => undefined), target: winner })
     yield SUSPENSION
     return { winner, [winner]: unwrap(outcome) }
   }
 
+  /** Acquires a limiter's permit and runs `steps`. Abandoning the `limit` step then makes the driver release the permit. */
   *#hold(command: Command, permit: string, steps: () => Steps): Steps {
     const fiber = this.#scheduler.current
     const { permits } = fiber
@@ -404,6 +422,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     }
   }
 
+  /** Runs `steps` with the current fiber's cancellation held back. */
   *#shield(steps: () => Steps): Steps {
     const fiber = this.#scheduler.current
     fiber.shields++
@@ -414,7 +433,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     }
   }
 
-  /** One that fails leaves work undone, so it parks the run, after the others. */
+  /**
+   * Runs the compensations in reverse order. If one fails, the rest still run, and then the run parks, because some
+   * work was not reversed.
+   */
   *#compensate(): Steps<void> {
     this.#scheduler.isCompensating = true
     let first: Error | undefined
@@ -434,7 +456,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   *#changed(name: string): Steps {
     const changes = this.#changes
     if (changes.has(name)) return changes.get(name)
-    // Its ID must not take a number from a step of the same name.
+    // The prefix keeps this step from shifting the counter in the IDs of other steps with the same name.
     const answer = yield* this.#perform(immediate(`changed:${name}`, 'changed', () => true))
     // Another branch may have asked meanwhile.
     if (!changes.has(name)) changes.set(name, answer)
@@ -465,7 +487,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     }
   }
 
-  /** The code may change the value before the step begins. */
+  /**
+   * Copies a step's input, because the code may change the value before the step begins. Halts the run if the value is
+   * not JSON.
+   */
   #copy(name: string, value: unknown): unknown {
     try {
       return copyJson(value, `in step "${name}", input`)
@@ -480,7 +505,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return data
   }
 
-  /** A mistake halts the run, so that no `catch` compensates for it. */
+  /**
+   * Checks that `flow` is used correctly. A mistake halts the run as well as throwing, so that no `catch` can
+   * compensate for a bug.
+   */
   #require(condition: boolean, name: unknown, message: string): void {
     if (condition) return
     const hasName = typeof name === 'string' && name !== ''
@@ -505,7 +533,10 @@ const hasOnlyInput = (options: unknown): boolean =>
   !Array.isArray(options) &&
   Object.keys(options).every((name) => name === 'input')
 
-/** `run` returns a value, or a step for it. A bug is thrown on. */
+/**
+ * Calls `run`, which returns a value or a step to perform, and returns the outcome. Any error other than an
+ * `ApplicationError` is a bug, and is rethrown.
+ */
 function* settle(run: () => unknown): Steps<Outcome> {
   try {
     const result = run()

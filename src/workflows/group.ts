@@ -1,4 +1,8 @@
-/** The branches of one `all`, `allSettled`, `race` or `beside`. None of them outlives it. */
+/**
+ * Runs the branches of one `all`, `allSettled`, `race` or `beside`, each in its own fiber (`fiber.ts`). A *decisive*
+ * outcome, such as the first failure in `all`, cancels the other branches. The group waits for every branch that it has
+ * started, so no branch outlives the group.
+ */
 
 import { escapeName, Fiber, type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import type { StepError } from './step-error.ts'
@@ -12,7 +16,7 @@ export interface GroupOptions {
 }
 
 export class Group {
-  /** In the order of the branches. */
+  /** The outcomes of the branches that have ended, by branch index. */
   readonly outcomes: Outcome[] = []
   /** The first decisive branch. */
   decision: { readonly name: string; readonly outcome: Outcome } | undefined
@@ -22,6 +26,7 @@ export class Group {
   readonly #running = new Set<Fiber>()
   #started = 0
   #isStopping = false
+  /** True if a branch was interrupted, or was never started because the group stopped. */
   #isCutShort = false
 
   constructor(scheduler: Scheduler, options: GroupOptions) {
@@ -30,7 +35,10 @@ export class Group {
     this.#options = options
   }
 
-  /** Returns when all branches have ended. Throws a cancellation that has reached one, even if that has caught it. */
+  /**
+   * Runs the branches until all have ended. Throws the parent's cancellation if it has cut a branch short, even if that
+   * branch caught the error.
+   */
   *run(): Steps<void> {
     const parent = this.#parent
     let isCancelled = false

@@ -1,4 +1,8 @@
-/** The handlers and timers of a run's actor, other than those for the results of its steps. */
+/**
+ * Defines the handlers and timers of a workflow run's actor. Most handlers record a request, such as a start, a signal
+ * or a cancellation, and then let `driver.ts` advance the run. The handlers for the results of steps are in
+ * `results.ts`.
+ */
 
 import {
   type ActorId,
@@ -40,12 +44,12 @@ import { SupersededSteps } from './superseded-steps.ts'
 import type { StartOptions } from './types.ts'
 import { hasProperties } from './values.ts'
 
-/** A call of `result` is kept for its repeat only while the run has fewer waiters than this. */
+/** The number of waiters from which a new call of `result` is no longer kept after its client gives up. */
 const MAX_KEPT_WAITERS = 1000
 
 type Reader = QueryContext<typeof collections>
 
-/** The client of a run has a method of this name. */
+/** The name of a method that the client adds to every run, and that a signal therefore cannot have. */
 const CLIENT_METHOD = 'until'
 
 const cancelOptions = z
@@ -56,7 +60,10 @@ const stepCursor = z
   .optional()
 const holders = z.array(z.object({ kind: z.string(), key: z.string() }))
 
-/** JSON drops a member that is undefined, so its schema must get that. */
+/**
+ * Wraps an object's schema so that a missing member `name` is parsed as undefined. JSON drops members that are
+ * undefined.
+ */
 const withMember = (name: string, schema: z.ZodType) => {
   const isObjectOrNull = (given: unknown): given is object | null =>
     typeof given === 'object' && (given === null || !(Symbol.iterator in given))
@@ -124,7 +131,7 @@ export function handlersOf(workflow: Settings): Record<string, never> {
   return handlers as Record<string, never>
 }
 
-/** A handler that returns would make an actor that never expires. */
+/** Wraps a handler so that calling it on an unused key leaves no actor behind. Such an actor would never expire. */
 function ifStarted<Input, Reply>(
   run: (workflow: Settings, state: RunState, input: Input, context: RunContext) => Reply,
 ): typeof run {
@@ -206,7 +213,8 @@ function onStartChild(
   },
   context: RunContext,
 ): void {
-  // Its compensations may have used up some of its keys, and not others.
+  // A child that is gone cannot start again under its old idempotency keys, because its compensations may have undone
+  // the work of some keys and not of others.
   if (hasOldKey && state.status === 'none')
     throw new Error(
       `the child ${nameOf(context.self)} no longer exists; to start a new one, retry with "${position.step}" as "undone"`,
@@ -229,7 +237,10 @@ function onCancelChild(workflow: Settings, state: RunState, id: number, context:
   cancelIfOwner(workflow, state, { ...(context.sender as ActorId), id }, context)
 }
 
-/** A parent that stops waiting, or is deleted, has no more use for its child. */
+/**
+ * Forgets a waiter that has withdrawn its request. If the waiter is the run's parent, which has stopped waiting or was
+ * deleted, the run is cancelled too.
+ */
 export function onWithdraw(
   workflow: Settings,
   state: RunState,
@@ -254,13 +265,13 @@ function cancelIfOwner(
 function onSignal(workflow: Settings, state: RunState, signal: Signal, context: RunContext) {
   const { early, reply } = workflow.signals.get(signal.name) ?? {}
   if (state.status === 'none') {
-    // Otherwise one user could leave a signal for the run that another starts.
+    // End users cannot send early signals, or one user could leave a signal for the run that another starts.
     if (!early || context.caller.user) throw notStarted(context)
     state.id ||= newId(context)
     state.signalledMs = context.nowMs
     scheduleExpiry(workflow.keepMs, context)
   } else if (!isLive(state)) {
-    // An actor may have sent it one way, and would never learn of a refusal.
+    // An actor may have sent the signal as a one-way message, and would never learn of the refusal.
     if (context.sender)
       context.log.warn('a signal has reached a run that has ended', { signal: signal.name })
     if (reply === undefined) return false
@@ -330,8 +341,12 @@ function result(state: RunState, _: unknown, context: RunContext): RunOutcome | 
   return undefined
 }
 
+/**
+ * Stores the permit holders that a stalled limiter reports, for the run's status. An empty list means that the stall is
+ * over.
+ */
 function noteHolders(state: RunState, heldBy: ActorId[], context: RunContext): void {
-  // A handler that returns would make a new actor of one that was deleted.
+  // Returning normally would recreate the actor of a run that was deleted.
   if (state.status === 'none') throw notStarted(context)
   const limiter = nameOf(context.sender as ActorId)
   if (heldBy.length === 0) delete state.heldBy?.[limiter]

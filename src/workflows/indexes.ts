@@ -1,4 +1,8 @@
-/** The indexes of a workflow: those that every workflow has, and those of its input and its view. */
+/**
+ * Defines the indexes by which clients search a workflow's runs. The built-in indexes read the run's state, and the
+ * user's indexes are functions of the run's input and view. An index that throws would fail the run's handler, so
+ * `driver.ts` first evaluates the user's indexes with `valuesOf`, and parks the run if they fail.
+ */
 
 import { checkIndexValue, type Indexed, parseJson, stringifyJson } from 'plasma-cluster/actors'
 import { type Input, inputOf } from './journal.ts'
@@ -12,9 +16,12 @@ import { hasProperties, jsonOf, load, shorten } from './values.ts'
 
 type Index = (state: RunState, context: RunRows) => Indexed
 
-/** The other half of what an actor may have is for these. */
+/**
+ * The most values that a run may have in the user's indexes. The other half of an actor's limit is for the built-in
+ * indexes.
+ */
 const MAX_VALUES = 32
-/** In any script, it fits in the value of an index. */
+/** The length to which an error's summary is cut, so that it fits in an index value even with multi-byte characters. */
 const MAX_SUMMARY_LENGTH = 150
 
 const RUN_INDEXES: Record<RunIndex, Index> = {
@@ -33,7 +40,10 @@ const RUN_INDEXES: Record<RunIndex, Index> = {
 
 export const TIME_INDEXES: readonly RunIndex[] = ['status', 'step', 'started', 'unread']
 
-/** Runs with the same cause get the same text, so it has none of their numbers and IDs. */
+/**
+ * Returns a run's value in the index `error`. Words with digits in the message become `N`, so that runs with the same
+ * cause get the same text.
+ */
 function summaryOf(status: string, { step, code, message }: RunError): string {
   const parts = new Set([
     status,
@@ -47,7 +57,10 @@ function summaryOf(status: string, { step, code, message }: RunError): string {
   )
 }
 
-/** A new copy. Undefined also if the present schema rejects it, until the code publishes another. */
+/**
+ * Returns a fresh copy of the run's view. Returns undefined if there is no view, or if the current schema rejects the
+ * stored view.
+ */
 export function viewOf({ view: schema }: Settings, { view }: Pick<RunState, 'view'>): unknown {
   if (schema === undefined || view === undefined) return undefined
   const { value } = load(schema, { given: parseJson(stringifyJson(view)) })
@@ -73,7 +86,10 @@ export function indexesOf(workflow: Settings): Record<string, Index> {
   return indexes
 }
 
-/** Each read counts against a handler's limit, so all its indexes share one. */
+/**
+ * Caches the journal's input entry for one handler. Each read counts against the handler's limit, so all indexes share
+ * one read.
+ */
 const inputs = new WeakMap<object, { journal: string; entry: Input | undefined }>()
 
 function evaluate(
@@ -90,7 +106,10 @@ function evaluate(
   return attribute(input.value, viewOf(workflow, state))
 }
 
-/** Throws what would fail the run's handler. */
+/**
+ * Returns the values of the user's indexes, by name. Throws if an index throws, or if the values are invalid or too
+ * many.
+ */
 export function valuesOf(workflow: Settings, state: RunState, context: RunRows) {
   const byName = new Map<string, Indexed>()
   let count = 0

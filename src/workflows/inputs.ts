@@ -1,12 +1,15 @@
 /**
- * How the journal records a step's input, and compares it with what later code has. Members that the recorded input
- * lacks do not count, at any depth.
+ * Records a step's input in the journal, and compares it with the input that the code gives in a replay
+ * (`step-table.ts`). Members that the recorded input lacks are ignored at any depth, so later code may add members.
+ *
+ * A short input is recorded whole. A long input is recorded as an excerpt, a hash and a *shape*, which lists its
+ * members' names, so that added members can be removed before the hashes are compared.
  */
 
 import { stringifyJson } from 'plasma-cluster/actors'
 import { canonical, hashOf, isObject, type Members, shorten } from './values.ts'
 
-/** The names that objects have at each depth. The items of an array share one. */
+/** The names of a value's members at each depth. The items of an array share one shape. */
 interface Shape {
   readonly [name: string]: Shape
 }
@@ -14,14 +17,17 @@ interface Shape {
 export interface RecordedInput {
   /** The input, or the beginning of a long one. */
   readonly given?: unknown
-  /** Of a long one. Without a shape, all members count. */
+  /**
+   * The hash and shape of a long input. A shape that is too large is left out, and added members then count as
+   * differences.
+   */
   readonly digest?: { readonly hash: string; readonly shape?: Shape }
 }
 
 const MAX_LENGTH = 1000
 const MAX_TEXT_LENGTH = 200
 const MAX_SHAPE_LENGTH = 4000
-/** An object with more members is a table, whose values share a shape under this name. */
+/** The number of members above which an object is treated as a table, whose values share one shape under `ANY_NAME`. */
 const MAX_MEMBERS = 64
 const ANY_NAME = '*'
 const OMITTED = '(omitted)'
@@ -33,7 +39,7 @@ export function recordInput(input: unknown): RecordedInput {
   return { given: excerpt(input), digest: { hash: hashOf(input), ...(isSmall && { shape }) } }
 }
 
-/** A short value as it is, or the beginning of a long one, with `…` for the rest. */
+/** Returns a short value unchanged, or the beginning of a long value with `…` for the rest. */
 export function excerpt(whole: unknown): unknown {
   if (stringifyJson(whole).length <= MAX_LENGTH) return whole
   let left = MAX_LENGTH
@@ -70,7 +76,7 @@ function shapeOf(values: readonly unknown[]): Shape {
   )
 }
 
-/** Without the members that the shape lacks. */
+/** Returns a copy of the value without the members that the shape lacks. */
 function project(value: unknown, shape: Shape): unknown {
   if (Array.isArray(value)) return value.map((each) => project(each, shape))
   if (!isObject(value)) return value
@@ -85,7 +91,10 @@ function project(value: unknown, shape: Shape): unknown {
 export const isSameInput = ({ given, digest }: RecordedInput, input: unknown): boolean =>
   digest === undefined ? canonical(given) === canonical(input) : hashOf(input) === digest.hash
 
-/** Says how `input` differs. It shows no value of the members `omit`. */
+/**
+ * Describes how `input` differs from the recorded input, or returns undefined if they match. The text shows no value of
+ * the members named in `omit`.
+ */
 export function findDifference(
   { given, digest }: RecordedInput,
   input: unknown,
@@ -124,7 +133,10 @@ function describe(change: Change | undefined, omit: readonly string[]): string |
   return `${path.join('.') || 'input'} ${show(before) || 'absent'}, but now has ${show(after) || 'none'}`
 }
 
-/** Hides the members with these names, at any depth. `isOpaque` tells text that may show any of them. */
+/**
+ * Hides the values of the members with these names, at any depth. It also hides each string for which `isOpaque` says
+ * that it may contain such a member.
+ */
 export function omitMembers(
   value: unknown,
   names: readonly string[],

@@ -29,8 +29,11 @@ import type { RecordedInput } from './inputs.ts'
 import type { Stored } from './values.ts'
 
 /**
- * The types of steps. One that does not wait is never cancelled. One that sends needs space in the outbox. One that
- * works elsewhere is undetermined after a cancellation.
+ * The types of steps, with their properties:
+ *
+ * - `waits`: the step does not end at once, so a cancellation can interrupt it after it has begun.
+ * - `sends`: the step needs space in the actor's outbox to begin.
+ * - `worksElsewhere`: the step's work happens outside the run, so its outcome is undetermined if the run abandons it.
  */
 export const STEP_TYPES = {
   run: { waits: true, sends: false, worksElsewhere: true },
@@ -66,6 +69,7 @@ export type Told = 'value' | 'refused' | 'interrupted'
 export const signalOf = ({ type, id, answers }: Start): string | undefined =>
   answers ?? (type === 'reply' ? id.replace(/:reply(?=(#\d+)?$)/, '') : undefined)
 
+/** The entry that records that a step has begun. */
 export interface Start extends RecordedInput {
   readonly entry: 'start'
   readonly id: string
@@ -74,31 +78,36 @@ export interface Start extends RecordedInput {
   readonly target?: string | undefined
   /** Plasma 0.3.0 wrote this summary instead of `given`. It is read only to list the steps of a run that has ended. */
   readonly input?: unknown
-  /** The ID of its effect or request. */
+  /** The task ID of the step's effect or request. */
   readonly task?: number
-  /** That task has a large input. */
+  /** True if the effect has a large input, so that one handler or query must not read many such tasks. */
   readonly isLarge?: boolean
   readonly dueMs?: number
   readonly timeoutMs?: number | undefined
-  /** It is within `onFailure`, which may have named the steps that it undoes. */
+  /** True if the step runs within an `onFailure` branch. */
   readonly isCompensation?: true
+  /** The names of the steps that this compensation undoes, if `onFailure` was given any. */
   readonly undoes?: readonly string[] | undefined
-  /** The current try, if the step has got a new key because its request has changed. See `step-keys.ts`. */
+  /**
+   * The retry number at this start, if the step got a new idempotency key because its request had changed. See
+   * `step-keys.ts`.
+   */
   readonly keyTry?: number | undefined
   /** The ID of the signal step, if this step is within the handler of a `flow.answer`, or is its reply. */
   readonly answers?: string | undefined
-  /** Only a reply has this. */
+  /** What the signal's sender was told. Only a `reply` step has this field. */
   readonly told?: Told | undefined
-  /** The message to send if it is stopped. */
+  /** The message to send when the step is stopped. A `limit` step releases its permit this way. */
   readonly onStop?: ActorId & { readonly handler: string; readonly input?: unknown }
 }
 
+/** The entry that records a step's value or error. */
 export interface End extends Stored {
   readonly entry: 'end'
   readonly id: string
   readonly atMs: number
   readonly error?: ResultError
-  /** Of a signal that has a reply. */
+  /** The key of the sender's row in `waiters`, if the step took a signal whose sender waits for a reply. */
   readonly waiter?: number
   /** The effect has refused only in a later attempt, so an earlier one may have done the work. */
   readonly isLaterAttempt?: true
@@ -110,23 +119,26 @@ export interface End extends Stored {
 export const isCertainRefusal = ({ error, isLaterAttempt }: End): boolean =>
   error !== undefined && !error.isUndetermined && !isLaterAttempt
 
-/** A step that a cancellation has kept from beginning. `isRepeated`: its branch had been thrown that before. */
+/** A step that did not begin because its branch was cancelled. */
 export interface Refusal {
   readonly id: string
   readonly type: string
   readonly target?: string | undefined
+  /** True if the branch had already been thrown its cancellation before this step. */
   readonly isRepeated: boolean
 }
 
-/** Hashes of the nearest runs that wait for a child, and of the places that they hold meanwhile. */
+/** What a child knows about the runs that wait for it. `commands.ts` uses this to detect deadlocks. */
 export interface Lineage {
+  /** Hashes of the actor IDs of the child's nearest ancestors. */
   readonly ancestors: readonly string[]
+  /** Hashes of the actor IDs of the limiters at which those ancestors hold permits while they wait. */
   readonly places: readonly string[]
 }
 
 export interface Input extends Stored {
   readonly entry: 'input'
-  /** Only that of a checkpoint has a time. */
+  /** The time of the checkpoint that began this round. The run's first input has no time. */
   readonly atMs?: number
   readonly lineage?: Lineage | undefined
 }
@@ -135,17 +147,17 @@ export type Entry =
   | Input
   | Start
   | End
-  /** The code no longer waits for the step, or has given back its place at a limiter. */
+  /** The code no longer waits for the step, or has released the step's permit at a limiter. */
   | { readonly entry: 'stop'; readonly id: string; readonly atMs: number }
   /** The step's receiver was asked to end it. */
   | { readonly entry: 'withdraw'; readonly id: string; readonly atMs: number }
   | ({ readonly entry: 'refused'; readonly atMs: number } & Refusal)
   | { readonly entry: 'cancel'; readonly message: string }
-  /** Begins the next try. `message` says how the last one had ended. */
+  /** A retry begins here, and raises the retry number by one. `message` says how the run had ended or why it was parked. */
   | { readonly entry: 'retried'; atMs: number; message: string; by?: string | undefined }
-  /** Written when the run continues. A replay ignores it. */
+  /** The run was parked from `atMs` to `endedMs`. This note is written when the run continues, and a replay ignores it. */
   | { readonly entry: 'parked'; atMs: number; endedMs: number; message: string }
-  /** Written when the run ends, and again for the one that replaces it. */
+  /** A run has ended with unread signals. This note is written to its journal, and to the journal of the key's next run. */
   | { readonly entry: 'unread'; atMs: number; message: string }
 
 export type JournalRows = ReadonlyCollection<number, string>
@@ -160,6 +172,7 @@ function decodeEntries(text: string): Entry[] {
   return encodedEntries.map((encodedEntry) => parseJson(encodedEntry) as Entry)
 }
 
+/** Appends entries in new rows. Short entries share a row, and a long entry is split over rows of its own. */
 export function append(
   journal: Collection<number, string>,
   encodedEntries: readonly string[],
@@ -180,14 +193,14 @@ export function append(
   }
 }
 
-/** Undefined while its rows are being loaded. */
+/** Returns the journal's input entry, or undefined if the journal is empty or the entry's rows are not loaded. */
 export const inputOf = (journal: JournalRows): Input | undefined =>
   new JournalReader().read(journal, 1).next().value?.[0]
 
 export class JournalReader {
-  /** The next row. */
+  /** The number of the next row to read. */
   row: number
-  /** The characters so far. */
+  /** The number of characters read so far. */
   length = 0
   #partial = ''
 

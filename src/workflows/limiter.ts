@@ -1,4 +1,14 @@
-/** A limit on concurrency and rate for the whole cluster: one actor per key, with a queue of deferred requests. */
+/**
+ * Implements limiters, which bound concurrency and rate across the cluster. Each key is one actor. `acquire` defers its
+ * reply until the requester gets a *permit*, and `release` returns the permit. `flow.limit` sends both (`commands.ts`).
+ *
+ * Rows are keyed by *tickets*, which come from one counter. A waiter's ticket is offset by its priority, and a holder
+ * gets a new ticket with its permit, so the first rows are the next waiter and the oldest holder.
+ *
+ * A holder that was deleted never releases its permit, so the limiter *probes* whether its holders still exist. In a
+ * *stall*, all permits are held and none has been granted for a while. The limiter then tells the waiters who the
+ * oldest holders are, so that a run's status can show them.
+ */
 
 import {
   type ActorId,
@@ -17,15 +27,21 @@ import type { Method } from './method.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
 import { hashOf } from './values.ts'
 
-/** Each limit applies to each key. Set at least one of `concurrency` and `rate`. */
+/**
+ * The options of `defineLimiter`. The limits apply to each key separately. Set at least one of `concurrency` and
+ * `rate`.
+ */
 export interface LimiterOptions {
-  /** Unique among workflows and actors. */
+  /** The limiter's name, which must be unique among workflows and actors. */
   readonly kind: string
-  /** The most places that are held at a time. Without it, a place need not be released. */
+  /** The maximum number of permits that are held at a time. Without this limit, a permit need not be released. */
   readonly concurrency?: number
-  /** The most places that are given out within any `perMs` milliseconds. */
+  /** Grants at most `count` permits within any `perMs` milliseconds. */
   readonly rate?: { readonly count: number; readonly perMs: number }
-  /** A place that others wait for is taken back after this long, without notice. Default: never. */
+  /**
+   * The milliseconds after which a permit is taken back if others wait for it. The holder is not told, and keeps
+   * running. Default: never.
+   */
   readonly maxHoldMs?: number
 }
 
@@ -33,11 +49,11 @@ export interface LimiterOptions {
 export type Limiter = DurableActor<
   unknown,
   {
-    /** The reply comes when the requester has a place. */
+    /** Asks for a permit. The reply comes when the permit is granted. */
     acquire: Method<AcquireOptions | undefined, void, 'internal'>
-    /** Takes the ID of the sender's request, and frees its place or ends its wait. */
+    /** Releases a permit, or stops waiting for it. The input is the ID of the sender's `acquire` request. */
     release: Method<number, void, 'internal'>
-    /** `holders` has the oldest 20. */
+    /** Returns the numbers of waiters and of held permits, and the 20 oldest holders. */
     status: Method<
       void,
       { waiting: number; held: number; holders: (ActorId & { sinceMs: number })[] },
@@ -47,24 +63,33 @@ export type Limiter = DurableActor<
 > & { readonly role: 'limiter'; readonly concurrency: number | undefined }
 
 interface AcquireOptions {
-  /** A higher one goes first: -1000 to 1000, by default 0. */
+  /** The waiter's priority, an integer from -1000 to 1000. A higher priority goes first. Default: 0. */
   readonly priority?: number | undefined
-  /** The requester's handler that is asked with the oldest holders when the queue stops moving, and with none when it moves again. */
+  /**
+   * The name of a handler of the requester. It gets the oldest holders when the limiter stops granting permits, and an
+   * empty list when grants resume.
+   */
   readonly onStall?: string | undefined
 }
 
-/** The places that one handler gives out or probes. */
+/** The maximum number of grants, probes or notices in one batch. */
 const BATCH = 32
 const SHOWN_HOLDERS = 20
 const NAMED_HOLDERS = 5
-/** While others wait, holders are probed and options read this soon after a request, and then ever more rarely. */
+/**
+ * The first delay of the timer `probe`, which runs while there are waiters. The timer probes the holders, and applies
+ * options that a deployment has changed. The delay grows while no permit is granted.
+ */
 const PROBE_MS = 5000
 const MAX_PROBE_MS = 300_000
-/** While nobody waits, a holder that was deleted only keeps the limiter from expiring. */
+/**
+ * The interval of probes while nobody waits. It is long, because a deleted holder then only keeps the limiter from
+ * expiring.
+ */
 const IDLE_PROBE_MS = 24 * 60 * 60 * 1000
 const NOTICE_MS = 100
 const MAX_PRIORITY = 1000
-/** More than the tickets of one key. */
+/** The offset between the tickets of adjacent priorities. It exceeds the number of tickets that one key will issue. */
 const PRIORITY_STEP = 2 ** 42
 
 const duration = z.number().min(1).max(MAX_DELAY_MS)
@@ -101,6 +126,10 @@ type Waiter = Requester & Pick<AcquireOptions, 'onStall'>
 type State = z.output<typeof limiterState>
 
 const byTicket = { key: z.int() }
+/**
+ * The limiter's rows. `tickets` maps a request to its row in `waiting` or `holders`, and `grants` has the times of
+ * recent grants, for the rate limit.
+ */
 const collections = {
   /** In the order of their turns. */
   waiting: collection(z.custom<Waiter>(), byTicket),
@@ -115,7 +144,7 @@ type Context = DurableContext<
   typeof collections
 >
 
-/** An actor's key may be too long for that of a row. */
+/** Returns a request's key in `tickets`. The actor's ID is hashed, because it may be too long for a row's key. */
 const requestKey = ({ kind, key, id }: ActorId & { id: number }): string =>
   `${id} ${hashOf([kind, key])}`
 
@@ -201,7 +230,7 @@ function lastGrantMs({ collections: { holders, grants }, nowMs }: Context): numb
   return times.length > 0 ? Math.max(...times) : nowMs
 }
 
-/** Gives out the free places, and sets the timers for those that still wait. */
+/** Grants the free permits to the first waiters, and updates the timers. */
 function admit(options: LimiterOptions, state: State, context: Context, probeAfterMs = PROBE_MS) {
   const { waiting, holders } = context.collections
   const { lastTicket } = state
@@ -228,7 +257,10 @@ function admit(options: LimiterOptions, state: State, context: Context, probeAft
   else context.setTimer('expire', Math.max(PROBE_MS, options.rate?.perMs ?? 0))
 }
 
-/** Takes back a place that was held for too long. Returns 0 if one is free, or else when to try again. */
+/**
+ * Takes back the oldest permit if none is free and it has exceeded `maxHoldMs`. Returns 0 if a permit is free, and
+ * otherwise the delay before trying again.
+ */
 function makeRoom({ concurrency = Infinity, maxHoldMs }: LimiterOptions, context: Context): number {
   const { holders } = context.collections
   if (holders.count() < concurrency) return 0
@@ -239,7 +271,10 @@ function makeRoom({ concurrency = Infinity, maxHoldMs }: LimiterOptions, context
   return holders.count() < concurrency ? 0 : Math.max(1, leftMs)
 }
 
-/** Forgets a grant that no longer counts. Returns 0 if the rate allows another, or else when to try again. */
+/**
+ * Forgets the oldest grant if it has left the rate's window. Returns 0 if the rate allows another grant, and otherwise
+ * the delay before trying again.
+ */
 function expireGrant(
   { rate }: LimiterOptions,
   { collections: { grants }, nowMs }: Context,
@@ -305,7 +340,10 @@ function notifyMore(state: State, context: Context): void {
   if (page.length === BATCH) context.setTimer('notify', NOTICE_MS)
 }
 
-/** As a request, whose exception leaves no dead letter. */
+/**
+ * Tells a waiter that a stall has begun or ended. The notice is a request, so that an exception in its handler leaves
+ * no dead letter.
+ */
 function notify({ stall }: State, context: Context, { kind, key, onStall }: Waiter): void {
   if (onStall === undefined) return
   const receiver = declareDurableActor(kind, { [onStall]: z.unknown() })

@@ -1,4 +1,8 @@
-/** How a run keeps its outcome, and passes it to those that wait for it. */
+/**
+ * Stores the outcome of a workflow run when `driver.ts` ends it, and replies to the *waiters*: the callers and actors
+ * that wait for the run's result or for a signal's reply. Replying may take several handlers. If a new run takes the
+ * key meanwhile, the old outcome is kept in the collection `earlier`.
+ */
 
 import { ApplicationError } from 'plasma-cluster/actors'
 import { errorForUser, logConcealed } from './end-users.ts'
@@ -10,13 +14,17 @@ import type { RunEnd, RunOutcome } from './status.ts'
 import { StepError } from './step-error.ts'
 import { copyJson, isObject, jsonOf, shorten, sizeOf } from './values.ts'
 
-/** A larger value stays out of the state and the event. */
+/**
+ * The size of the largest outcome that goes into the state and the `ended` event. A larger value goes into the
+ * collection `result`.
+ */
 const SMALL_OUTCOME_BYTES = 62_000
-/** What the reply of `status` adds to an outcome besides the view, or that to a waiter with its rows. */
+/** An allowance for what the reply of `status` contains besides the outcome and the view. */
 const STATUS_BYTES = 2048
+/** An allowance for what a reply to a waiter writes besides the outcome. */
 const REPLY_BYTES = 4096
 const WAITERS_PER_HANDLER = 128
-/** As deep as JSON may be. It also ends a cycle. */
+/** The maximum nesting depth of a result. The limit also stops the recursion on a circular value. */
 const MAX_DEPTH = 100
 
 export const storedValue = (
@@ -29,7 +37,10 @@ export function outcomeFor(isUser: boolean, run: EndedRun, context: RunContext):
   return { status: run.status, value: storedValue(run, context), error } as RunOutcome
 }
 
-/** Throws if it cannot be stored. `outbox-full`: that is not known while the outbox is full. */
+/**
+ * Converts the way in which the code ended into the outcome to store. Throws if the outcome is not JSON or is too
+ * large. Returns `outbox-full` for a large outcome while the outbox is full, because the size limit is then unknown.
+ */
 export function outcomeToKeep(ending: Outcome, { view }: RunState, context: RunContext) {
   const ended = ending.ok
     ? { status: 'completed', value: jsonOf(ending.value) ? ending.value : withNulls(ending.value) }
@@ -45,7 +56,7 @@ export function outcomeToKeep(ending: Outcome, { view }: RunState, context: RunC
   throw withoutStack(new RangeError(text))
 }
 
-/** `flow.all` returns `undefined` for a branch without a value. */
+/** Replaces `undefined` in arrays with `null`, because `flow.all` returns `undefined` for a branch without a value. */
 function withNulls(value: unknown, depth = 0): unknown {
   if (depth > MAX_DEPTH)
     throw withoutStack(new TypeError('the result is circular, or nested too deeply'))
@@ -86,11 +97,11 @@ export function finish(
   scheduleExpiry(workflow.keepMs, context)
 }
 
-/** A deployment may lower `keepMs` meanwhile. */
+/** Sets the timer `expire`, at most a week ahead, because a deployment may lower `keepMs` meanwhile. */
 export const scheduleExpiry = (leftMs: number, context: RunContext): void =>
   context.setTimer('expire', Math.min(leftMs, WEEK_MS))
 
-/** Returns what the event says of it. */
+/** Stores the outcome, and returns the form of it that fits in the `ended` event. */
 function storeOutcome(state: RunState, outcome: RunOutcome, context: RunContext): RunEnd {
   if (outcome.status !== 'completed' || sizeOf(outcome) <= SMALL_OUTCOME_BYTES) {
     Object.assign(state, outcome)
@@ -101,14 +112,17 @@ function storeOutcome(state: RunState, outcome: RunOutcome, context: RunContext)
   return { status: 'large' }
 }
 
-/** Call it before another run takes the key. */
+/** Saves the ended run's outcome if any waiters still need it. Call it before another run takes the key. */
 export function keepForWaiters(state: RunState, { collections }: RunContext): void {
   const { id, status, value, isValueLarge, error, startedMs } = state
   if (collections.waiters.count() === 0) collections.result.clear()
   else collections.earlier.put(id, { id, status, value, isValueLarge, error, startedMs })
 }
 
-/** Replies to as many waiters as fit, and leaves the others to the timer. That waits itself while the outbox is full. */
+/**
+ * Replies to as many waiters as the handler's budget allows, and leaves the others to the timer `answer`. That timer
+ * passes `atLeast` to reply regardless of the budget, so that a full outbox makes it wait instead of spinning.
+ */
 export function answerWaiters(state: RunState, context: RunContext, atLeast = 0): void {
   const { waiters, earlier } = context.collections
   if (waiters.count() > 0 && answerPage(state, context, atLeast) === 'more')
@@ -134,7 +148,7 @@ function answerPage(state: RunState, context: RunContext, atLeast: number): 'mor
   return waiters.count() > 0 ? 'more' : 'done'
 }
 
-/** Undefined while the run with this ID goes on. */
+/** Returns the replies for the waiters of the run with this ID, or undefined if that run has not ended. */
 function answersOf(id: string, state: RunState, context: RunContext) {
   const { earlier } = context.collections
   const run = (earlier.count() > 0 ? earlier.get(id) : undefined) ?? state

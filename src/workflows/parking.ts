@@ -1,4 +1,8 @@
-/** How a run is parked, and goes on again. */
+/**
+ * Parks and unparks a workflow run. A run is *parked* when it is held up by a bug in its code, a mismatch with its
+ * journal, or a step's fault (`faults.ts`). A parked run does not fail or compensate. Instead, the timer `retry-parked`
+ * starts periodic *reviews*, which try the run again, so that it continues by itself after a fix or an outage.
+ */
 
 import { type Cause, causesOf } from 'plasma-cluster/actors'
 import { logConcealed } from './end-users.ts'
@@ -15,6 +19,7 @@ export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
 
 const REVIEW_MS_PER_FAULT = 10
 
+/** Parks the run, and reports the error unless the run is already parked with the same message. */
 export function park(workflow: Settings, state: RunState, context: RunContext, error: RunError) {
   const { message, stack = '', step } = error
   const isNew = state.error?.message !== message
@@ -47,13 +52,13 @@ export function scheduleReview(state: RunState, context: RunContext, dueMs = Inf
   context.setTimer('retry-parked', delayMs)
 }
 
-/** Sets the timer of a parked run, when no earlier one is pending. */
+/** Schedules a parked run's next review afresh. Call it only when the timer `retry-parked` is not pending. */
 export function restartReviews(state: RunState, context: RunContext): void {
   state.reviewMs = undefined
   scheduleReview(state, context)
 }
 
-/** Returns the note for the journal. */
+/** Marks a parked run as running again, and returns the journal note that records the time for which it was parked. */
 export function unpark(state: RunState, context: RunContext): Entry {
   const { parkedMs: atMs = 0, error: { message = '' } = {} } = state
   Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
@@ -79,7 +84,7 @@ export function errorOfFault({ step, error: { code, message, causes } }: Fault):
 
 export const causesInRun = (error: unknown): Cause[] => causesOf(error, { stackOf: userFrames })
 
-/** Without those of this library, and of what has called it. */
+/** Returns the stack frames of the user's code, without the workflow library's frames or those below them. */
 function userFrames(error: unknown): string {
   const stack = hasProperties(error) ? error.stack : undefined
   const frames = `${stack ?? ''}`.split('\n').filter((frame) => /^( {4})?at /.test(frame))

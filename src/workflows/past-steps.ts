@@ -1,4 +1,8 @@
-/** What has become of each step of a round. It reads the journal without its values, and runs no code. */
+/**
+ * Summarizes what has become of each step in a run's journal, so that `retry-plan.ts` can plan a retry. It keeps none
+ * of the steps' values, and runs no workflow code. A *position* is the index of an entry in the journal.
+ * `superseded-steps.ts` defines retry numbers and superseded steps.
+ */
 
 import {
   type End,
@@ -13,7 +17,7 @@ import {
 } from './journal.ts'
 import { isSupersededId, RetryFilter, type SupersededSteps } from './superseded-steps.ts'
 
-/** The characters that one handler reads. */
+/** The number of journal characters that one handler reads. */
 const SLICE_LENGTH = 500_000
 
 export interface PastStep
@@ -21,31 +25,34 @@ export interface PastStep
     Start,
     'id' | 'type' | 'target' | 'task' | 'isCompensation' | 'undoes' | 'answers' | 'told'
   > {
-  /** The position of its latest start. */
+  /** The position of the step's latest start. */
   readonly position: number
   /** The retry number of the step's latest start. */
   readonly retryNumber: number
   /** True for a signal whose sender has asked for a reply. */
   hasSender?: boolean
-  /** The position of its first start, in any try. */
+  /** The position of the step's first start, even if a retry has superseded that start. */
   readonly order: number
   status: 'running' | 'completed' | 'failed' | 'cancelled'
   /** True if the step has failed or was cancelled, and none of its attempts has done its work or can be in progress. */
   isRefused?: boolean
-  /** An earlier try of this effect may have done the work under the same key. */
+  /** True if this effect may have done its work under the same idempotency key before a retry. */
   readonly hasUsedKey: boolean
   isSupplied?: boolean | undefined
-  /** It has begun after the run was cancelled, so it is protected. */
+  /** True if the step began after the run was cancelled, as a compensation or an uninterruptible step can. */
   readonly followsCancellation?: true
-  /** Its receiver was asked to end it. */
+  /** True if the step's receiver was asked to end the step. */
   isWithdrawn?: true
-  /** The position at which it has given back its place at a limiter. */
+  /** The position at which a `limit` step released its permit. */
   stopOrder?: number
 }
 
 export class PastSteps {
   readonly reader = new JournalReader()
-  /** For each name that a compensation `undoes`, the position at which the latest such compensation has begun, in any try. */
+  /**
+   * For each name that a compensation `undoes`, the position at which the latest such compensation began, even if it
+   * was superseded.
+   */
   readonly compensated = new Map<string, number>()
   readonly #filter: RetryFilter
   readonly #steps = new Map<string, PastStep>()
@@ -60,7 +67,7 @@ export class PastSteps {
     return this.#filter.superseded
   }
 
-  /** The steps that count, in order. */
+  /** The steps that are not superseded, in the order of their first starts. */
   get all(): PastStep[] {
     const steps = this.#steps
       .values()
@@ -68,7 +75,7 @@ export class PastSteps {
     return [...steps].sort((a, b) => a.order - b.order)
   }
 
-  /** The steps that an earlier retry has replaced under their old keys, and that the code has not begun again. */
+  /** The steps that an earlier retry has superseded without giving them new keys, and that the code has not begun again. */
   get dormant(): PastStep[] {
     const { superseded } = this
     const isDormant = ({ id, retryNumber }: PastStep) =>
@@ -76,7 +83,7 @@ export class PastSteps {
     return [...this.#steps.values().filter(hasKey).filter(isDormant)]
   }
 
-  /** Reads a slice of the rows. Returns whether it has come to their end. */
+  /** Reads the next slice of the journal. Returns true once the whole journal is read. */
   read(journal: JournalRows): boolean {
     const { reader } = this
     const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH

@@ -1,4 +1,8 @@
-/** The result handlers of a run. They tell a decision, which the code gets, from a fault, which parks the run. */
+/**
+ * Handles the results of a workflow run's effects and requests. A value, or a failure that the application has decided
+ * on, such as an `ApplicationError` or a limit on attempts, ends the step and reaches the code. A failure that comes
+ * from a bug or an outage is a *fault*, which parks the run until the step is repeated (`faults.ts`).
+ */
 
 import { type Effect, type Result, type ResultError, resultHandler, z } from 'plasma-cluster/actors'
 import { backoffMs } from '../base/backoff.ts'
@@ -78,7 +82,8 @@ function onResult(
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
   if (newRetries > 0) state.retries = (state.retries ?? 0) + newRetries
-  // The message that would have started that run has met a bug too.
+  // In these cases `not-started` is a fault, because a bug may also have held up the message that starts the awaited
+  // run.
   const mayBeDue = earlier !== undefined || purpose === 'own-run'
   const isConsequence = mayBeDue && !result.ok && result.error.code === 'not-started'
   const verdict: Verdict = isConsequence ? { fault: result.error } : judge(result)
@@ -94,7 +99,10 @@ function onResult(
   advance(workflow, state, context, { entry: 'end', id, atMs: context.nowMs, ...verdict })
 }
 
-/** As before the run was parked, jitter takes up to half of an effect's backoff. */
+/**
+ * Returns the time at which to repeat a faulted step, or undefined if it waits for an operator or a deployment. Jitter
+ * takes off up to half of an effect's backoff, as it did before the run was parked.
+ */
 function nextAttemptMs({ delayMs }: FaultVerdict, state: RunState, { nowMs, random }: RunContext) {
   if (delayMs === Infinity) return undefined
   if (delayMs === undefined) return nowMs + parkedDelayMs(state, nowMs)

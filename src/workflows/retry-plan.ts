@@ -1,15 +1,17 @@
 /**
- * Decides which steps a retry replaces:
+ * Decides which steps an operator's retry (`retry.ts`) *supersedes*, so that the code runs them again:
  *
- * 1. the chosen step, and those that follow it in its branch, except taken signals and supplied results;
+ * 1. the *roots*, which are the chosen or the failed steps, and the steps that follow them in their branches, except
+ *   taken signals and supplied results;
  * 2. the steps that were undone, and the compensations;
  * 3. the steps that were cancelled;
- * 4. the places at limiters that any of those need.
+ * 4. the `limit` steps whose permits any of those steps need.
  *
  * The steps that have led to a signal's reply are an exception, which `answered-signals.ts` describes.
  *
- * A replaced step gets a new key if it was undone. Otherwise it keeps its key for as long as its request stays the same, which
- * `step-keys.ts` checks later. Where the journal does not tell whether a step's work still stands, the operator must say so.
+ * A superseded step gets a new idempotency key if it was undone. Otherwise it keeps its key for as long as its request
+ * stays the same, which `step-keys.ts` checks later. Where the journal does not tell whether a step's work still
+ * stands, the operator must say so.
  */
 
 import { ApplicationError } from 'plasma-cluster/actors'
@@ -25,7 +27,7 @@ import { declaredUndone, namedSteps, possiblyUndone } from './undone-steps.ts'
 export interface PlannedStep extends PastStep {
   readonly reason: RetriedStep['reason']
   readonly hasNewKey: boolean
-  /** The operator has chosen that it keeps its key although its input has changed. */
+  /** True if the operator has chosen that the step keeps its key although its input has changed. */
   readonly isKeyConfirmed?: boolean
 }
 
@@ -44,11 +46,14 @@ type Past = Pick<PastSteps, 'all' | 'dormant' | 'compensated'>
 interface Choices {
   readonly undone: ReadonlySet<PastStep>
   readonly keepKey: ReadonlySet<PastStep>
-  /** The unfinished ones of `keepKey`, if the run is parked because an input has changed. */
+  /** The unfinished steps in `keepKey`, if the run is parked because an input has changed. */
   readonly confirmed: ReadonlySet<PastStep>
 }
 
-/** Undefined if a parked run only needs to be tried again. Throws an `ApplicationError` if the options do not suffice. */
+/**
+ * Returns the plan of a retry, or undefined if a parked run only needs to be resumed. Throws an `ApplicationError` if
+ * the options do not suffice.
+ */
 export function planRetry(
   { all, dormant, compensated }: Past,
   run: Run,
@@ -109,7 +114,8 @@ function planSteps(
 ): PlannedStep[] {
   const { from } = options
   const declared = declaredUndone(all, run.status !== 'parked' && run.forced === undefined)
-  // A name in `keepKey` also fits its steps that are known to be refunded, and those must still be done again.
+  // `keepKey` has no say here: a name in it may also match steps that are known to be undone, and those must still run
+  // again.
   const isUndone = (step: PastStep) => undone.has(step) || declared.steps.has(step)
   const { kept, discarded } = answeredSteps(all, { run, from, isUndone })
   const isLater = laterSteps(from ? roots : roots.filter((step) => !kept.has(step)), from)
@@ -163,7 +169,10 @@ function chosenSteps(all: readonly PastStep[], from: string): PastStep[] {
   throw new ApplicationError('no-step', text)
 }
 
-/** The one whose error has ended the run, and those after which no work was done. A parked run has caught those. */
+/**
+ * Returns the default roots: the step whose error ended the run, and the failed steps after which no work was done. A
+ * parked run has caught its steps' errors, so only its failed compensations can be roots.
+ */
 function failedSteps(all: readonly PastStep[], { status, error }: Run): PastStep[] {
   const failed = all.filter((step) => step.status === 'failed')
   if (status === 'parked') return error?.step ? [] : failed.filter((step) => step.isCompensation)
@@ -174,6 +183,10 @@ function failedSteps(all: readonly PastStep[], { status, error }: Run): PastStep
   )
 }
 
+/**
+ * Returns a predicate for the roots and the steps that follow them. A taken signal, a count of unread signals or a
+ * supplied result matches only if `from` names it.
+ */
 function laterSteps(roots: readonly PastStep[], from: string | undefined) {
   const [first] = roots
   const follows = orderedWith(from && first ? [{ id: from, order: first.order }] : roots, 1)
@@ -187,7 +200,10 @@ function laterSteps(roots: readonly PastStep[], from: string | undefined) {
   }
 }
 
-/** What follows a failure or a cancellation may be in a `catch`. Only the operator can tell, and a guess could charge twice. */
+/**
+ * Throws `unclear` if any work may have undone earlier steps without declaring it. Work that follows a failure or a
+ * cancellation may be in a `catch`. Only the operator can tell, and a guess could charge twice.
+ */
 function refuseDoubts(
   all: readonly PastStep[],
   failures: readonly PastStep[],
@@ -205,7 +221,10 @@ function refuseDoubts(
   )
 }
 
-/** Adds the places that were given back after a replaced step had begun, or after the last step. */
+/**
+ * Returns the steps to supersede, including each `limit` step whose permit was held when a superseded step began, or
+ * when the last step before the compensations began.
+ */
 function withPermits(
   all: readonly PastStep[],
   isSuperseded: (step: PastStep) => boolean,
@@ -222,7 +241,10 @@ function withPermits(
   return steps.reverse()
 }
 
-/** Tells whether a step follows one of those, or with -1 precedes it, and not in a parallel branch. They must be in that order. */
+/**
+ * Returns a predicate that tells whether a step follows one of `others`, or precedes one if `sign` is -1. Steps in
+ * parallel branches do neither. `others` must be sorted by `order`, descending if `sign` is -1.
+ */
 function orderedWith(others: readonly Positioned[], sign: 1 | -1) {
   const first = new Map<string, { name: string; order: number }>()
   for (const { id, order } of others)

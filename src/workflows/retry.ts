@@ -1,4 +1,9 @@
-/** What an operator can do for a run that is parked or has ended: resume it, retry it, or supply the result of a step. */
+/**
+ * Implements what an operator can do for a run that is parked or has ended: resume it, retry it, or supply the result
+ * of a step. Resuming tries the code and the faulted steps again. A retry also *supersedes* recorded steps, so that the
+ * code runs them again. `retry-plan.ts` chooses those steps, and this file stores them in the collection `replaced` and
+ * raises the retry number, `state.tries`.
+ */
 
 import { ApplicationError, z } from 'plasma-cluster/actors'
 import { advance } from './driver.ts'
@@ -15,10 +20,11 @@ import { CANCELLATION } from './superseded-steps.ts'
 import { accepts, describeIssue, type Stored, shorten, sizeOf, store } from './values.ts'
 
 const SHOWN_STEPS = 200
+/** The interval at which a pending retry checks whether all waiters have been told of the run's end. */
 const TELLING_MS = 500
-/** Of the row that lists the replaced steps. */
+/** The size limit of the row that lists the superseded steps. */
 const MAX_SUPERSEDED_BYTES = 1_000_000
-/** It may wait in the state. */
+/** The size limit of a supplied result, which may have to wait in `state.planning`. */
 const MAX_RESULT_BYTES = 65_536
 const NO_STEPS: RetryPlan = { steps: [], count: 0 }
 
@@ -50,7 +56,10 @@ export function resume(
   return true
 }
 
-/** A long journal takes several handlers to read, and the reply then waits. */
+/**
+ * Handles a request to retry the run. If that takes several handlers, as for a long journal, the reply is deferred, and
+ * `continueRetry` goes on from a timer.
+ */
 export function onRetry(
   workflow: Settings,
   state: RunState,
@@ -85,7 +94,10 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
   }
 }
 
-/** For a child whose parent is retried. An exception other than a refusal parks the parent. */
+/**
+ * Retries a child because its parent was retried. If the retry is refused or needs another handler, this throws a plain
+ * `Error`, which parks the parent.
+ */
 export function retryChild(workflow: Settings, state: RunState, context: RunContext): void {
   let reason = 'its journal is long'
   try {
@@ -97,7 +109,10 @@ export function retryChild(workflow: Settings, state: RunState, context: RunCont
   throw new Error(`retry the child ${nameOf(context.self)} first: ${reason}`)
 }
 
-/** Returns undefined if it needs another handler, as for a long journal. It throws an `ApplicationError` only before the next try has begun. */
+/**
+ * Plans a retry, and begins it unless it is a preview. Returns undefined if another handler must continue, as for a
+ * long journal. An `ApplicationError` is thrown only before the retry has begun.
+ */
 function retry(
   workflow: Settings,
   state: RunState,
@@ -113,7 +128,7 @@ function retry(
   const plan = planRetry(past, state, options)
   if (plan === undefined) {
     const parked = all.filter(({ id }) => id === state.error?.step)
-    // It would lose what it has read if it missed a row now.
+    // `resume` would clear the memory, so a cache miss in this handler would lose the steps that were just read.
     if (!options.preview) resumeLater(state, context)
     return describe(parked.map((step) => ({ ...step, reason: 'unfinished', hasNewKey: false })))
   }
@@ -180,6 +195,7 @@ function beginRetry(
   context.setTimer('proceed', 0)
 }
 
+/** Ends a faulted step with the result that an operator has supplied. */
 function supply(
   workflow: Settings,
   state: RunState,

@@ -65,7 +65,10 @@ export class Backlog {
     return waiting.count() > 0 ? waiting.range({ limit: 1 })[0]?.value : undefined
   }
 
-  /** Takes in the times that have come due. Call it before `repeat` or `isPaused` changes. */
+  /**
+   * Adds the times that have come due to the backlog, or skips them if the schedule is paused. Call it before `repeat`
+   * or `isPaused` changes.
+   */
   collectDue(): void {
     const state = this.#state
     const { repeat, isPaused, nextMs, dueUntilMs } = state

@@ -31,9 +31,12 @@ import type { Workflow } from './types.ts'
 import { byteLength, hasProperties } from './values.ts'
 
 export interface ScheduleOptions<Input = unknown> {
-  /** Unique among workflows and actors. */
+  /** The schedule's name, which must be unique among workflows and actors. */
   readonly kind: string
-  /** Each of its runs has the schedule's key, `@` and its time, as in `sales@2026-03-01T02:00:00.000Z`. */
+  /**
+   * The workflow to start. A run's key is the schedule's key, `@` and the due time, as in
+   * `sales@2026-03-01T02:00:00.000Z`.
+   */
   readonly workflow: Workflow<Input>
   /** Returns the input of the run for this key and time, in Unix milliseconds. Default: none. */
   readonly input?: (run: { readonly key: string; readonly atMs: number }) => NoInfer<Input>
@@ -42,17 +45,20 @@ export interface ScheduleOptions<Input = unknown> {
    * `allow` both. With `skip` and `cancel`, only the latest of several due times starts. Default: `skip`.
    */
   readonly overlap?: 'skip' | 'queue' | 'cancel' | 'allow'
-  /** How late a run may start, after an outage or in the queue. Default: a day. */
+  /**
+   * How many milliseconds late a run may start, after an outage or while it is queued. A time that is later counts as
+   * missed. Minimum: 1 second. Default: a day.
+   */
   readonly catchUpMs?: number
-  /** As for an actor. */
+  /** The IAM actions that protect the schedule's methods, as in `defineDurableActor`. */
   readonly iam?: ActorIam
 }
 
 export interface ScheduleStatus {
-  /** Undefined until it is set. */
+  /** The schedule's interval or cron expression. Undefined until `set` is called. */
   readonly repeat?: Repeat | undefined
   readonly isPaused: boolean
-  /** The next time, which is in the past while it waits. */
+  /** The due time of the next run, in Unix milliseconds. It is in the past if that run is waiting to start. */
   readonly nextMs?: number | undefined
   /** The keys of the first 20 runs in progress. */
   readonly running: readonly string[]
@@ -60,11 +66,14 @@ export interface ScheduleStatus {
   readonly last?: { readonly key: string; readonly status: string } | undefined
   /** The number of times, including triggers, whose run has been started. */
   readonly started: number
-  /** The number of times that got no run because of `overlap` or a pause. Those of a pause are added when it ends. */
+  /**
+   * The number of times that got no run because of `overlap`, a pause or a refused start. The times of a pause are
+   * added when the pause ends.
+   */
   readonly skipped: number
   /** The number of times that could not start within `catchUpMs`. */
   readonly missed: number
-  /** Why the last run could not be started. After a bug, it is tried again. */
+  /** The reason why the last run could not be started. If a bug was the cause, the schedule tries that start again. */
   readonly error?: string | undefined
 }
 
@@ -72,12 +81,22 @@ export interface ScheduleStatus {
 export type Schedule = DurableActor<
   Omit<ScheduleStatus, 'running'>,
   {
-    /** Sets the times. An interval counts from 1970, so `everyMs: 3_600_000` is on the hour. The same again changes nothing. */
+    /**
+     * Sets the times at which runs start. An interval counts from 1970, so `everyMs: 3_600_000` is on the hour. Setting
+     * the same times again changes nothing. Fails with `invalid-schedule` if a cron expression is invalid or would
+     * never be due.
+     */
     set: Method<Repeat, void>
-    /** The times until `resume` are skipped. Runs in progress go on, and times that are already queued wait. */
+    /**
+     * Pauses the schedule, so that the times until `resume` are skipped. Runs in progress go on, and times that are
+     * already queued wait.
+     */
     pause: Method<void, void>
     resume: Method<void, void>
-    /** Starts a run now, also while it is paused, and returns its key. Fails with `overlap` if one is in progress, unless that is allowed. */
+    /**
+     * Starts a run now, even if the schedule is paused, and returns the run's key. Fails with `overlap` if a run is in
+     * progress, unless the option `overlap` is `allow`.
+     */
     trigger: Method<void, string>
     /** Deletes the schedule. Its runs go on. */
     remove: Method<void, void>
@@ -90,12 +109,12 @@ export type Schedule = DurableActor<
 >
 
 const DAY_MS = 24 * 60 * 60 * 1000
-/** The times that one handler deals with. */
+/** The maximum number of waiting ranges, or of runs, that one handler deals with. */
 const BATCH = 32
 const SHOWN_RUNS = 20
-/** While it cannot start a run, it reads its options again after this long. */
+/** The delay after which a schedule that cannot start a run tries again, in case a deployment has changed its options. */
 const RETRY_MS = 60_000
-/** Leaves space for the time in the key of a run. */
+/** The size limit of a schedule's key, which leaves space for the time in the key of a run. */
 const MAX_KEY_BYTES = 480
 
 const scheduleOptions = z.strictObject({
@@ -199,7 +218,7 @@ function change(
   tick(options, state, context)
 }
 
-/** The counters go with the schedule, but the log and the metrics still get the times that were queued. */
+/** Deletes the schedule. Waiting times are dropped first, so that the log and the metrics still report them. */
 function remove(state: State, context: Context): void {
   const backlog = new Backlog(state, context)
   backlog.collectDue()
@@ -224,7 +243,8 @@ function tick(options: ScheduleOptions, state: State, context: Context): void {
   backlog.collectDue()
   const backlogMs = state.isPaused ? Infinity : workOff(options, state, context, backlog)
   const nextMs = (state.nextMs ?? Infinity) - context.nowMs
-  // A new time would only join the end of a queue that is stuck, and each such visit adds a row.
+  // While the backlog is stuck, do not wake for each new time. The time would only join the backlog's end, and each
+  // wake-up adds a row.
   const isQueueing = backlogMs === RETRY_MS && !startsOnlyLatest(options)
   const waitMs = backlog.continueCounting()
     ? 1
@@ -281,7 +301,10 @@ function unwantedTimes(options: ScheduleOptions, context: Context, oldest: TimeR
   return untilMs >= fromMs ? ({ untilMs, reason: 'superseded' } as const) : undefined
 }
 
-/** A timer that threw would become a dead letter, and end the schedule. */
+/**
+ * Requests the start of a run, or reports the exception and returns false. A timer that threw would become a dead
+ * letter, and end the schedule.
+ */
 function tryToStart(options: ScheduleOptions, state: State, context: Context, atMs: number) {
   try {
     start(options, context, atMs)

@@ -1,4 +1,7 @@
-/** Checks the options of a workflow, and gives each its full form. */
+/**
+ * Validates the options of `defineWorkflow`, and turns them into `Settings`, in which defaults are filled in and every
+ * signal has its long form.
+ */
 
 import { type Effect, z } from 'plasma-cluster/actors'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
@@ -9,7 +12,7 @@ import { hasProperties, storingOutput } from './values.ts'
 export interface Settings extends Omit<WorkflowOptions, 'signals' | 'effects'> {
   readonly keepMs: number
   readonly signals: ReadonlyMap<string, SignalOptions>
-  /** For each effect that is listed, the one that runs. */
+  /** Maps each listed effect to the copy that actually runs, whose output schema is wrapped by `storingOutput`. */
   readonly effects: ReadonlyMap<Effect, Effect>
   definition(): Workflow
 }
@@ -77,7 +80,7 @@ const workflowOptions = z.strictObject({
   ),
 })
 
-/** Throws a `TypeError` if an option is invalid. */
+/** Returns a workflow's settings. Throws a `TypeError` if an option is invalid. */
 export function settingsOf(options: WorkflowOptions, definition: () => Workflow): Settings {
   checkOptions(`workflow ${options?.kind}`, workflowOptions, options)
   const { keepMs = WEEK_MS, signals = {}, effects = [] } = options

@@ -1,4 +1,10 @@
-/** What the state says of the steps in progress, for the status and the index `step`. Every step writes it, so it is terse. */
+/**
+ * Copies a summary of a run's steps in progress from the step table (`step-table.ts`) into the state, so that the
+ * `status` query and the index `step` need no replay. Every step rewrites the summary, so its encoding is compact.
+ *
+ * To save writes, a step that may end soon enters the index only after a delay. Meanwhile `state.indexed` holds the
+ * index's values, until the timer `index` clears it.
+ */
 
 import type { Effect, QueryContext } from 'plasma-cluster/actors'
 import { attemptsOf } from './older-nodes.ts'
@@ -11,9 +17,12 @@ import type { StepTable } from './step-table.ts'
 type StepIndexValue = [name: string, sinceMs: number]
 
 const SHOWN_STEPS = 10
-/** Most steps end sooner, and then cost no entry in the index. */
+/** The longest delay before a step enters the index. Most steps end sooner, and then cost no index entry. */
 const INDEX_DELAY_MS = 1000
-/** After so long a step, the next probably lasts too, and its entry costs less than the timer. */
+/**
+ * The duration of a step after which the next step is indexed at once. The next step is probably slow too, and its
+ * index entry costs less than the timer.
+ */
 const SLOW_STEP_MS = 250
 const LASTING_TYPES = ['sleep', 'signal']
 
@@ -22,7 +31,7 @@ interface Wait {
   readonly type: string
   /** The step's target, or the due time of a sleep. */
   readonly detail: string | number | undefined
-  /** The queue that the step has chosen, or null for the effect's own. */
+  /** The task queue that the step has chosen, or null for the effect's own. */
   readonly queue: string | null | undefined
   readonly task: number | undefined
 }
@@ -53,7 +62,10 @@ export function storeWaits(state: RunState, steps: StepTable, context: RunContex
   if (kept?.length !== indexed?.steps.length) state.indexed = kept && { steps: kept, untilMs }
 }
 
-/** A name that no step has any more leaves the index at once. Undefined if the rest is up to date. */
+/**
+ * Returns the values that stay in the index during the delay: the values of `before` whose names are still in progress.
+ * Returns undefined if those values are already up to date.
+ */
 function keptSteps(state: RunState, before: StepIndexValue[]): StepIndexValue[] | undefined {
   if (before.length === 0) return before
   const present = new Map(stepsOf(state))
@@ -80,7 +92,10 @@ function showSteps(state: RunState, steps: StepTable, nowMs: number): void {
     if (!shown.some(({ command }) => command?.target === limiter)) delete state.heldBy?.[limiter]
 }
 
-/** For a run whose code cannot go on. A search still finds it in its steps. */
+/**
+ * Clears the waits from the status of a run whose code cannot go on. The index `step` still lists the run under its
+ * steps.
+ */
 export function hideWaits(state: RunState): void {
   state.steps = stepsOf(state)
   Object.assign(state, {
@@ -124,7 +139,7 @@ export function waitsOf(
 export const indexedStepsOf = (state: RunState): StepIndexValue[] =>
   state.indexed?.steps.map(([name, ms]) => [name, ms]) ?? stepsOf(state)
 
-/** Each name once, with its earliest time. */
+/** Returns the name of each step or group in progress once, with its earliest start time. */
 function stepsOf({ steps, waitingFor, sinceMs }: RunState): StepIndexValue[] {
   if (steps !== undefined) return steps.map(([name, ms]) => [name, ms])
   const names = new Map<string, number>()

@@ -1,4 +1,8 @@
-/** A run's signals, from when they are accepted until a step takes them. */
+/**
+ * Stores a workflow run's *unread* signals, which have been accepted but which no step has taken. Each is a row of the
+ * collection `signals`, keyed by its name and its number in the order of arrival. When a step takes a signal,
+ * `driver.ts` moves the value from that row into the journal, through an `Inbox`.
+ */
 
 import { ApplicationError, type Requester } from 'plasma-cluster/actors'
 import { viewOf } from './indexes.ts'
@@ -9,9 +13,9 @@ import type { SignalOptions } from './types.ts'
 import { load, sizeOf, store } from './values.ts'
 import type { Waits } from './waits.ts'
 
-/** A handler reads one signal of each name. */
+/** The size limit of a signal. It is small because one handler may read a signal of each name. */
 const MAX_SIGNAL_BYTES = 65_536
-/** The names of which it does so although no step waits for them yet. */
+/** The number of names whose oldest signal a handler prefetches even if no step waits for them yet. */
 const READ_AHEAD = 16
 const CHECKED_SIGNALS = 16
 const DISCARDED_PER_HANDLER = 16
@@ -19,12 +23,16 @@ const MAX_UNREAD_BYTES = 64 * 1024 * 1024
 
 export interface Signal {
   readonly name: string
-  /** As it was sent, and what its schema has made of that. */
+  /** The signal's value as it was sent. */
   readonly given: unknown
+  /** The signal's value after its schema has parsed it. */
   readonly value: unknown
 }
 
-/** Stores it, or throws why it is not accepted. A sender that is owed a reply then waits. */
+/**
+ * Stores a signal, or throws an `ApplicationError` if it is not accepted. A sender that is owed a reply becomes a
+ * waiter.
+ */
 export function addSignal(
   workflow: Settings,
   state: RunState,
@@ -62,7 +70,7 @@ export function addWaiter(
   context.collections.waiters.put(waiter.number, { ...waiter, run, ...(isUser && { isUser }) })
 }
 
-/** Undefined for a one-way message. */
+/** Defers the handler's reply and returns the requester, or returns undefined for a one-way message. */
 function deferIfAsked(context: RunContext): Requester | undefined {
   try {
     return context.defer({ keepForRepeat: true })
@@ -119,7 +127,7 @@ export const describeUnread = (unread: Readonly<Record<string, number>>): string
     .map(([name, count]) => `${count} of the signal ${name}`)
     .join(', ')
 
-/** Throws if the code could not take the first of the unread signals. */
+/** Throws if one of the first few unread signals is no longer declared, or no longer fits its schema. */
 export function checkSignals({ signals }: Settings, { collections }: RunRows): void {
   for (const { key, value } of collections.signals.range({ limit: CHECKED_SIGNALS })) {
     const { name } = decodeKey(key)
@@ -136,11 +144,17 @@ interface Row {
 
 const decodeKey = ([name, number]: Row['key']) => ({ name, number })
 
-/** What one handler knows of the unread signals. It reads them before the code goes on. */
+/**
+ * The unread signals that one handler can deliver. They are prefetched, because a cache miss after the code has
+ * advanced would force a full replay.
+ */
 export class Inbox {
   readonly #state: RunState
   readonly #context: RunContext
-  /** The oldest of each name. Another handler must read one that is `unknown`. */
+  /**
+   * The oldest unread signal of each name. `unknown` means that the row was not prefetched, so another handler must
+   * read it.
+   */
   readonly #oldest = new Map<string, Row | 'unknown'>()
 
   constructor(state: RunState, context: RunContext) {
@@ -160,7 +174,7 @@ export class Inbox {
     }
   }
 
-  /** The oldest signal that a step waits for. */
+  /** Returns the oldest signal that a step waits for, or `unknown` if that depends on a row which was not prefetched. */
   next(waits: Waits): (Row & { readonly step: string }) | 'unknown' | undefined {
     let next: (Row & { step: string }) | undefined
     for (const [name, row] of this.#oldest) {

@@ -1,4 +1,8 @@
-/** How a key gets a run: from a client, with a signal, or as a child. */
+/**
+ * Decides whether a start request (`handlers.ts`) begins a new run, repeats the start of the key's existing run, or
+ * conflicts with that run. A new run's ID is derived from the request's `id` if there is one, so that a start which is
+ * repeated after a restore gives its steps the same idempotency keys.
+ */
 
 import { ApplicationError } from 'plasma-cluster/actors'
 import { beginJournal, newId } from './driver.ts'
@@ -13,17 +17,21 @@ import type { StartOptions } from './types.ts'
 import { hashOf, jsonOf, store } from './values.ts'
 
 export interface Start {
-  /** The input as it was sent, and what its schema has made of that. */
+  /** The input as it was sent. */
   readonly given: unknown
+  /** The input after the workflow's schema has parsed it. */
   readonly input: unknown
-  /** The run's ID follows from it. Without it, that is random. */
+  /** The name of this start, from which the run's ID is derived. Without a name, the run's ID is random. */
   readonly id: string | undefined
   readonly lineage?: Lineage | undefined
-  /** True if the start carries a signal. Its input then matters only if there is no run to take that. */
+  /** True if the start carries a signal. The input is then ignored if a run is in progress. */
   readonly hasSignal?: boolean
 }
 
-/** Returns false if the key has such a run. The caller must advance a new one. */
+/**
+ * Begins a run and returns true, after which the caller must advance the run. Returns false if the key's existing run
+ * satisfies the request, and otherwise throws `already-started`.
+ */
 export function start(
   workflow: Settings,
   state: RunState,
@@ -44,7 +52,11 @@ export function start(
   throw new ApplicationError('already-started', text)
 }
 
-/** The caller must advance it. */
+/**
+ * Begins a child run for the parent's step `owner`, or joins the run that the same step began earlier. If that run has
+ * failed or was cancelled, and the parent has been retried since, the child is retried too. The caller must advance the
+ * run.
+ */
 export function startChild(
   workflow: Settings,
   state: RunState,
@@ -76,19 +88,22 @@ export function startChild(
   state.owner = owner
 }
 
-/** Several keys may be started with one name, as by a schedule. */
+/**
+ * Hashes the start's name together with the actor's ID, because several keys may be started with one name, as by a
+ * schedule.
+ */
 const originOf = ({ id }: Start, { self }: RunContext): string | undefined =>
   id === undefined ? undefined : hashOf([nameOf(self), id])
 
 function beginRun(workflow: Settings, state: RunState, context: RunContext, request: Start): void {
   const { given, input, lineage } = request
   const origin = originOf(request, context)
-  // It must differ from the run that it replaces.
+  // The journal's ID must differ from the previous run's, even if both starts have the same name.
   const journal =
     origin && origin === state.origin ? hashOf([origin, state.id]) : (origin ?? newId(context))
   const note = state.status === 'none' ? undefined : forget(state, context)
   const [inputHash, givenHash] = hashesOf(request)
-  // Those that sent early signals wait for this run.
+  // Keep an ID that an early signal has assigned, because the signal's sender may be waiting for the run with that ID.
   const id = state.id || journal
   Object.assign(state, { status: 'running', id, startedMs: context.nowMs, inputHash, givenHash })
   Object.assign(state, { origin, startedBy: context.caller.user?.id, signalledMs: undefined })
@@ -102,7 +117,10 @@ function beginRun(workflow: Settings, state: RunState, context: RunContext, requ
   )
 }
 
-/** Returns the note on the signals that go with it. */
+/**
+ * Clears a finished run to make way for a new one. Returns a journal note about the unread signals that this deletes,
+ * if any.
+ */
 function forget(state: RunState, context: RunContext): Entry | undefined {
   const message = state.unread && `${describeUnread(state.unread)}, in the run before`
   keepForWaiters(state, context)

@@ -1,4 +1,11 @@
-/** What the actor of a run stores. */
+/**
+ * Defines what the actor of a workflow run stores: its state, its collections, and the tickets that identify its steps'
+ * results. `journal.ts` defines the journal's entries.
+ *
+ * A *round* is the part of a run from its start or a checkpoint to the next checkpoint or its end. Each round has its
+ * own journal, and a stored string named `journal` holds the round's ID. The *retry number*, stored as `tries`, counts
+ * how often the round has been retried (`retry.ts`).
+ */
 
 import {
   type ActorId,
@@ -12,12 +19,15 @@ import {
 import type { RunEnd, RunError, RunRetryOptions } from './status.ts'
 import type { Stored } from './values.ts'
 
-/** The request by which a parent waits, with its run, its round and its step. */
+/**
+ * The request with which a parent waits for its child, together with the IDs of the parent's run, round (`journal`) and
+ * step.
+ */
 export interface Owner extends Requester {
   readonly run: string
   readonly journal: string
   readonly step: string
-  /** How often the parent had been retried. */
+  /** The parent's retry number when it sent the request. */
   readonly tries?: number | undefined
 }
 
@@ -29,6 +39,16 @@ export type EncodedWait = [
   task?: number,
 ]
 
+/**
+ * The state of a run. Some stored keys are easy to confuse:
+ *
+ * - `id` is the run's ID, and `journal` is the current round's ID.
+ * - `tries` is the round's retry number, `retries` counts the repeated attempts of effects, and `retry` is the position
+ *   of a review that repeats faulted steps (`faults.ts`).
+ * - `waitingFor`, `sinceMs` and `awaited` are parallel arrays that describe the first steps in progress. `steps` and
+ *   `indexed` override the values that the index `step` derives from those arrays (`shown-waits.ts`).
+ * - `heldBy` lists the oldest permit holders of each stalled limiter that the run waits for.
+ */
 const storedState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
   /** Empty for a run of Plasma 0.3.0. */
@@ -111,32 +131,39 @@ export const migrateState = (state: { readonly status: string }): object =>
 
 export interface StoredSignal extends Stored {
   readonly atMs: number
-  /** The waiter for its reply. */
+  /** The key of the sender's row in `waiters`, if the sender waits for a reply. */
   readonly waiter?: number
 }
 
+/** A caller or an actor to which the run owes a reply. */
 export interface Waiter extends Requester {
-  /** The ID of the run that it waits for. */
+  /** The ID of the awaited run. A newer run may have taken the actor's key since. */
   readonly run?: string
   readonly isUser?: true
-  /** It waits for the reply to a signal, and not for the result. */
+  /** True if the waiter wants the reply to a signal, and not the run's result. */
   readonly isSignal?: true
 }
 
-/** A step that has failed without anyone's decision. */
+/** A failure of a step that the workflow's code does not get, such as a bug or an outage. See `faults.ts`. */
 export interface Fault {
   readonly step: string
   readonly error: ResultError
   readonly retries: number
-  /** Of its effect. */
+  /** The idempotency key of the step's effect. */
   readonly key?: string | undefined
-  /** When it has begun again, if it has had no result since. */
+  /** The time at which the step was begun again. It is set only while that repetition has no result. */
   readonly repeatedMs?: number
-  /** The attempts that count towards its effect's limit, if it was given up because it has ended its workers. */
+  /**
+   * The number of failed attempts that count towards the effect's limit. It is set only if the effect was given up for
+   * ending its workers.
+   */
   readonly failures?: number | undefined
-  /** The deployment that has begun it. Under any other, it is tried again at once. */
+  /**
+   * The deployment that began the step. Under any other deployment, the next review repeats the step regardless of
+   * `dueMs`.
+   */
   readonly deployment?: number | undefined
-  /** When that deployment tries it again. Undefined if the same code would only do more harm. */
+  /** The time at which the same deployment repeats the step. Undefined if the same code would only do more harm. */
   readonly dueMs?: number | undefined
 }
 
@@ -153,6 +180,11 @@ export type EncodedSupersededStep = [
   isKeyConfirmed?: true,
 ]
 
+/**
+ * The collections of a run. `signals` holds the unread signals, `result` a value that is too large for the state,
+ * `earlier` the outcomes of the key's previous runs that still owe replies, and `replaced` the steps that retries have
+ * superseded.
+ */
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),
   /** Those that no step has taken, by name and number. */
@@ -182,7 +214,10 @@ export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
 
 export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 
-/** `undo`: it is a compensation. `own-run`: it waits for a run to which this one has sent a start. */
+/**
+ * The reasons for which a step runs, which affect how `results.ts` treats its failure. `undo` marks a compensation, and
+ * `own-run` marks a wait for the result of a run to which this run has sent a start message.
+ */
 const PURPOSES = ['step', 'undo', 'own-run'] as const
 export type Purpose = (typeof PURPOSES)[number]
 
@@ -204,6 +239,7 @@ export type EncodedTicket = [
 
 /** Identifies the step that a result belongs to. It is stored with the step's task, and comes back with the result. */
 interface Ticket {
+  /** The ID of the round in which the step began. */
   readonly journal: string
   readonly step: string
   readonly purpose: Purpose | undefined

@@ -1,21 +1,26 @@
-/** What clients can read of a run. Times are in Unix milliseconds. */
+/**
+ * The types in which clients read a workflow run's status, steps and outcome, and ask for a retry. Times are in Unix
+ * milliseconds. `handlers.ts`, `step-page.ts` and `retry.ts` produce the values.
+ */
 
 import type { ActorId, Cause } from 'plasma-cluster/actors'
 
 /** The name of the error that a run reports when a step has parked it. */
 export const STEP_FAULT = 'StepFault'
 
+/** The reason why a run or a step has failed, or why a run was cancelled or is parked. */
 export interface RunError {
   readonly message: string
-  /** Of the `ApplicationError` that has ended the run. */
+  /** The code of the `ApplicationError` that ended the run. */
   readonly code?: string | undefined
   readonly data?: unknown
-  /** The ID of the step that has failed, and whether its work may have been done. */
+  /** The ID of the step that failed. */
   readonly step?: string | undefined
+  /** True if the failed step may have done its work nevertheless. */
   readonly isUndetermined?: boolean | undefined
-  /** Of the exception that has parked the run. */
+  /** The stack trace of the exception that parked the run. */
   readonly stack?: string | undefined
-  /** What was thrown, and then what has caused that. */
+  /** The error that was thrown, followed by its chain of causes. */
   readonly causes?: readonly Cause[] | undefined
 }
 
@@ -23,41 +28,49 @@ export type RunOutcome<Value = unknown> =
   | { readonly status: 'completed'; readonly value: Value }
   | { readonly status: 'failed' | 'cancelled'; readonly error: RunError }
 
-/** The event of a run's end. `large`: it has completed with more than 60 kB, which only `result` and `status` return. */
+/**
+ * The value of a run's `ended` event. The status `large` means that the run completed with a value of more than about
+ * 60 kB, which you must read with `result` or `status`.
+ */
 export type RunEnd<Value = unknown> = RunOutcome<Value> | { readonly status: 'large' }
 
 /** A step in progress. */
 export interface RunWait {
   readonly step: string
-  /** As in `StepStatus`. */
+  /** The type of the step, such as `run`, `request`, `sleep` or `signal`. */
   readonly type: string
   readonly target?: string | undefined
   readonly sinceMs: number
   readonly dueMs?: number | undefined
-  /** Of an effect that runs in workers: its queue, and whether no worker of that runs it. */
+  /** The task queue of the step's effect, if the effect runs in workers. */
   readonly queue?: string | undefined
+  /** True if no worker of that task queue runs the effect. */
   readonly lacksWorker?: boolean | undefined
   /** How many attempts in a row were lost because their worker died or went silent. The third parks the run. */
   readonly lostAttempts?: number | undefined
-  /** Why a worker has last failed an attempt, or has given it back. */
+  /** The reason that a worker last gave for failing an attempt or giving it back. */
   readonly lastError?: string | undefined
-  /** An operator has paused its effect. */
+  /** True if an operator has paused the step's effect. */
   readonly isPaused?: boolean | undefined
-  /** The oldest holders of a limiter that has stopped giving out places. */
+  /** The oldest permit holders, if the step waits at a limiter that has stopped granting permits. */
   readonly heldBy?: readonly ActorId[] | undefined
 }
 
 export interface RunStatus<Value = unknown, View = unknown> {
-  /** `none`: the key was not started, or its run has expired. */
+  /**
+   * The state of the run. `none` means that the key was never started, or that its run has expired. `parked` means that
+   * a bug or an outage holds the run up, as `error` explains.
+   */
   readonly status: 'none' | 'running' | 'parked' | RunOutcome['status']
-  /** It differs for each run of a key. */
+  /** The ID of the run, which differs for each run of a key. */
   readonly id: string
   /** True if the run was cancelled but has not ended yet, for example because it compensates, or a bug has parked it. */
   readonly isCancelling?: boolean | undefined
-  /** The IDs of the first ten steps in progress, and what each waits for. An end user gets none. */
+  /** The IDs of the first ten steps in progress. The list is empty for an end user. */
   readonly waitingFor: readonly string[]
+  /** What each step in `waitingFor` waits for. */
   readonly waits: readonly RunWait[]
-  /** The run that has started it as a child. An end user does not get it. */
+  /** The run that started this run as a child. End users do not get this field. */
   readonly parent?: ActorId | undefined
   readonly view?: View | undefined
   /** The number of signals that were accepted and that no step has taken, by name. */
@@ -75,9 +88,12 @@ export interface RunRetryOptions {
   readonly undone?: readonly string[] | undefined
   /** The names or IDs of steps that keep their idempotency keys, although they were compensated or their input has changed. */
   readonly keepKey?: readonly string[] | undefined
-  /** Ends the step at which the run is parked with this value, instead of running it. `null` also stands for none. */
+  /**
+   * Ends the step at which the run is parked with this value, of up to 64 KiB, instead of running the step. Pass `null`
+   * for an effect that returns nothing.
+   */
   readonly result?: unknown
-  /** Changes nothing. */
+  /** If true, the call only returns the plan, and changes nothing. */
   readonly preview?: boolean | undefined
 }
 
@@ -87,46 +103,57 @@ export interface RetriedStep {
   readonly type: string
   readonly target?: string | undefined
   /**
-   * `later` means that it is the chosen step, or follows that in its branch. `unfinished` means that it was cancelled, or is
-   * parked. `discarded` means that it has handled a signal whose sender has had an answer, so it runs only for a new signal.
+   * Why the step runs again:
+   *
+   * - `failed`: the step failed.
+   * - `undone`: the step's work was reversed.
+   * - `unfinished`: the step was cancelled, or is parked.
+   * - `later`: the step is the one chosen with `from`, or follows the chosen or failed step in its branch.
+   * - `discarded`: the step handled a signal whose sender has had an answer, so it runs only for a new signal.
    */
   readonly reason: 'failed' | 'undone' | 'unfinished' | 'later' | 'discarded'
-  /** Only effects and children have keys, and other steps are applied again. `same` holds only if the step's input stays the same. */
+  /**
+   * Whether the step keeps its idempotency key. `same` holds only if the step's input stays the same. Only effects and
+   * children have keys, so requests and messages are applied again.
+   */
   readonly key?: 'same' | 'new' | undefined
-  /** No attempt has reported its outcome, so its work may have been done. */
+  /** True if it is unknown whether the step has already done its work. */
   readonly isUndetermined: boolean
 }
 
+/** The work that a retry does again. */
 export interface RetryPlan {
-  /** The first 200, in the order in which they had begun. */
+  /** The first 200 steps to run again, in the order in which they originally began. */
   readonly steps: readonly RetriedStep[]
+  /** The total number of steps to run again. */
   readonly count: number
 }
 
 /** A step since the last checkpoint. Long inputs and values are abbreviated. */
 export interface StepStatus {
   readonly id: string
-  /** The method of `Flow` that has made it. */
+  /** The type of the step, which is usually the name of the `Flow` method that created it. */
   readonly type: string
-  /** Its effect, actor or signal, or the winner of a race. */
+  /** The step's effect, actor or signal, or the winner of a race. */
   readonly target?: string | undefined
   readonly input?: unknown
-  /** `refused`: it has not begun, because its branch was cancelled. */
+  /** The state of the step. `refused` means that the step never began, because its branch was cancelled. */
   readonly status: 'running' | 'completed' | 'failed' | 'cancelled' | 'refused'
   readonly value?: unknown
   readonly error?: RunError | undefined
   readonly startedMs: number
-  /** The ID of its effect or request, as in the actor's history. */
+  /** The ID of the step's effect or request, as the actor's history shows it. */
   readonly task?: number | undefined
-  /** Of a sleep. */
+  /** The time at which a sleep is due to end, in Unix milliseconds. */
   readonly dueMs?: number | undefined
   readonly endedMs?: number | undefined
-  /** It is within `onFailure`, which may have named the steps that it undoes. */
+  /** True if the step runs within an `onFailure` branch. */
   readonly isCompensation?: boolean | undefined
+  /** The names of the steps that this compensation undoes, if `onFailure` was given any. */
   readonly undoes?: readonly string[] | undefined
-  /** An operator has given its result. */
+  /** True if an operator supplied the step's result. */
   readonly isSupplied?: boolean | undefined
-  /** A retry has set it aside. A later step may have the same ID. */
+  /** True if a retry has superseded the step. A later step may then have the same ID. */
   readonly isReplaced?: boolean | undefined
 }
 
@@ -135,30 +162,37 @@ export type StepEnd = Pick<
   'id' | 'status' | 'value' | 'error' | 'endedMs' | 'isSupplied'
 >
 
-/** What has happened besides steps: the run got its input, at the start or a checkpoint, was parked or retried, or has left signals unread. */
+/**
+ * An event other than a step: the run was started, continued from a checkpoint, was parked or retried, or left signals
+ * unread.
+ */
 export interface RunNote {
   readonly type: 'started' | 'continued' | 'parked' | 'retried' | 'unread'
   readonly atMs: number
-  /** The principal that has retried it. */
+  /** The principal that retried the run. */
   readonly by?: string | undefined
   readonly input?: unknown
   readonly message?: string
   readonly endedMs?: number
 }
 
-/** Pass it to `steps` for the next page. */
+/** A position in a run's journal. Pass it to `steps` to get the next page. */
 export interface StepCursor {
+  /** The ID of the journal, which changes at each checkpoint. */
   readonly journal: string
   readonly row: number
-  /** The retries before that row. */
+  /** The number of retries that the journal records before `row`. */
   readonly tries?: number | undefined
 }
 
 export interface StepPage {
   readonly steps: StepStatus[]
-  /** Of steps on earlier pages: each of the latest with its ID, unless that has ended. */
+  /**
+   * The ends of steps that began on earlier pages. Apply each end to the latest step with its ID, unless that step has
+   * already ended.
+   */
   readonly ends: StepEnd[]
   readonly notes: RunNote[]
-  /** Undefined on the last page, and if a checkpoint has replaced the journal. */
+  /** The cursor of the next page. Undefined on the last page, and if a checkpoint has replaced the journal. */
   readonly next?: StepCursor | undefined
 }

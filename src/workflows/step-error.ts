@@ -1,14 +1,20 @@
-/** The errors that a workflow is expected to meet. Any other is a bug. */
+/**
+ * Defines the errors that a workflow is expected to meet. An `ApplicationError`, such as a `StepError`, ends the run if
+ * the code does not catch it. Any other exception is a bug, and parks the run.
+ */
 
 import { ApplicationError, type Cause, type ResultError } from 'plasma-cluster/actors'
 
-/** A step has failed or was cancelled. Its `code` is that of the `ApplicationError` behind it, or else the `reason`. */
+/**
+ * The error that a step throws when it fails or is cancelled. Its `code` is the code of the `ApplicationError` that
+ * caused the failure, or else equals `reason`.
+ */
 export class StepError extends ApplicationError {
   override readonly name = 'StepError'
   /** The ID of the step. */
   readonly step: string
   readonly reason: ResultError['reason']
-  /** The work may have been done, or may still be done. */
+  /** True if the step's work may have been done, or may still be done. */
   readonly isUndetermined: boolean
 
   /** What the effect or the handler has thrown, with its own `cause`. */

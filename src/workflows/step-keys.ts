@@ -1,12 +1,14 @@
 /**
  * Chooses the idempotency key of each step.
  *
- * A key is made of the journal's ID, the step's ID, and the number of the try in which the step got that key. It does not
- * depend on the input, because an input that contains the time would otherwise get a new key after a restore.
+ * A key is made of the journal's ID, the step's ID, and the retry number (`superseded-steps.ts`) at which the step got
+ * that key. It does not depend on the input, because an input that contains the time would otherwise get a new key
+ * after a restore.
  *
- * The invariant is that one key never goes out with two different requests. The plan of a retry (`retry-plan.ts`) cannot
- * ensure that, since only the code knows the new input. So this file remembers the request that each replaced step last
- * made, and compares it with the new one when the step begins again.
+ * The invariant is that one key never goes out with two different requests, unless an operator asks for that with
+ * `keepKey`. The plan of a retry (`retry-plan.ts`) cannot ensure this, since only the code knows the new input. So this
+ * file remembers the request that each superseded step last made, and compares it with the new one when the step begins
+ * again.
  */
 
 import type { Command } from './commands.ts'
@@ -43,7 +45,7 @@ export const isSameRequest = (start: Start, command: Command): boolean =>
 interface KeyUse {
   readonly start: Start
   readonly keyRetryNumber: number
-  /** True if all earlier tries under this key were refused. A refusal says nothing about the requests before it. */
+  /** True if all earlier requests under this key were refused. A refusal says nothing about the requests before it. */
   readonly wasUnused: boolean
   isRefused: boolean
 }
@@ -52,7 +54,7 @@ export class StepKeys {
   readonly #journal: string
   readonly #filter: RetryFilter
   readonly #omit: readonly string[]
-  /** By step ID. It has only steps that a retry has replaced, so it stays empty in most runs. */
+  /** The use of each step's key, by step ID. Only superseded steps are tracked, so the map stays empty in most runs. */
   readonly #uses = new Map<string, KeyUse>()
 
   constructor(journal: string, filter: RetryFilter, omit: readonly string[]) {
@@ -76,8 +78,9 @@ export class StepKeys {
   }
 
   /**
-   * For a step that is about to begin, returns the current try if the step needs a new key, and otherwise undefined. The
-   * caller must record that in the step's start. Throws a `KeyConflict` if either choice could be wrong.
+   * Returns the current retry number if a step that is about to begin needs a new key, and otherwise undefined. The
+   * caller must record the number as `keyTry` in the step's start. Throws a `KeyConflict` if either choice could be
+   * wrong.
    */
   renewalFor(id: string, command: Command): number | undefined {
     const use = this.#uses.get(id)
@@ -91,7 +94,7 @@ export class StepKeys {
     throw new KeyConflict(use.start, command, this.#omit)
   }
 
-  /** Returns the text from which a step's key is derived, and whether an earlier try has used that key. */
+  /** Returns the text from which a step's key is derived, and whether the step used that key before a retry. */
   keyOf(id: string, renewal?: number): { key: string; hasOldKey: boolean } {
     const keyRetryNumber = renewal ?? this.#keyRetryNumberOf(id)
     const hasOldKey = this.#filter.superseded.isSuperseded(id, keyRetryNumber)

@@ -1,14 +1,17 @@
-/** The names of the steps that a run is in, for the index `step`. */
+/**
+ * Tracks the names of the steps and groups that a run is waiting in, for the index `step`. `step-table.ts` keeps the
+ * names up to date, and `shown-waits.ts` stores them.
+ */
 
 import { shorten } from './values.ts'
 
-/** In any script, it fits in the value of an index. */
+/** The length to which a name is cut, so that it fits in an index value even with multi-byte characters. */
 const MAX_NAME_LENGTH = 100
 export const MAX_NAMES = 25
-/** Stands for the names beyond those. */
+/** The placeholder for all names beyond the first `MAX_NAMES`. */
 const OTHERS = '*'
 
-/** The names of the groups around a step, and then its own. */
+/** Returns the names of the groups around a step, followed by the step's own name. */
 export const stepNamesOf = (id: string): string[] =>
   id
     .split('/')
@@ -22,11 +25,11 @@ interface Named {
 }
 
 export class StepNames {
-  /** Oldest first. Sleeps are apart, because they are the first to be left out. */
+  /** The steps under each name, oldest first. Sleeps have their own map, because `list` leaves them out first. */
   readonly #working = new Map<string, Set<Named>>()
   readonly #sleeping = new Map<string, Set<Named>>()
 
-  /** At least the number of names. */
+  /** An upper bound on the number of distinct names. */
   get size(): number {
     return this.#working.size + this.#sleeping.size
   }
@@ -45,7 +48,7 @@ export class StepNames {
     }
   }
 
-  /** Each name, and when its oldest step has begun. */
+  /** Returns each name, with the time at which its oldest step began. */
   list(nowMs: number): [string, number][] {
     const names = new Map<string, number>()
     for (const byName of [this.#working, this.#sleeping]) {

@@ -1,4 +1,7 @@
-/** Lists a run's steps from its journal. It runs no code, so it works for any run. */
+/**
+ * Builds the pages of the `steps` query from a run's journal (`journal.ts`). No workflow code runs, so the query also
+ * works for a run that can no longer be replayed.
+ */
 
 import { stringifyJson } from 'plasma-cluster/actors'
 import { excerpt, omitMembers } from './inputs.ts'
@@ -8,7 +11,7 @@ import { isSupersededId, type SupersededSteps } from './superseded-steps.ts'
 import type { Stored } from './values.ts'
 import { byteLength } from './values.ts'
 
-/** With the entries of one more row, a page still fits in a reply. */
+/** The size at which a page ends. The last row's entries may exceed it, and the page still fits in a reply. */
 const PAGE_BYTES = 32_000
 const MAX_READ_LENGTH = 500_000
 

@@ -1,6 +1,14 @@
 /**
- * Matches the steps that the code asks for with those in the journal, by their IDs. Only entries resume the code, in
- * the journal's order, so a replay interleaves the branches as the first execution did.
+ * Matches the steps that a workflow's code asks for (`flow.ts`) with the steps in its journal, by their IDs. Only
+ * entries resume the code, in the journal's order, so a replay interleaves the branches as the first execution did.
+ *
+ * Either side can bring up a step first. A step that only the code has is in `todo`, until the replay finds its start
+ * or `driver.ts` begins it. A step that only the journal has is *unclaimed*. If the two sides cannot be reconciled, the
+ * table halts the run with a `JournalMismatch`.
+ *
+ * A retry *supersedes* some steps, which then run again (`superseded-steps.ts`). A step that still counts, but was
+ * recorded between a superseded entry and the latest retry, is *kept*. The code may reach a kept step much later or
+ * never, and that is not a mismatch.
  */
 
 import type { ResultError } from 'plasma-cluster/actors'
@@ -19,27 +27,33 @@ import { Waits } from './waits.ts'
 /** A step that the code or the journal is not finished with. */
 export interface OpenStep {
   readonly id: string
-  /** Increases with each step that either of them brings up. */
+  /** A sequence number, assigned when the code or the journal first brings up the step. */
   readonly order: number
   command?: Command
-  /** Undefined once the code has its value, or has given it up. */
+  /** The fiber that waits for the step. Undefined once the code has the step's value, or has abandoned the step. */
   waiter?: Fiber | undefined
   start?: Start
   end?: End
   endOrder?: number
   isStopped?: boolean
-  /** An earlier try has begun it after a step that is replaced, so the code may now have it elsewhere. */
+  /** True if the step is kept from before a retry, so that the code may now reach it at another point. */
   isKept?: boolean
-  /** Its branch is cancelled, and waits to learn what has become of it. */
+  /** True if the step's branch is cancelled, but still waits to learn the step's outcome. */
   isCancelled?: boolean
 }
 
-/** A replay gives up after so many steps in a row that the code has not asked for. */
+/**
+ * The number of consecutive unclaimed steps after which a replay checks for a mismatch, without waiting for the
+ * journal's end.
+ */
 const MAX_SKIPPED = 10_000
 const ADVICE = 'put a deliberate change behind flow.changed(), and keep the code deterministic'
 
 export class StepTable {
-  /** In order: the steps to begin, and those with a `start` to withdraw, or without a `waiter` to stop. */
+  /**
+   * The steps that the driver must act on, in order. It begins a step without a `start`, withdraws a started step that
+   * has a `waiter`, and stops a started step that has none.
+   */
   readonly todo = new Set<OpenStep>()
   readonly waits = new Waits()
   readonly names = new StepNames()
@@ -47,17 +61,20 @@ export class StepTable {
   readonly #omit: readonly string[]
   readonly #editedSteps: readonly string[]
   readonly #open = new Map<string, OpenStep>()
-  /** The journal's steps that the code has not asked for. It may have removed or moved them. */
+  /** The journal's steps that the code has not asked for. A deployment may have removed or moved them. */
   readonly #unclaimed = new Set<OpenStep>()
-  /** Likewise those of earlier tries, which the code may reach later, or never. */
+  /** The kept steps that the code has not asked for. */
   readonly #kept = new Set<OpenStep>()
-  /** The kept steps that the code has reached. They get their ends in the journal's order, from the last on. */
+  /**
+   * The ended kept steps that the code has reached. They are sorted so that `pop` returns them in the order of their
+   * ends in the journal.
+   */
   readonly #reached: OpenStep[] = []
-  /** By ID, the replaced steps that keep their keys, until the code asks for them. */
+  /** The superseded steps that keep their idempotency keys, by ID, until the code asks for them again. */
   readonly #owed = new Map<string, Start>()
-  /** The code's steps that the journal has stopped. */
+  /** The steps that the code still needs, although the journal has stopped them. */
   readonly #stranded = new Set<OpenStep>()
-  /** The IDs of the `changed` steps that the run has passed without them. */
+  /** The IDs of the `changed` steps that returned false, because the journal went on without them. */
   readonly #passed = new Set<string>()
   #order = 0
   #skipped = 0
@@ -79,14 +96,14 @@ export class StepTable {
     return Array.from(awaited.take(limit))
   }
 
-  /** Makes the current fiber wait for a step. It must suspend next. */
+  /** Makes the current fiber wait for a step. The fiber must suspend next. */
   ask(id: string, command: Command): OpenStep {
     const fiber = this.#scheduler.current
     const step = this.#open.get(id) ?? this.#add(id)
     step.command = command
     step.waiter = fiber
     const { waits } = STEP_TYPES[command.type]
-    // A message can be held up too, by a bug or a full outbox.
+    // A `send` must be cancellable too, because a bug or a full outbox can hold it up.
     if (waits || command.type === 'send') fiber.onCancel = () => this.#interrupt(step, fiber)
     if (waits) this.names.add(step, command.type === 'sleep')
     this.#owed.delete(id)
@@ -95,14 +112,17 @@ export class StepTable {
     return step
   }
 
-  /** The code has no more use for a step. */
+  /**
+   * Gives up a step that the code no longer needs. If the step is in progress or holds a permit, the driver will stop
+   * it.
+   */
   abandon(step: OpenStep): void {
     this.#endWait(step)
     if (step.start === undefined || isFinished(step)) this.#remove(step)
     else this.todo.add(step)
   }
 
-  /** For a run that ends without its code. */
+  /** Abandons all unclaimed steps. A forced cancellation needs this, because it ends the run without running the code. */
   abandonUnclaimed(): void {
     for (const step of this.#unclaimed) this.abandon(step)
     this.#unclaimed.clear()
@@ -114,17 +134,23 @@ export class StepTable {
     this.#abandonKept()
   }
 
-  /** The run must stop such a step if it is still in progress. */
+  /** Adds a superseded step as abandoned, so that the driver stops it if it is still in progress. */
   onSuperseded(start: Start): void {
     this.abandon(Object.assign(this.#add(start.id), { start }))
   }
 
-  /** Notes a replaced step, under its own ID, whose work must not get another key. */
+  /**
+   * Notes that a superseded step must run again under its old idempotency key, so that `verifyNotRenamed` can detect
+   * the same work under another ID.
+   */
   expectAgain(start: Start): void {
     if (!this.#open.has(start.id)) this.#owed.set(start.id, start)
   }
 
-  /** Call it when all fibers wait. Returns false if none waits for a kept step that has ended. */
+  /**
+   * Delivers the earliest end among the kept steps that the code has reached, or returns false if there is none. Call
+   * it only when all fibers wait.
+   */
   deliverKept(): boolean {
     const step = this.#reached.pop()
     if (step?.waiter && step.end) this.#deliver(step, step.end)
@@ -138,13 +164,13 @@ export class StepTable {
     return isWanted && step?.start?.task === task && step.end === undefined
   }
 
-  /** The start of a step that has not ended. */
+  /** Returns the step's start entry, if the step has begun and has not ended. */
   startOf(id: string): Start | undefined {
     const step = this.#open.get(id)
     return step?.end === undefined ? step?.start : undefined
   }
 
-  /** A step that has begun, and that the code waits for. */
+  /** Returns the step, if it has begun and the code waits for it. */
   awaited(id: string): Required<OpenStep> | undefined {
     const step = this.#open.get(id)
     return step?.start && step.waiter && (step as Required<OpenStep>)
@@ -152,7 +178,8 @@ export class StepTable {
 
   onStart(start: Start, isKept: boolean): void {
     const { id } = start
-    // A kept step waits for its branch's turn, because a retry may have replaced steps of the branches before it.
+    // A kept step must not start its branch beyond the group's concurrency, because a retry may have superseded steps
+    // of the branches before it.
     const admit = () => !isKept && this.#scheduler.admitBranchOf(id)
     while (!this.#open.has(id) && (admit() || this.#passChange(id))) this.#scheduler.run()
     if (this.#passed.has(id)) this.mismatch(`a step just before "${id}" is missing`, 'keep it')
@@ -199,7 +226,7 @@ export class StepTable {
     if (stranded) this.mismatch(`the code needs step "${stranded.id}", which the run has given up`)
   }
 
-  /** Halts the run if the code has a new step, or ends, at a place that the run has passed. */
+  /** Halts the run if the code has a new step, or ends, at a point that the run has already passed. */
   verifyOrder(): void {
     if (this.#unclaimed.size === 0) return
     const added = this.todo.values().find(({ start }) => start === undefined)
@@ -210,7 +237,10 @@ export class StepTable {
     this.mismatch(`the code ${code} where the run has step "${passed.id}"`)
   }
 
-  /** Halts the run if a step of an earlier try, which the code has not reached, has done the same work. */
+  /**
+   * Halts the run if a new step would repeat the work of a step from before a retry that the code has not reached. That
+   * suggests that the step was renamed or moved.
+   */
   verifyNotRenamed({ id, command }: OpenStep): void {
     if (command === undefined || !isWork(command)) return
     for (const start of [...Array.from(this.#kept, ({ start }) => start), ...this.#owed.values()]) {
@@ -225,8 +255,9 @@ export class StepTable {
   }
 
   /**
-   * Halts the run if a step would do work for a signal whose sender has had its reply, as when a retry has changed what the
-   * handler decides on. Only work that was promised, and that the retry has replaced, may be done again.
+   * Halts the run if a step would do work for a signal whose sender has had its reply, as when a retry has changed what
+   * the handler decides on. Only work that was promised to the sender, and that the retry has superseded, may be done
+   * again.
    */
   verifyNotAnswered({ id, command, waiter }: OpenStep, isSuperseded: boolean): void {
     if (command === undefined || !isWork(command) || !waiter?.answering.length) return
@@ -266,12 +297,15 @@ export class StepTable {
     this.#stranded.delete(step)
   }
 
-  /** Both the code and the journal now have the step. */
+  /**
+   * Checks that the code and the journal agree on a step that both now have, and passes on the step's end if it is
+   * known.
+   */
   #match(step: OpenStep): void {
     const { id, command, start } = step
     assert(command !== undefined && start !== undefined, 'a matched step has a command and a start')
     this.#skipped = 0
-    // A step in that race may have been replaced.
+    // A kept race may have another winner now, because a retry may have superseded one of its steps.
     const mayDiffer = step.isKept && start.type === 'race'
     if (command.type !== start.type || (command.target !== start.target && !mayDiffer))
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
@@ -324,7 +358,10 @@ export class StepTable {
     fiber.resume({ ok: false, error: fiber.interrupt(step.id, isUndetermined) })
   }
 
-  /** The journal goes on without a `changed` step, so older code has written it. Returns false if none waits. */
+  /**
+   * Makes a pending `changed` step return false. The journal goes on to `nextId` without that step, so older code wrote
+   * it. Returns whether such a step was pending.
+   */
   #passChange(nextId: string): boolean {
     const changes = [...this.todo].filter(({ command }) => command?.type === 'changed')
     const step = changes.find(({ waiter }) => nextId.startsWith(waiter?.path ?? '')) ?? changes[0]
@@ -345,7 +382,10 @@ export class StepTable {
     else this.mismatch(message)
   }
 
-  /** Only the author can tell whether this difference is harmless. */
+  /**
+   * Halts the run unless `editedSteps` names the step or a group or branch around it. Only the workflow's author can
+   * tell whether the difference is harmless.
+   */
   #requireEdit(id: string, message: string, advice = 'keep the code deterministic'): void {
     const names = withoutCounters(id).split('/')
     if (names.some((name) => this.#editedSteps.includes(name))) return
@@ -354,7 +394,7 @@ export class StepTable {
   }
 }
 
-/** Keeps them in descending order. */
+/** Inserts a step into a list that is sorted by descending `endOrder`. */
 function insertByEnd(steps: OpenStep[], step: OpenStep): void {
   let [low, high] = [0, steps.length]
   while (low < high) {
@@ -370,14 +410,17 @@ function errorOf({ id, isCancelled }: OpenStep, waiter: Fiber, error: ResultErro
   return hasObeyed ? waiter.interrupt(id, error.isUndetermined) : new StepError(id, error)
 }
 
-/** A limiter's step stays open from its result until it is stopped. */
+/**
+ * Tells whether a step holds or awaits a limiter's permit. Such a step stays open after its result, until it is
+ * stopped.
+ */
 const holdsPermit = ({ start, end }: OpenStep): boolean =>
   start?.type === 'limit' && end?.error === undefined
 
 const isFinished = (step: OpenStep): boolean =>
   step.isStopped === true || (step.end !== undefined && !holdsPermit(step))
 
-/** The key that a child is given depends on its step's name. */
+/** Returns a step's target, without the suffix of a child's generated key, which depends on the step's name. */
 const receiverOf = ({ type, target }: Pick<Start, 'type' | 'target'>) =>
   type === 'child' ? target && withoutSuffix(target) : target
 

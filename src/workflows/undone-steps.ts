@@ -1,4 +1,8 @@
-/** Finds the steps whose work no longer stands, by the names that an operator or the compensations have given. */
+/**
+ * Finds the steps whose work was reversed, so that a retry (`retry-plan.ts`) can run them again with new idempotency
+ * keys. An operator names such steps with `undone`, and a compensation names them with `undoes`. A name can have
+ * several *occurrences*, as in a loop, each of which is one step or one group.
+ */
 
 import { ApplicationError } from 'plasma-cluster/actors'
 import { escapeName } from './fiber.ts'
@@ -6,11 +10,17 @@ import { hasKey, isWork } from './journal.ts'
 import type { PastStep } from './past-steps.ts'
 import { levelsOf, namesOf, withoutCounters } from './step-ids.ts'
 
-/** Tells whether a step is over. Any other may still take effect after its compensation has run. */
+/**
+ * Tells whether a step has completed or was certainly refused. Any other step may still take effect after its
+ * compensation has run.
+ */
 const isSettled = ({ status, isRefused }: PastStep): boolean =>
   status === 'completed' || (status === 'failed' && isRefused === true)
 
-/** Returns the work that an operator has named. A name stands for every step or group that has it. Throws for one that none has. */
+/**
+ * Returns the work that an operator has named. A name stands for every step or group that has it. Throws `no-step` for
+ * a name that matches nothing.
+ */
 export function namedSteps(all: readonly PastStep[], names: readonly string[]): Set<PastStep> {
   const steps = names.flatMap((name) => {
     const found = [...occurrencesOf(name, all).values()].flat()
@@ -40,7 +50,11 @@ export function possiblyUndone(
   )
 }
 
-/** `doubtful` has the compensations that do not tell. Those of a run that has not finished with them never do. */
+/**
+ * Returns the `steps` that compensations have undone according to their `undoes`, and the `doubtful` compensations, for
+ * which the journal does not tell what they undid. All compensations are doubtful unless the run has finished
+ * compensating (`isFinished`).
+ */
 export function declaredUndone(all: readonly PastStep[], isFinished: boolean) {
   const own = all.filter((step) => isWork(step) && !step.isCompensation)
   const compensations = all.filter((step) => isWork(step) && step.isCompensation)
@@ -57,11 +71,17 @@ export function declaredUndone(all: readonly PastStep[], isFinished: boolean) {
   return { steps, doubtful }
 }
 
-/** A child that has failed is retried too, so it needs its keys. */
+/**
+ * Tells whether a step counts as undone once a compensation names it. A failed child does not, because it is retried
+ * with its parent, and needs its old keys.
+ */
 const isUndoable = (step: PastStep): boolean =>
   step.type === 'child' ? step.status === 'completed' : isSettled(step)
 
-/** Whether they have run once for each occurrence. A request has its compensation only once it has returned. */
+/**
+ * Tells whether the compensations have run once for each occurrence that needs one. An effect always needs one, but a
+ * request registers its compensation only after it has succeeded.
+ */
 function covers(compensations: readonly PastStep[], occurrences: readonly PastStep[][]): boolean {
   const repeats = Map.groupBy(compensations, ({ id }) => withoutCounters(id))
   const needed = occurrences.filter((steps) =>
@@ -70,7 +90,10 @@ function covers(compensations: readonly PastStep[], occurrences: readonly PastSt
   return occurrences.length > 0 && repeats.values().some(({ length }) => length >= needed.length)
 }
 
-/** The steps of each step or group with this name or ID. The ID of the first with a name may end with `#1`. */
+/**
+ * Returns the steps that match a name or an ID, grouped by occurrence. The suffix `#1` selects only the first step with
+ * a name.
+ */
 function occurrencesOf(name: string, steps: readonly PastStep[]): Map<string, PastStep[]> {
   const escaped = escapeName(name)
   const occurrenceOf = ({ id }: PastStep): string | undefined => {

@@ -1,14 +1,18 @@
-/** How a run stores values that have a schema, and loads them for later code. */
+/**
+ * Stores and loads the values of a workflow run that have a schema, such as inputs, signals and the outputs of effects.
+ * A replay parses a stored value again, perhaps with a later deployment's schema, so the value is stored in a form to
+ * which no transform is applied twice. The file also has the library's helpers for JSON and hashing.
+ */
 
 import { parseJson, strictJson, stringifyJson, z } from 'plasma-cluster/actors'
 
 export type Members = Record<string, unknown>
 
 const MAX_OUTPUT_BYTES = 1_000_000
-/** The only member of an effect's output that is already a `Stored`. */
+/** The name of the only member of an *envelope*: an object in which `storingOutput` returns a ready-made `Stored`. */
 const ENVELOPE = '$stored'
 
-/** Not an array, and not an instance of a class. */
+/** Tells whether a value is a plain object, and not an array or an instance of a class. */
 export const isObject = (value: unknown): value is Members =>
   typeof value === 'object' &&
   value !== null &&
@@ -26,11 +30,11 @@ export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value
 export const shorten = (text: string, length: number): string =>
   text.length > length ? `${text.slice(0, length).toWellFormed()}…` : text
 
-/** A copy of a JSON value. Throws a `TypeError` about `name` for any other. */
+/** Returns a deep copy of a JSON value. Throws a `TypeError` that mentions `name` if the value is not JSON. */
 export const copyJson = (value: unknown, name: string): unknown =>
   parseJson(strictJson(value, name))
 
-/** Undefined unless it is JSON. */
+/** Returns a value's JSON text, or undefined if the value is not JSON. */
 export function jsonOf(value: unknown): string | undefined {
   try {
     return strictJson(value, 'value')
@@ -39,7 +43,7 @@ export function jsonOf(value: unknown): string | undefined {
   }
 }
 
-/** JSON with sorted names. */
+/** Returns a value's JSON text with the members sorted by name, so that equal values have equal text. */
 export function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical)}]`
   if (!isObject(value)) return stringifyJson(value)
@@ -47,7 +51,7 @@ export function canonical(value: unknown): string {
   return `{${names.map((name) => `${JSON.stringify(name)}:${canonical(value[name])}`)}}`
 }
 
-/** FNV-1a with two multipliers. It detects mistakes, not attacks. */
+/** Hashes a value's canonical JSON, using FNV-1a with two multipliers. The hash detects mistakes, not attacks. */
 export function hashOf(value: unknown): string {
   const text = canonical(value)
   let [low, high] = [0x811c9dc5, 0x811c9dc5]
@@ -59,15 +63,18 @@ export function hashOf(value: unknown): string {
 }
 
 export interface Stored {
-  /** An input of its schema. */
+  /** The value as an input of its schema, which `load` parses again. */
   readonly given?: unknown
-  /** It has no schema, or it is that schema's output. Plasma 0.3.0 stored all values so. */
+  /** The value itself, if it has no schema or is already the schema's output. Plasma 0.3.0 stored all values this way. */
   readonly value?: unknown
-  /** The schema does not accept this output, so it cannot be checked again. */
+  /** True if `value` is the output of a transform, which the schema cannot check again. */
   readonly isTransformed?: true
 }
 
-/** What was given, or the schema's output if parsing that changes nothing. It lacks what the schema strips. */
+/**
+ * Returns the form in which to store a value. That is the schema's output if parsing it again changes nothing, so that
+ * stripped members are not stored and a random default stays fixed. Otherwise it is the value as given.
+ */
 export const store = (schema: z.ZodType, given: unknown, parsed: unknown): Stored => ({
   given: isFixedPoint(schema, given, parsed) ? parsed : given,
 })
@@ -81,7 +88,7 @@ function isFixedPoint(schema: z.ZodType, given: unknown, parsed: unknown): boole
 
 export function accepts(schema: z.ZodType, value: unknown): boolean {
   try {
-    // Unlike `parse`, it stops at the first issue. zod has it from version 4.6.
+    // Unlike `parse`, `validate` stops at the first issue. zod has it from version 4.6.
     return schema.validate?.(value) ?? schema.safeParse(value).success
   } catch {
     // A transform may throw on its own output.
@@ -89,7 +96,10 @@ export function accepts(schema: z.ZodType, value: unknown): boolean {
   }
 }
 
-/** Accepts what `schema` does, and returns what the journal needs. It runs with the attempt, which may have older code than the run. */
+/**
+ * Wraps an effect's output schema, so that it accepts the same values but returns what the journal must store. The
+ * wrapper runs with the effect's attempt, which may have older code than the run.
+ */
 export const storingOutput = (schema: z.ZodType): z.ZodType =>
   z.unknown().transform((given, context) => {
     const { data, error } = schema.safeParse(given)
@@ -106,11 +116,17 @@ export const storingOutput = (schema: z.ZodType): z.ZodType =>
 const isEnvelope = (output: unknown): output is Members =>
   isObject(output) && Object.hasOwn(output, ENVELOPE)
 
-/** Undefined unless `storingOutput` has wrapped it. */
+/**
+ * Returns the `Stored` within an effect's output, or undefined if `storingOutput` did not wrap the output in an
+ * envelope.
+ */
 export const unwrapOutput = (output: unknown): Stored | undefined =>
   isEnvelope(output) ? (output[ENVELOPE] as Stored) : undefined
 
-/** Returns what the present schema makes of it, or why that rejects it. */
+/**
+ * Parses a stored value with the current schema. Returns the `value`, or an `error` that says why the schema rejects
+ * it.
+ */
 export function load(schema: z.ZodType | undefined, { given, value, isTransformed }: Stored) {
   if (schema === undefined || isTransformed) return { value }
   const { data, error } = schema.safeParse(value === undefined ? given : value)
@@ -121,14 +137,20 @@ export function load(schema: z.ZodType | undefined, { given, value, isTransforme
 export const describeIssue = ({ issues: [first] }: z.ZodError): string =>
   `${['value', ...(first?.path ?? []).map(String)].join('.')}: ${first?.message}`
 
-/** Other runs get the same defaults, and the code may change its values. */
+/**
+ * Copies arrays and plain objects deeply. A schema's defaults are shared between runs, and the code may change the
+ * values that it gets.
+ */
 function unshared(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(unshared)
   if (!isObject(value)) return value
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, unshared(each)]))
 }
 
-/** Takes only what an output lacks, because a transform must not apply twice. */
+/**
+ * Fills in the members that a stored output lacks from `parsed`. Existing members stay, because a transform must not
+ * apply twice.
+ */
 function withDefaults(value: unknown, parsed: unknown): unknown {
   if (value === undefined) return unshared(parsed)
   if (typeof value !== 'object' || value === null || typeof parsed !== 'object') return value

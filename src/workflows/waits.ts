@@ -1,11 +1,14 @@
-/** A run's sleeps and waits for signals. No result ends them, so the driver must find the next one. */
+/**
+ * Tracks a run's pending sleeps and waits for signals. These steps have no task whose result would end them, so
+ * `driver.ts` looks here for the next one to end.
+ */
 
 import type { Start } from './journal.ts'
 
 export class Waits {
-  /** By their due times. */
+  /** The pending sleeps, sorted by due time. */
   readonly #sleeps: Start[] = []
-  /** By signal, oldest first. */
+  /** The steps that wait for each signal name, oldest first. */
   readonly #signals = new Map<string | undefined, Set<Start>>()
 
   get firstSleep(): Start | undefined {
@@ -17,7 +20,7 @@ export class Waits {
     return first
   }
 
-  /** Ignores the other types of steps. */
+  /** Adds a sleep or a wait for a signal, and ignores other types of steps. */
   add(step: Start): void {
     const { type, target, dueMs } = step
     if (type === 'signal')

@@ -7,6 +7,7 @@
 import type { Role } from '../../../src/core/membership/roster.ts'
 import type { ShardLayout } from '../../../src/runtime/index.ts'
 
+/** The description of one run: its seed, cluster, workload and timeline of faults. */
 export interface Schedule {
   readonly name: string
   readonly seed: number

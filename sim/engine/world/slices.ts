@@ -1,4 +1,7 @@
-/** The slice limits of simulated nodes, and the bound on the work of one input that follows from them. */
+/**
+ * The sizes of slices on simulated nodes. A slice is the part of a large request that an actor handles in one input.
+ * This file also derives from those sizes the bound on one input's work, which work.ts checks.
+ */
 
 import type { GroupLimits } from '../../../src/actors/options.ts'
 import type { WorkloadSpec } from '../faults/schedule.ts'

@@ -1,4 +1,7 @@
-/** Checks that what a call leaves is kept for as long as the documentation says, and that no call is applied twice. */
+/**
+ * Checks that a call's stored result, event and history entry are kept for as long as the documentation says, and that
+ * no call is applied twice.
+ */
 
 import type { Violation } from '../../engine/report.ts'
 

@@ -1,4 +1,4 @@
-/** A model of conditions, in Kleene's three-valued logic. Undefined stands for unknown. */
+/** A reference model of the conditions in IAM policies, in Kleene's three-valued logic. Undefined stands for unknown. */
 
 import { BlockList, isIP } from 'node:net'
 import type {

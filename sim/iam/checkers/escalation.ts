@@ -1,6 +1,7 @@
 /**
- * A model of the rule that an author cannot grant more than it holds. It knows what a change hands out at
- * least, and which authors are certainly free to make it. Between these bounds, both results pass.
+ * A reference model of the rule that the author of a policy change cannot grant more permissions than the author holds.
+ * The model gives only two bounds: the permissions that a change certainly grants, and the authors who may certainly
+ * make it. Between these bounds, IAM may either accept or refuse the change.
  */
 
 import type { ChangeAuthor } from '../../../src/api/iam/state/policy-cache.ts'

@@ -1,4 +1,7 @@
-/** What the depots must have seen, whatever was collected meanwhile. */
+/**
+ * Checks the messages that the depots (../actors.ts) have recorded. The garbage collection of deleted couriers must not
+ * cause a message to be lost, repeated or reordered.
+ */
 
 import type { Violation } from '../../engine/report.ts'
 import type { Arrival } from '../actors.ts'

@@ -1,4 +1,7 @@
-/** The client of a journal, an actor that records each call, sends it to its copy, and runs an effect. */
+/**
+ * A soak test's client of one `journal` actor (actors.ts), which records each call, forwards the call to a `copy`
+ * actor, and runs an effect. The client checks that calls, messages and effects' results are each applied once.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'

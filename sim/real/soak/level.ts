@@ -1,4 +1,4 @@
-/** Whether a resource levels off. */
+/** Detects leaks in a soak test: decides from samples whether the use of a resource levels off or keeps growing. */
 
 /** The low, the median and the high of a period, without its outliers. */
 const QUANTILES = [0.1, 0.5, 0.9]

@@ -1,6 +1,6 @@
 /**
- * One durable actor of the model. It has the shipped executor to itself, as if it had its own region and thread,
- * and every job is one commit.
+ * One durable actor in the model of the cluster (model.ts). The actor has a production executor to itself, as if it had
+ * its own region and thread, and every work item is one commit.
  */
 
 import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
@@ -58,7 +58,7 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
   readonly scheduler: Scheduler
   /** The date at the virtual time 0, if it is that of an export. */
   readonly startMs?: number | undefined
-  /** The code that runs an actor's next job. */
+  /** Returns the code that runs an actor's next work item. */
   kindsOf(actor: ActorId, record: ActorRecord): UserCode['kinds']
   /** Returns a function that aborts the attempt. */
   startAttempt(
@@ -218,7 +218,10 @@ export class ModelActor {
     this.#transact((tx) => acknowledge(tx, to, sequence))
   }
 
-  /** Runs the first task of a queue, or else the first timer, if it is due. A host may do these in any order. */
+  /**
+   * Runs the first task of the task index `queue`, or without `queue` the first timer, if it is due. A host may do
+   * these in any order.
+   */
   wake(queue?: string): void {
     const { wakeMs = 0 } = this.record
     this.#wakeMs = undefined

@@ -1,4 +1,7 @@
-/** Puts the actors of an export into the model. They rest until the workload starts, so that faults reach their work. */
+/**
+ * Loads the actors from a file of `plasma actor export` into the model of the cluster. Their pending work resumes only
+ * when the workload starts, so that faults can strike that work.
+ */
 
 import { failedOutcome } from '../../../src/core/durable/tasks.ts'
 import type { ActorId } from '../../../src/core/durable/types.ts'

@@ -1,4 +1,7 @@
-/** What the service of actors needs of a router, on the model. It checks requests as a node does, and answers at once. */
+/**
+ * Implements `ActorRouter` on the model of the cluster (model.ts), so that the production `ActorService` can run
+ * without nodes. The router checks requests as a node does, and answers at once.
+ */
 
 import { entriesOf, indexesOf } from '../../../src/actors/durable/code/index-entries.ts'
 import { loadState } from '../../../src/actors/durable/code/invoke.ts'

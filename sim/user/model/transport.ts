@@ -1,4 +1,7 @@
-/** A client's connection to the model. It loses nothing, and a request passes only those to other actors. */
+/**
+ * A client's connection to the model of the cluster. It adds random latency, but loses nothing. Requests to the same
+ * actor arrive in order, while requests to different actors may overtake each other.
+ */
 
 import type { ActorService } from '../../../src/api/durable/service.ts'
 import type { RandomStream } from '../../engine/world/random.ts'

@@ -1,4 +1,7 @@
-/** The sockets of one run, which carry all attachments, and the requests of browsers. It knows when they have got all that they will get. */
+/**
+ * Opens and tracks the simulated WebSockets (socket.ts) of one run, which carry all subscriptions and the requests of
+ * browsers. It also tells whether any client is still connecting or receiving, in which case the run has not settled.
+ */
 
 import type { BrowserPlatform, SocketEvents } from '../../../src/client/browser/platform.ts'
 import { SILENT_MS } from '../../../src/client/browser/socket.ts'

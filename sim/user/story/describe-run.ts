@@ -1,4 +1,7 @@
-/** Describes one run of a handler as a history does, but leaves the changes of the state to the report. */
+/**
+ * Describes one run of a handler for a failure's report, in the same terms as an actor's history. The description
+ * carries the new state, from which the report works out the changes.
+ */
 
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import { runEntry } from '../../../src/actors/durable/code/run-entry.ts'

@@ -1,4 +1,4 @@
-/** Chooses what the text of a report tells. It leaves out only events that resemble others which it shows. */
+/** Chooses which events of a failed run the text report shows. An event is left out only if a similar one is shown. */
 
 import type { TraceEvent } from '../../engine/trace/types.ts'
 import { SHARED } from './journal.ts'

@@ -1,4 +1,7 @@
-/** Compares what the attempts of jobs have seen with what their actors have recorded. */
+/**
+ * Compares what the attempts of each effect have seen (../work.ts) with the result that the effect's actor has
+ * recorded.
+ */
 
 import type { Violation } from '../../engine/report.ts'
 
@@ -17,7 +20,7 @@ export interface Sighting {
   abortedBy?: string
 }
 
-/** A job that an actor has started. */
+/** The history of an effect that an actor has started. */
 export interface JobHistory {
   readonly token: string
   readonly plan: string

@@ -1,4 +1,8 @@
-/** Passes the steps of a deployment to the code that manages the node's threads, and replies with its reports. */
+/**
+ * The deployer is the actor through which a deployment reaches each node. The coordinating node
+ * (`api/deploy/service.ts`) sends it steps, such as loading or checking a bundle. An actor cannot start processes, so
+ * the deployer passes each step to `node/deploy/follower.ts`, and replies when the result returns in a `done` message.
+ */
 
 import { type ActorDefinition, type Caller, defineActor } from '../../runtime/index.ts'
 import type { NodeActorDeps } from '../options.ts'

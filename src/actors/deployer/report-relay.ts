@@ -1,4 +1,8 @@
-/** Takes the reports on effects that still run on an earlier deployment's code to their actors. */
+/**
+ * Delivers the reports of effects that outlive their deployment. After a deployment, the old actor process finishes its
+ * running effects, but no longer hosts their actors. Their results, chunks and saved values therefore go to the
+ * deployer, and this relay sends each report to the region of its actor, with retries.
+ */
 
 import { keyBytes } from '../../base/bytes.ts'
 import { actorRow } from '../../core/durable/keys.ts'

@@ -1,17 +1,20 @@
-/** Makes JSON values of anything, within a bounded size, for logs and histories. It never throws. */
+/**
+ * Copies arbitrary values from users' code into JSON values of a bounded size, for logs (`logger.ts`) and histories
+ * (`code/excerpt.ts`). Copying never throws: whatever is too large, circular or unreadable becomes a placeholder.
+ */
 
 import { abbreviate } from '../../core/durable/limits.ts'
 
 export const OMITTED = '(omitted)'
 const CUT = '…'
 
-/** Lengths are in characters. */
+/** The limits of a `Copier`. Lengths are in characters. */
 export interface CopyOptions {
-  /** Of all copies together. */
+  /** The total length of all copies, beyond which further members and items are cut off. */
   readonly length: number
-  /** What a value counts besides its text, which also limits their number. */
+  /** The length that each value counts in addition to its text. This also limits the number of values. */
   readonly valueLength: number
-  /** A text gets the space that is left, within these bounds. */
+  /** A string is shortened to the space that is left, clamped between `minTextLength` and `maxTextLength`. */
   readonly minTextLength: number
   readonly maxTextLength: number
   readonly depth: number
@@ -23,6 +26,7 @@ export interface CopyOptions {
 }
 
 export class Copier {
+  /** The length that all copies so far have used. */
   length = 0
   readonly #options: CopyOptions
   readonly #parents: object[] = []

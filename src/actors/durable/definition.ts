@@ -1,4 +1,8 @@
-/** Definitions of durable actors: one instance per kind and key in the whole cluster. */
+/**
+ * The public API for defining a kind of durable actor, and the types that clients derive from a definition. An actor is
+ * identified by its kind and key, and has one instance in the whole cluster. Its handlers are declared with
+ * `handler.ts`, and `core/durable/check-definition.ts` validates the options.
+ */
 
 import { z } from 'zod'
 import {
@@ -45,12 +49,12 @@ type AnyHandlers<
   B extends Schemas = Any,
 > = Record<string, Handler<State, Timer, unknown, unknown, C, E, HandlerRole, R, B>>
 
-/** The names are inferred before the handlers, so their contexts can use them. */
+/** Lets TypeScript infer the handlers' names before their types, so that the handlers' contexts can use the names. */
 type NamedHandlers<Handlers, Name extends string, Bound> = Handlers & Record<Name, unknown> & Bound
 
 /**
- * Plain objects, because TypeScript can infer their `of` and `data` before it types any function's context. It
- * cannot do so for the arguments of a nested call.
+ * The type of the `results` option. Its entries are plain objects, because TypeScript can then infer their `of` and
+ * `data` before it types any function's context. It cannot do so for the arguments of a nested call.
  */
 type ResultHandlers<State, Context, Sources, Data> = {
   readonly [Name in keyof Sources]: { readonly of: Sources[Name] } & ResultHandler<
@@ -61,7 +65,10 @@ type ResultHandlers<State, Context, Sources, Data> = {
   >
 } & { readonly [Name in keyof Data]: { readonly data?: Data[Name] } }
 
-/** The `R` of an actor's context. Without `results`, any of its handlers might be a `resultHandler`. */
+/**
+ * Computes the type parameter `R` of `DurableContext`: the effect and the options of each result handler. If the actor
+ * has no `results`, every handler's name is allowed, because any handler might be a `resultHandler`.
+ */
 type ResultsOf<Sources, Data, HandlerName extends string> = [Sources] extends [
   Record<string, never>,
 ]
@@ -73,7 +80,7 @@ type ResultsOf<Sources, Data, HandlerName extends string> = [Sources] extends [
       }
     }
 
-/** The type of a `resultHandler` does not tell its effect. */
+/** The effects that an actor can run. The type of a `resultHandler` does not name its effect, so it allows any effect. */
 type EffectsIn<Sources, Handlers extends AnyHandlers> =
   | Extract<Sources[keyof Sources], Effect>
   | ('result' extends Handlers[keyof Handlers]['role'] ? Effect : never)
@@ -86,17 +93,21 @@ type OptionsOf<Name, Schema> = Schema extends z.ZodType
     : { onResult: Name; data: z.input<Schema> }
   : { onResult: Name; data?: undefined }
 
-/** What `authorize` decides on. */
+/** The argument of `authorize`: which end user wants to do what, and the current data of the actor. */
 export interface AuthorizeRequest<State = unknown, C extends CollectionDefinitions = None> {
   readonly user: EndUser
+  /** The key of the actor. */
   readonly key: string
   readonly operation: Operation
-  /** That of a new actor has the schema's defaults. */
+  /** The actor's current state. An actor that does not exist yet has the schema's defaults. */
   readonly state: Immutable<State>
   readonly collections: ReadonlyCollections<C>
 }
 
-/** An actor's value in an index: none for null or undefined, and several for a `Set`. */
+/**
+ * What an index function returns: one value, a `Set` of values, or null or undefined to leave the actor out of the
+ * index.
+ */
 export type Indexed = IndexValue | ReadonlySet<IndexValue> | null | undefined
 
 type ConnectionHandler<State, Context> = (
@@ -118,41 +129,52 @@ export interface DurableActorOptions<
   Index extends string = string,
   R = ResultsOf<Sources, Data, HandlerName>,
 > {
-  /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
+  /**
+   * The name of this kind of actor, in lowercase letters, digits and hyphens. It must be unique in the cluster, and
+   * actors are stored under it.
+   */
   readonly kind: string
   /** For libraries: tells tools that the kind has the handlers of `defineWorkflow`, `defineLimiter` or `defineSchedule`. */
   readonly role?: KindRole
   /**
-   * A JSON object. A new actor starts with the schema's defaults, so every field needs one. The schema is
-   * checked after each handler. It must not transform values, and unknown fields are kept.
+   * The schema of the actor's state, which is a JSON object. A new actor starts with the schema's defaults, so every
+   * required field needs a default. The state is checked after each handler. The schema must not transform values, and
+   * unknown fields are kept.
    */
   readonly state: Schema
   /** Ordered rows by name, for data that outgrows the state. Create each with `collection`. */
   readonly collections?: C
-  /** What `emit` can publish: the schema of each event's data, by name. */
+  /** The events that `context.emit` can publish: the schema of each event's data, by name. */
   readonly events?: E
-  /** What `broadcast` can send: the schema of each, by name. */
+  /** The broadcasts that `context.broadcast` can send: the schema of each broadcast's data, by name. */
   readonly broadcasts?: B
-  /** The broadcasts that a connected client may send to the others. */
+  /** The names of the broadcasts that a connected client may send to the other clients. Default: none. */
   readonly clientBroadcasts?: readonly NoInfer<keyof B & string>[]
   /**
-   * Returns true to admit an end user. Without it, the kind is closed to them. It is asked again for an open
-   * subscription, watch, stream or connection when what it has read changes, and false then ends that.
+   * Decides whether an end user may perform an operation, and returns true to allow it. Without this function, the kind
+   * refuses all end users.
+   *
+   * For an open event subscription, watch, stream or connection, the function runs again whenever data that it has read
+   * changes. Returning false then ends the subscription.
    */
   readonly authorize?: (request: AuthorizeRequest<z.output<Schema>, NoInfer<C>>) => boolean
-  /** Runs when a client joins, which `context.connections` then includes. It throws to refuse the client. */
+  /** Runs when a client connects. `context.connections` already includes the client. Throw to refuse the connection. */
   readonly onConnect?: ConnectionHandler<
     z.output<Schema>,
     DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
   >
-  /** Runs once for each `onConnect` that has returned, unless the actor is deleted. It is retried like a message. */
+  /**
+   * Runs when a connection ends: once for each `onConnect` that has returned, unless the actor is deleted. If it
+   * throws, it is retried according to `retry`.
+   */
   readonly onDisconnect?: ConnectionHandler<
     z.output<Schema>,
     DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
   >
   /**
-   * Runs when a requester whose reply is deferred has given up: by a timeout, a cancellation, its deletion, or as a
-   * client that has gone. It is retried like a message.
+   * Runs when a requester stops waiting for a reply that this actor has deferred: the request has timed out or was
+   * cancelled, the requesting actor was deleted, or the client has gone. If it throws, it is retried according to
+   * `retry`.
    */
   readonly onWithdraw?: (
     state: z.output<Schema>,
@@ -162,8 +184,10 @@ export interface DurableActorOptions<
   /** Keeps a record of each run of a handler, and each attempt of an effect. Default: false, but true in `plasma dev`. */
   readonly history?: boolean | HistoryOptions
   /**
-   * What clients can search the actors by, up to 16. Each function runs after each handler, which fails if it throws. An
-   * index is rebuilt when the text of its function or `version` changes, so it must depend on nothing else.
+   * Up to 16 indexes by which clients can search the actors, as in `{ status: (state) => state.status }`.
+   *
+   * Every index function runs after every handler, and an exception fails that handler. An index is rebuilt when the
+   * source text of its function or `version` changes, so the function must depend only on its arguments.
    */
   readonly indexes?: Readonly<
     Record<
@@ -174,7 +198,10 @@ export interface DurableActorOptions<
       ) => Indexed
     >
   >
-  /** The indexes whose value is a time in Unix milliseconds, or ends with one. Tools then take and show dates. */
+  /**
+   * The indexes whose value is a time in Unix milliseconds, or a tuple that ends with a time. Tools accept and show
+   * these times as dates.
+   */
   readonly timeIndexes?: readonly NoInfer<Index>[]
   /** The version of the stored formats. Raise it with each incompatible change of a schema. Default: 1. */
   readonly version?: number
@@ -182,12 +209,12 @@ export interface DurableActorOptions<
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
   readonly migrations?: Readonly<Record<number, (state: any) => unknown>>
   /**
-   * `reverseMigrations[n]` converts a state of version n + 1 back to version n. Without it, code of version n
-   * cannot be deployed again. After such a rollback, the nodes take the function from this code.
+   * `reverseMigrations[n]` converts a state of version n + 1 back to version n. Without it, code of version n cannot be
+   * deployed again. After such a rollback, the nodes still take this function from the newer code.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
   readonly reverseMigrations?: Readonly<Record<number, (state: any) => unknown>>
-  /** What `setTimer` can run. Clients cannot call these. */
+  /** The functions that `context.setTimer` can schedule, by name. Each gets the timer's ID. Clients cannot call them. */
   readonly timers?: {
     readonly [Name in Timer]: (
       state: z.output<Schema>,
@@ -201,7 +228,10 @@ export interface DurableActorOptions<
     HandlerName,
     AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
   >
-  /** What `onResult` can name. The names are stored, and must differ from those of `handlers`. */
+  /**
+   * The handlers that receive the results of effects and requests, by the name that is passed as `onResult`. The names
+   * are stored with pending work, and must differ from the names in `handlers`.
+   */
   readonly results?: ResultHandlers<
     z.output<Schema>,
     DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>,
@@ -209,16 +239,17 @@ export interface DurableActorOptions<
     Data
   >
   /**
-   * For a message, timer or result whose handler throws. It then becomes a dead letter. Default: 5 attempts, with
-   * delays from 1000 to 60 000 ms.
+   * How a message, timer or result is retried if its handler throws. After the last attempt, the work is set aside as a
+   * dead letter. Default: 5 attempts, with delays from 1000 to 60 000 ms.
    */
   readonly retry?: RetryOptions
   /** Makes each actor a resource of an IAM project, with an action per handler. */
   readonly iam?: ActorIam<NoInfer<keyof Handlers & string>>
   /**
-   * Runs for each stored actor before this code is deployed, and throws to refuse the deployment. It is synchronous,
-   * gets the migrated state, and can read as much as a query. It may run several times. To read more,
-   * it keeps its position in `memory`, and continues from there in its next run.
+   * Runs for each stored actor before this code is deployed. Throw to refuse the deployment.
+   *
+   * The function is synchronous, gets the migrated state, and may run several times for one actor. Each run can read as
+   * many rows as a query. To read more, keep a position in `memory`, and continue from there in the next run.
    */
   readonly check?: (
     state: Immutable<z.output<Schema>>,
@@ -236,7 +267,7 @@ export interface DurableActor<
   Index extends string = string,
 > {
   readonly durable: true
-  /** Never set. It tells the compiler which fakes a simulation needs, and what can be searched. */
+  /** Exists only for the compiler, which learns from it which effects a simulation must fake and which indexes exist. */
   readonly types?: { readonly effect: Effects; readonly index: Index }
   readonly kind: string
   readonly role?: KindRole
@@ -262,15 +293,24 @@ export interface DurableActor<
   readonly retry: Required<RetryOptions>
   readonly iam?: ActorIam
   readonly check?: (state: never, context: never) => unknown
-  /** The first of its options that Plasma 0.3 introduced. Nodes of 0.4.0 expect it in a deployment's manifest. */
+  /**
+   * The first option in this definition that Plasma 0.3 introduced. Nodes of 0.4.0 expect it in a deployment's
+   * manifest.
+   */
   readonly addedOption?: string | undefined
-  /** The first of its options that Plasma 0.4 introduced, which those nodes expect too. */
+  /** The first option in this definition that Plasma 0.4 introduced. Nodes of 0.4.0 expect it in the manifest too. */
   readonly latestOption?: string | undefined
 }
 
 /**
- * Defines a kind of durable actor. Export it from a file that you deploy, or that the config lists under
+ * Defines a kind of durable actor. Export the result from a file that you deploy, or that the config lists under
  * `actors`. Throws a `TypeError` if an option is invalid.
+ *
+ *     export const counter = defineDurableActor({
+ *       kind: 'counter',
+ *       state: z.object({ count: z.number().default(0) }),
+ *       handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+ *     })
  */
 export function defineDurableActor<
   Schema extends z.ZodType,
@@ -354,12 +394,15 @@ export type Calls<A extends DurableActor> = {
   ) => Promise<ReplyOf<A['handlers'][Name]>>
 }
 
-/** An actor's events, as its subscribers get them. They are numbered from 1. A restore or a forced recovery skips numbers. */
+/**
+ * An actor's events, as its subscribers get them. Events are numbered from 1, but numbers are skipped after a restore
+ * or a forced recovery.
+ */
 export type EventOf<A extends DurableActor> = {
   [Name in keyof A['events']]: { number: number; name: Name; data: z.output<A['events'][Name]> }
 }[keyof A['events']]
 
-/** An actor's broadcasts, as its connections get them. `from` is the client that has sent one, without its claims. */
+/** An actor's broadcasts, as its connections get them. If a client sent the broadcast, `from` identifies that client. */
 export type BroadcastOf<A extends DurableActor, B = A['broadcasts']> = {
   [Name in keyof B]: {
     name: Name
@@ -373,7 +416,7 @@ export type BroadcastArguments<A extends DurableActor, B = A['broadcasts']> = {
   [Name in keyof B]: [name: Name, data: z.input<B[Name]>]
 }[keyof B]
 
-/** An actor's queries. Each yields its result, and again whenever that has changed. */
+/** An actor's queries as watches. A watch yields the query's result, and yields again whenever the result changes. */
 export type Watches<A extends DurableActor> = {
   readonly [Name in keyof A['handlers'] as 'query' extends A['handlers'][Name]['role']
     ? Name

@@ -1,4 +1,9 @@
-/** Effects: the asynchronous work of durable actors, such as calls of other services. */
+/**
+ * The public API of effects. Handlers are synchronous, so an actor does asynchronous work, such as calling another
+ * service, in an effect. An effect starts after its handler has committed, may take several *attempts*, and delivers
+ * its result to another handler. It runs on the nodes (`defineEffect`) or in workers (`declareEffect`), in both cases
+ * through `src/attempts`.
+ */
 
 import type { z } from 'zod'
 import { checkEffect } from '../../core/durable/check-definition.ts'
@@ -7,33 +12,42 @@ import type { Logger } from './logger.ts'
 
 /** What an attempt of an effect gets besides its input. */
 export interface EffectContext<Secret extends string = never, Chunk = unknown> {
-  /** A UUID that is the same in every attempt. Pass it to the API, so that it does the work once. */
+  /**
+   * A UUID that is the same in every attempt. Pass it to the service that you call, so that a retry does not repeat the
+   * work.
+   */
   readonly idempotencyKey: string
-  /** Aborts at the timeout, and when the effect was cancelled or has its result. */
+  /** Aborts when the attempt times out, or when the effect is cancelled or already has a result. */
   readonly signal: AbortSignal
-  /** From 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
   /** The actor that has started the effect. */
   readonly actor: ActorId
+  /** The values of the environment variables that the effect lists in `secrets`. */
   readonly secrets: Readonly<Record<Secret, string>>
-  /** Its lines are written at once, without the effect's secrets. */
+  /** A logger that writes each line at once, with the effect's secrets removed. */
   readonly log: Logger
   /** If this attempt is traced, the value for the `traceparent` header of its requests. */
   readonly traceparent: string | undefined
-  /** Sends a chunk of up to 64 KiB to the clients that follow this effect. Throws unless it matches the effect's `chunk`. */
+  /** Sends a chunk of up to 64 KiB to the clients that stream this effect. Throws unless it matches the `chunk` schema. */
   publish(chunk: Chunk): void
-  /** The queue from which a worker has taken it. */
+  /** The task queue from which a worker got this attempt, or undefined if the effect runs on the nodes. */
   readonly queue: string | undefined
-  /** What this attempt or an earlier one has last saved under the name, or undefined. */
+  /** Returns the value that this or an earlier attempt last saved under the name, or undefined. */
   saved(name: string): unknown
   /**
-   * Saves a JSON value for later attempts, and resolves once it is committed. Rejects if the attempt is over. Any other value,
-   * or one beyond 1,000 values or 1 MB in all, ends the effect with `invalid-output`, unless you catch that.
+   * Saves a JSON value for later attempts, and resolves once the value is committed. Rejects if the attempt is over.
+   *
+   * Also rejects if the value is not JSON, or if the effect would exceed 1,000 values or 1 MB in total. Unless you
+   * catch that error, it ends the effect with the reason `invalid-output`.
    */
   save(name: string, value: unknown): Promise<void>
   /**
-   * Returns what an earlier attempt has saved under the name, or else runs the function and saves its value. The function gets
-   * a UUID that follows from the name. An exception is not saved, and only after one may this attempt use the name again.
+   * Runs a function and saves its value under the name, so that later attempts return the saved value instead of
+   * running the function again. The function gets an idempotency key of its own, a UUID that is the same in every
+   * attempt.
+   *
+   * An attempt may use each name only once. If the function throws, nothing is saved, and the name can be used again.
    */
   once<T>(name: string, run: (idempotencyKey: string) => T | PromiseLike<T>): Promise<T>
 }
@@ -45,22 +59,34 @@ export interface EffectOptions<
   Name extends string = string,
   Chunk = unknown,
 > {
-  /** Shown in logs and metrics, and names its fake in a simulation. */
+  /** The name of the effect in logs and metrics, and the name of its fake in a simulation. */
   readonly name: Name
   readonly input: Input
-  /** Only what this schema returns is stored, up to 1 MiB. Otherwise the result has the reason `invalid-output`. */
+  /**
+   * The schema of what `run` returns. Only the parsed value is stored. If the value does not match or exceeds 1 MiB,
+   * the effect fails with the reason `invalid-output`.
+   */
   readonly output: Output
-  /** What `publish` takes. Chunks are not stored. */
+  /** The schema of the chunks that `context.publish` sends. Chunks are not stored. */
   readonly chunk?: z.ZodType<unknown, Chunk> | undefined
-  /** Per attempt. Default: 30 000. */
+  /** The time limit of each attempt, in milliseconds. Default: 30 000. */
   readonly timeoutMs?: number
-  /** Default: 8 attempts, with delays from 500 to 60 000 ms. A workflow then parks and goes on trying, unless you set `attempts`. */
+  /**
+   * How failed attempts are retried. Default: 8 attempts, with delays from 500 to 60 000 ms. Unless you set `attempts`,
+   * a workflow does not fail after the last attempt, but parks and keeps retrying.
+   */
   readonly retry?: RetryOptions
-  /** The most attempts at a time on one user thread, up to 1000. Default: 100. */
+  /** The maximum number of concurrent attempts on one user thread, up to 1000. Default: 100. */
   readonly concurrency?: number
-  /** Variables of the environment that `run` gets. They are removed from error messages, and an output with one is refused. */
+  /**
+   * The names of the environment variables that `run` gets in `context.secrets`. Their values are removed from error
+   * messages, and an output that contains a secret is refused.
+   */
   readonly secrets?: readonly Secret[]
-  /** Returns a JSON value or nothing. It is retried if it throws anything but an `ApplicationError`. */
+  /**
+   * Performs one attempt, and returns a JSON value or nothing. It is retried if it throws anything but an
+   * `ApplicationError`.
+   */
   run(
     input: z.output<Input>,
     context: EffectContext<NoInfer<Secret>, NoInfer<Chunk>>,
@@ -74,7 +100,10 @@ export interface DeclaredEffectOptions<
   Name extends string = string,
   Chunk = unknown,
 > extends Omit<EffectOptions<Input, Output, Secret, Name, Chunk>, 'run' | 'concurrency'> {
-  /** Where its attempts wait for a worker, unless a call chooses another. Up to 128 letters, digits, dots, hyphens or underscores. */
+  /**
+   * The task queue in which the effect waits for a worker, unless its caller chooses another queue. The name has up to
+   * 128 letters, digits, dots, hyphens or underscores.
+   */
   readonly queue: string
 }
 
@@ -87,7 +116,7 @@ export interface Effect<
   readonly queue?: string | undefined
   readonly isEffect: true
   readonly retry: Required<RetryOptions>
-  /** Its author has set `retry.attempts`. Otherwise a workflow goes on trying. */
+  /** True if the definition sets `retry.attempts`. Otherwise a workflow keeps retrying after the default attempts. */
   readonly limitsAttempts: boolean
 }
 
@@ -100,7 +129,7 @@ export interface DeclaredEffect<
   Chunk = unknown,
 > extends Effect<Input, Output, Name> {
   readonly queue: string
-  /** Only for the compiler. */
+  /** Carries types for the compiler, and is never set. */
   readonly types?: { readonly secret: Secret; readonly chunk: Chunk }
 }
 

@@ -1,4 +1,10 @@
-/** The handlers of durable actors, and what they may use. */
+/**
+ * The public API of handlers: the functions that declare them, and the context that they get. A handler is a
+ * synchronous function whose changes to one durable actor are committed atomically, and a query is a handler that only
+ * reads. `code/handler-context.ts` implements the context.
+ *
+ * The type parameters `C`, `E`, `R` and `B` stand for an actor's collections, events, result handlers and broadcasts.
+ */
 
 import { z } from 'zod'
 import { propertiesOf } from '../../base/properties.ts'
@@ -23,35 +29,45 @@ export type None = Record<never, never>
 export type Schemas = Readonly<Record<string, z.ZodType>>
 
 /**
- * A cache for what a handler can derive from stored data. It may be emptied at any time, and is not undone with a
- * handler, so keep a counter in it and in the state to tell whether it is current.
+ * An actor's in-memory cache, for values that a handler can derive from stored data. It may be emptied at any time, and
+ * is not rolled back when a handler fails. To detect a stale value, keep the same counter in the cache and in the
+ * state, and compare the two.
  */
 export interface ActorMemory {
   value: unknown
-  /** Your estimate of its size, which counts towards the thread's cache of actors. */
+  /** Your estimate of the size of `value`, which counts towards the size of the thread's cache of actors. */
   bytes: number
 }
 
-/** The clients that have joined an actor. They are read like the rows of a collection. */
+/** The clients that are connected to an actor. Reading them counts towards the handler's budget, like reading rows. */
 export interface Connections {
   count(): number
   get(id: string): Connection | undefined
-  /** In the order of their IDs. By default all, as far as a handler may read. */
+  /**
+   * Returns connections in the order of their IDs, by default all of them. Throws a `RangeError` if that exceeds the
+   * handler's read budget.
+   */
   list(page?: { readonly limit?: number; readonly after?: string }): Connection[]
 }
 
-/** What a handler may still do. Beyond its rows or bytes it fails. Keys count as bytes too. */
+/**
+ * How much a handler may still read, write and send. A handler that exceeds its rows or bytes fails with a
+ * `RangeError`. Keys count towards the bytes.
+ */
 export interface HandlerBudget {
   readonly read: { readonly rows: number; readonly bytes: number }
   /** An event, an effect or a request counts as two rows, and a message above 4 KiB as one. */
   readonly write: { readonly rows: number; readonly bytes: number }
-  /** The largest input or reply that it can surely send. At 0, another may throw, or make it wait for the outbox to drain. */
+  /**
+   * The size of the largest input or reply that the handler can safely send. If this is 0, sending another message may
+   * throw, or make the handler wait until the actor's outbox has drained.
+   */
   readonly messageBytes: number
 }
 
 /** The attempts of an effect that is in progress. */
 export interface EffectAttempts {
-  /** How many in a row were lost because their worker died or went silent. */
+  /** The number of consecutive attempts that were lost because their worker died or went silent. */
   readonly lost: number
   /** Why the latest attempt has failed, or why a worker has given it back. */
   readonly lastError: string | undefined
@@ -68,43 +84,71 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   random(): number
   readonly collections: ReadonlyCollections<C>
   readonly connections: Connections
-  /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
+  /**
+   * The number of the actor's last event, or 0. Return it with a reply, so that the caller can subscribe to the later
+   * events.
+   */
   readonly lastEvent: number
   readonly memory: ActorMemory
-  /** Its lines are written once this run counts, also if it throws. Up to 64 lines and 32 KiB are kept. */
+  /**
+   * The handler's logger, which keeps up to 64 lines and 32 KiB per run. The lines are written after the run, even if
+   * the handler throws, but not if the run is discarded and repeated.
+   */
   readonly log: Logger
-  /** This run has read a row that is not loaded. It will be discarded and repeated, so it may as well return. */
+  /**
+   * True if this run has read a row that is not in memory. The run will be discarded, and repeated once the row is
+   * loaded, so the handler can return early.
+   */
   readonly hasMissedRows: boolean
-  /** What is left at this moment, so that a loop can stop in time, and leave the rest to a timer. */
+  /**
+   * How much the handler may still read, write and send. A loop can use this to stop in time, and leave the rest to a
+   * timer.
+   */
   readonly budget: HandlerBudget
   /** A new copy of the handler's input as it was sent, before its schema has changed anything. */
   readonly rawInput: unknown
   /**
-   * For a call with an idempotency key, this is a digest of that key, its caller, and its handler and input. It is undefined
-   * for an end user's call, because she could otherwise make two operations derive the same key from it.
+   * A digest of the call's idempotency key, caller, handler and input, or undefined if the call has no such key. It is
+   * also undefined for an end user's call, because the user could otherwise make two operations derive the same key
+   * from it.
    */
   readonly callDigest: string | undefined
-  /** The number of the deployment that runs, or 0. */
+  /** The number of the deployment whose code is running, or 0 if there is no deployment. */
   readonly deployment: number
-  /** Whether work of this kind waits for the effect, and no worker runs it. It can be a few seconds out of date. */
+  /**
+   * Returns whether actors of this kind are waiting for the effect while no worker serves it. The answer can be a few
+   * seconds out of date.
+   */
   lacksWorker(effect: Effect, options?: QueueOption): boolean
-  /** Whether an operator has paused the effect, or its queue. A watch learns of neither until its actor changes. */
+  /**
+   * Returns whether an operator has paused the effect or its task queue. A watch sees a new answer only once its actor
+   * changes.
+   */
   isPaused(effect: Effect, options?: QueueOption): boolean
-  /** Tells how the attempts of the effect with this ID have gone so far. Returns undefined once it has its result. */
+  /** Returns how the attempts of the effect with this ID have gone so far, or undefined once the effect has a result. */
   attemptsOf(id: number): EffectAttempts | undefined
-  /** The first time after `afterMs` at which this repeats, if any. An interval counts from 1970. Throws if it is invalid. */
+  /**
+   * Returns the first time after `afterMs` at which a schedule is due, in Unix milliseconds, or undefined if there is
+   * none. An `everyMs` interval counts from the Unix epoch. Throws if the schedule is invalid.
+   */
   nextTime(repeat: Repeat, afterMs: number): number | undefined
 }
 
 /** Names the handler that gets the result of an effect or a request. */
 export interface ResultOptions {
-  /** One of this actor's `results`, which must be for that effect, or for a reply. */
+  /**
+   * The name of an entry in this actor's `results`. Its `of` must be the effect, or for a request, a handler or a
+   * schema.
+   */
   readonly onResult: string
-  /** A JSON value of up to 16 KiB that matches that handler's `data`. It gets it with the result. */
+  /**
+   * A JSON value of up to 16 KiB, which the result handler gets as `result.data`. It must match that handler's `data`
+   * schema.
+   */
   readonly data?: unknown
   /**
-   * A result with an error, whose effect or request this starts again under the same ID. An effect keeps its
-   * idempotency key, and goes on counting its attempts, but gets at least one.
+   * Pass a failed result here to start its effect or request again under the same ID. An effect keeps its idempotency
+   * key and its count of attempts, but gets at least one more attempt.
    */
   readonly repeats?:
     | {
@@ -118,19 +162,19 @@ export interface ResultOptions {
 
 export interface KeyOption {
   /**
-   * Names the work within this actor, in up to 2 KiB, such as `charge-17`. The effect's idempotency key then follows from
-   * that instead of its ID, so it stays the same if a restore makes the handler run again.
+   * A name for the work within this actor, such as `charge-17`, of up to 2 KiB. The effect's idempotency key is then
+   * derived from this name instead of the effect's ID, and so stays the same if a restore makes the handler run again.
    */
   readonly key?: string | undefined
 }
 
 export interface QueueOption {
-  /** For an effect of `declareEffect`: the queue to use instead of its own. */
+  /** The task queue to use instead of the effect's default. Only an effect from `declareEffect` accepts this option. */
   readonly queue?: string | undefined
 }
 
 export interface RequestOptions extends ResultOptions {
-  /** Default: the request waits for its reply however long that takes. */
+  /** How long to wait for the reply, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number
 }
 
@@ -138,7 +182,10 @@ export interface RequestOptions extends ResultOptions {
 // biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions
 type Unchecked = any
 
-/** The `ResultOptions` that fit an effect's name, or `null` for a reply. `R` has `{ effect, options }` by name. */
+/**
+ * The `ResultOptions` that are valid for the effect with this name, or for a request if `EffectName` is `null`. `R`
+ * maps the name of each result handler to `{ effect, options }`.
+ */
 type ResultOptionsFor<R, EffectName> = string extends keyof R
   ? ResultOptions
   : [Fitting<R[keyof R], EffectName>] extends [never]
@@ -156,7 +203,7 @@ type Fitting<Each, EffectName> = Each extends { effect: infer Name; options: inf
     : Options
   : never
 
-/** A timer that runs until it is cancelled. Runs that were missed are not made up. */
+/** The schedule of a timer that repeats until it is cancelled. Runs that were missed are not made up. */
 export type Repeat =
   | { readonly everyMs: number }
   /** Five fields, or six with seconds first. `timeZone` is an IANA name. Default: UTC. */
@@ -184,7 +231,10 @@ export interface DurableContext<
    */
   send<A extends Receiver>(actor: A, key: string): Messages<A>
   /**
-   * Like `send`, but a result handler gets the reply or the exception. Each method returns the ID of its request.
+   * Sends a request to another actor. It works like `send`, but the result handler `options.onResult` gets the reply or
+   * the exception. Each method returns the ID of its request.
+   *
+   *     context.request(stock, 'apples', { onResult: 'reserved' }).reserve({ count: 3 })
    */
   request<A extends Receiver>(
     actor: A,
@@ -192,64 +242,87 @@ export interface DurableContext<
     options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>,
   ): Requests<A>
   /**
-   * Leaves the call or the request that this handler serves unanswered, whatever the handler returns. If its sender gives
-   * up, `onWithdraw` runs. Throws if no reply is expected, as for a message.
+   * Postpones the reply to the current call or request, and returns a `Requester` to store and later pass to `reply`.
+   * The handler's return value is ignored. If the requester gives up, `onWithdraw` runs. Throws a `TypeError` if no
+   * reply is expected, as for a one-way message.
    *
-   * With `keepForRepeat`, a call that has an idempotency key is not withdrawn when its client gives up. You can reply to it for
-   * another 24 hours, and a repetition of the call gets that reply. The default is true unless the kind has `onWithdraw`.
+   * With `keepForRepeat`, a call that has an idempotency key is not withdrawn when its client gives up. You can reply
+   * to it for another 24 hours, and a repetition of the call gets that reply. The default is true unless the kind has
+   * `onWithdraw`.
    */
   defer(options?: { readonly keepForRepeat?: boolean }): Requester
   /**
-   * Answers with a value or an `ApplicationError`. Returns false if the requester has its reply already, or has withdrawn.
-   * Deleting this actor fails the rest.
+   * Answers a deferred call or request with a value or an `ApplicationError`. Returns false if the requester was
+   * already answered, or has withdrawn. Deleting this actor fails all calls and requests that are still deferred.
    */
   reply(to: Requester, value: unknown): boolean
-  /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. Throws for a client. */
+  /**
+   * Asks whether the actor behind a deferred request still exists, without running that actor's code, and returns the
+   * ID of the probe. The result handler gets false if that actor has been deleted since its request. Throws a
+   * `TypeError` if the requester is a client.
+   */
   probe(requester: Requester, options: ResultOptionsFor<R, null>): number
-  /** Starts an effect after the commit, and returns its ID. */
+  /**
+   * Starts an effect after the commit, and returns its ID. The result handler `options.onResult` gets the output or the
+   * error.
+   *
+   *     context.run(charge, { cents: 500 }, { onResult: 'charged' })
+   */
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
     input: z.input<Input>,
     options: ResultOptionsFor<R, Name> & QueueOption & KeyOption,
   ): number
-  /** In the result handler of an effect: keeps what that has saved, until it `repeats` or you `cancel` its ID. */
+  /**
+   * Keeps the values that an effect has saved, so that the effect finds them if you start it again with `repeats`. Call
+   * this in the effect's result handler. To discard the values later, `cancel` the effect's ID.
+   */
   keepSaved(): void
   /**
-   * Stops an effect, or withdraws a request. Its result handler then gets the reason `cancelled`. Does
-   * nothing if it has a result already.
+   * Stops the effect or withdraws the request with this ID, although its work may still take place. The result handler
+   * gets an error with the reason `cancelled`. A result that already exists is not changed.
    */
   cancel(id: number): void
   /**
-   * Withdraws a request, but waits to learn whether that was in time. Its result handler gets the receiver's reply, or
-   * the reason `withdrawn` if the receiver had deferred that.
+   * Asks the receiver to drop a request, and unlike `cancel`, waits for the outcome. The result handler gets the reason
+   * `withdrawn` if the reply was still deferred, and otherwise the receiver's reply. Throws a `TypeError` for an
+   * effect.
    */
   withdraw(id: number): void
   /** Publishes an event to the actor's subscribers after the commit. */
   emit<Name extends keyof E & string>(name: Name, ...data: Arguments<E[Name]>): void
-  /** Sends up to 64 KiB to all connections after the commit, or to the one with the ID `to`. It is not stored, and may be lost. */
+  /**
+   * Sends up to 64 KiB to all connections after the commit, or only to the connection whose ID is `to`. A broadcast is
+   * not stored, and may be lost.
+   */
   broadcast<Name extends keyof B & string>(
     name: Name,
     data: z.input<B[Name]>,
     options?: { readonly to?: string },
   ): void
   /**
-   * Runs the timer `name` once, at least so many milliseconds from now, or repeatedly. It replaces a pending timer
-   * with the same name and `id`.
+   * Schedules the function `name` of `timers`. If `when` is a number, the timer runs once, after at least that many
+   * milliseconds. With a `Repeat`, such as `{ everyMs: 1000 }`, it runs until it is cancelled.
+   *
+   * The timer replaces a pending timer with the same name and `id`, which is empty by default. Throws a `RangeError`
+   * beyond 256 pending timers.
    */
   setTimer(name: Timer, when: number | Repeat, id?: string): void
-  /** Does nothing if no such timer is pending. */
+  /** Cancels the pending timer with this name and `id`, if there is one. */
   cancelTimer(name: Timer, id?: string): void
   /**
-   * Deletes this actor with its collections, timers and dead letters when the handler returns. Its reply, messages,
-   * effects and events still take place, but their results are dropped. The next call or message starts a new actor.
-   * Its history is erased, unless you keep that until it expires.
+   * Deletes this actor with its collections, timers and dead letters when the handler returns. The reply, messages,
+   * effects and events still go out, but their results are dropped. The next call or message starts a new actor.
+   *
+   * The actor's history is erased too. With `keepHistory`, the history stays until it expires.
    */
   deleteSelf(options?: { readonly keepHistory?: boolean }): void
   /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
   reportError(error: unknown): void
   /**
-   * Adds `amount`, by default 1, to the metric `plasma_actor_counts_total{kind,name}` once the handler has committed. A name
-   * has up to 64 lowercase letters, digits and hyphens, or a `TypeError` is thrown. Beyond 32 names, a kind counts as `other`.
+   * Adds `amount`, by default 1, to the metric `plasma_actor_counts_total{kind,name}` once the handler has committed.
+   * Throws a `TypeError` unless the name has 1 to 64 lowercase letters, digits and hyphens. Once a kind has used 32
+   * names, further names are counted as `other`.
    */
   count(name: string, amount?: number): void
   /** If this run is traced, adds a span for work that began at an earlier `nowMs` and ends now, such as a workflow's step. */
@@ -259,7 +332,7 @@ export interface DurableContext<
   ): void
 }
 
-/** A function with the schema of its input. */
+/** A handler's function with the schema of its input, as `handler`, `internalHandler` and `query` return it. */
 export interface Handler<
   State,
   Timer extends string,
@@ -274,7 +347,7 @@ export interface Handler<
   (state: State, input: never, context: DurableContext<Timer, C, E, R, B>): Reply
   readonly input: z.ZodType<unknown, Input>
   readonly role: Role
-  /** Of a result handler. */
+  /** The effect whose results this handler receives, if it is the result handler of an effect. */
   readonly effect?: Effect | undefined
 }
 
@@ -282,7 +355,10 @@ export interface Handler<
 type Synchronous<Reply> =
   Reply extends PromiseLike<unknown> ? 'a handler must not be async; use an effect' : Reply
 
-/** Anything but a promise. */
+/**
+ * The return type of a function whose value is not used. It excludes promises, so that an `async` function does not
+ * compile.
+ */
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without a return statement must fit
 export type Ignored = void | null | string | number | boolean | (object & { then?: never })
 
@@ -306,12 +382,15 @@ type DeclareHandler<Role extends HandlerRole> = <
 ) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role, R, B>
 
 /**
- * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
- * nothing. If it throws, the call fails and nothing changes.
+ * Declares a handler that clients and actors can call. `input` is the schema of its argument, or `z.void()` for none.
+ * `run` is synchronous, changes `state` in place, and returns a JSON value or nothing. If it throws, the call fails and
+ * nothing changes.
+ *
+ *     add: handler(z.number(), (state, amount) => (state.count += amount))
  */
 export const handler: DeclareHandler<'call'> = (input, run) => declare('call', input, run)
 
-/** Like `handler`, but only actors can send to it. */
+/** Declares a handler that only actors can send to, and clients cannot call. It otherwise works like `handler`. */
 export const internalHandler: DeclareHandler<'internal'> = (input, run) =>
   declare('internal', input, run)
 
@@ -338,15 +417,21 @@ export function query<
   return declare('query', input, run)
 }
 
-/** What became of an effect or a request. `id` is what `run` or `request` has returned. */
+/** The outcome of an effect or a request, as a result handler gets it. `id` is what `run` or `request` has returned. */
 export type Result<Value, Data = undefined> = {
   readonly id: number
   readonly data: Data
-  /** The attempts of the effect before the last, if there were any and it was not cancelled. */
+  /**
+   * The number of the effect's attempts before the last attempt. It is absent if there were none, or after a
+   * cancellation.
+   */
   readonly retries?: number
-  /** Only an effect that was given up because it has ended three workers has this: the attempts that had failed by themselves. */
+  /**
+   * The number of attempts that failed without losing their worker. It is present only if the effect was given up
+   * because three attempts in a row lost their workers.
+   */
   readonly failures?: number
-  /** With an error: the `key` that the effect was given. */
+  /** The `key` option with which the effect was started. It is present only in a failed result. */
   readonly key?: string
 } & (
   | { readonly ok: true; readonly value: Value }
@@ -368,7 +453,10 @@ export interface ResultHandler<
   Source = ResultSource,
   Data = z.ZodType,
 > {
-  /** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
+  /**
+   * The source of the results: an effect, another actor's handler such as `stock.handlers.reserve`, or a reply's
+   * schema.
+   */
   readonly of: ResultSource
   /** The schema of the `data` that is passed with `onResult`. Default: there is none. */
   readonly data?: z.ZodType
@@ -398,7 +486,7 @@ export function resultHandler<
     context: DurableContext<Timer, C, E, R, B>,
   ) => Ignored,
 ): Handler<State, Timer, unknown, unknown, C, E, 'result', R, B>
-/** The same, with the schema of the `data` that is attached. */
+/** Declares a result handler among `handlers`, with the schema of the `data` that is passed with `onResult`. */
 export function resultHandler<
   State,
   Timer extends string,
@@ -458,16 +546,16 @@ function declare(role: HandlerRole, input: z.ZodType, run: Run): never {
       `use ${name}(schema, (state, input, context) => …), with z.void() for no input`,
     )
   }
-  // The definition rejects it, by its name.
+  // An async function is only flagged here. `defineDurableActor` rejects it, and can name the handler in the error.
   const isAsync = run.constructor.name === 'AsyncFunction'
   return Object.assign((...args: never[]) => run(...args), { input, role, isAsync }) as never
 }
 
-/** The input may be omitted if the schema accepts `undefined`. */
+/** The argument list for an input schema. The input may be omitted if the schema accepts `undefined`. */
 export type Arguments<Input extends z.ZodType> =
   undefined extends z.input<Input> ? [input?: z.input<Input>] : [input: z.input<Input>]
 
-/** `ReturnType` would be `any`, because a handler's input has the type `never`. */
+/** The type that a handler returns. `ReturnType` would give `any`, because a handler's input has the type `never`. */
 export type ReplyOf<H> = H extends (...args: never) => infer Reply ? Reply : never
 
 type Signature = { readonly input: z.ZodType; readonly role: HandlerRole }

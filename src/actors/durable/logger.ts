@@ -1,4 +1,7 @@
-/** The logger of users' code. It copies what it gets at once, to a bounded size, and never throws. */
+/**
+ * The logger that handlers and effects get as `context.log`. It copies its arguments at once, to a bounded size
+ * (`copier.ts`), so later changes to them do not affect the line. Logging never throws.
+ */
 
 import type { LogLevel } from '../../base/ports.ts'
 import { Copier, type CopyOptions } from './copier.ts'
@@ -14,15 +17,15 @@ export interface Logger {
 export interface LogLine {
   readonly level: LogLevel
   readonly text: string
-  /** A JSON value. */
+  /** A JSON copy of the fields that the user's code has passed. */
   readonly fields: unknown
-  /** About its size in characters. */
+  /** The approximate size of the line, in characters. */
   readonly length: number
 }
 
 /** Where a node puts the lines of users' code. */
 export interface UserLog {
-  /** Lines below it are not even copied. */
+  /** The lowest level that is logged. Lines below this level are not even copied. */
   readonly level: LogLevel
   /** `dropped` counts further lines that were not kept. */
   write(origin: object, lines: readonly LogLine[], dropped?: number): void
@@ -38,7 +41,10 @@ const LINE: CopyOptions = {
   showBytes: (count) => `[${count} bytes]`,
 }
 
-/** `hide` removes secrets. It gets whole strings, because a shortened one could keep a part of a secret. */
+/**
+ * Returns a logger that passes each line of level `lowest` or above to `write`. `hide` removes secrets. It runs before
+ * a string is shortened, because it would not recognize a secret that was cut in two.
+ */
 export function createLogger(
   lowest: LogLevel,
   write: (line: LogLine) => void,

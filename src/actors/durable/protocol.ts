@@ -1,6 +1,10 @@
 /**
- * The protocols of durable actors. Callers address a region, whose coprocessor checks its leadership and
- * epoch, and passes the request on to the host actor of a user thread.
+ * The wire protocols of durable actors. Each FlareDB region that stores actors has a *host*, which runs those actors on
+ * a user thread of the region's leader.
+ *
+ * Callers send the requests of `linkProtocol` to the region. Its coprocessor (`host/region-link.ts`) checks leadership
+ * and epoch, and forwards them in `hostProtocol` to the thread's host actor (`host/actor.ts`). The host in turn uses
+ * `linkProtocol` to load and commit rows.
  */
 
 import { shortDigest } from '../../base/crypto.ts'
@@ -93,7 +97,10 @@ const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksP
 const principal = optional(text(MAX_PRINCIPAL_BYTES))
 const user = struct({ id: text(MAX_PRINCIPAL_BYTES), claims: text(MAX_CLAIMS_BYTES) })
 
-/** Tells whether two calls with one idempotency key are the same. Clients may space and order an input differently. */
+/**
+ * Returns a digest that tells whether two calls with one idempotency key are the same call. The input is made canonical
+ * first, because clients may differ in whitespace and in the order of members.
+ */
 export const checksumOf = ({ handler, input }: Pick<RoutedCall, 'handler' | 'input'>): string =>
   shortDigest(`${handler} ${canonicalJson(input)}`)
 
@@ -225,41 +232,57 @@ const push = struct<Push>({
   page: added(struct({ events: list(event, MAX_PUSHED_EVENTS), last: count })),
 })
 
-/** The scans of one round of loads. */
+/** The maximum number of range scans in one round of loads. */
 export const MAX_LOADED_RANGES = 256
 
-/** The actors in one report of work. */
+/** The maximum number of actors' keys in one `work` message, with which a host reports its load. */
 export const MAX_SAMPLED_KEYS = 64
 
 const calls = list(call, MAX_CALLS_PER_REQUEST)
-/** The host gives back the calls that it has not begun in this time, while their sender still waits for an answer. */
+/**
+ * The time after which the host gives back the calls that it has not begun, so that their sender is answered before it
+ * times out.
+ */
 const startWithinMs = added(count)
 const deliveries = list(delivery, MAX_DELIVERIES_PER_REQUEST)
-/** One for each call. A call without one has had no effect, and should be sent again apart from other actors. */
+/**
+ * A reply with an outcome for each call. A call without an outcome has had no effect, and should be sent again,
+ * separately from calls to other actors.
+ */
 const outcomes = { reply: list(optional(callOutcome), MAX_CALLS_PER_REQUEST), error: writeError }
 /** For each delivery, the last sequence number that its receiver has applied, if that is known yet. */
 const cursors = { reply: list(optional(count), MAX_DELIVERIES_PER_REQUEST), error: writeError }
 const clock = optional(regionClock)
 
 const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
-/** For each report, whether its effect still had no outcome, or its chunks fit. Undefined if the report must be sent again. */
+/**
+ * A reply that tells for each report whether it was accepted: its effect had no outcome yet, or its chunks left no gap.
+ * Undefined means that the report must be sent again.
+ */
 const wanted = { reply: list(optional(bool), MAX_DELIVERIES_PER_REQUEST), error: writeError }
 const poll = { partition: partitionSchema, queue: queueSchema, worker: workerSchema, max: count }
-/** As JSON text. The last may have the largest input and saved values. */
+/**
+ * A reply with the attempts for a worker, as JSON text. Its limit leaves room for a last attempt whose input and saved
+ * values have the maximum size.
+ */
 const assignments = { reply: text(4 * MAX_INPUT_BYTES), error: writeError }
-/** It has one outcome, unless the report must be sent again. */
+/** A reply with the outcome of a worker's report. Without an outcome, the report must be sent again. */
 const reported = { reply: list(optional(reportOutcome), 1), error: writeError }
 
-/** A router numbers its leases. It asks for a new one after any failure, so no request is ever repeated. */
+/**
+ * Identifies a router's lease on its subscriptions (see `subscriptions/leases.ts`). A router numbers its leases, and
+ * starts a new lease after any failure, so no request is ever repeated.
+ */
 const lease = { router: timestamp, lease: count }
 const changes = { ...lease, isFirst: bool, changes: list(subscriptionChange, MAX_CHANGES) }
-/** False or undefined if the host does not know the lease. */
+/** If the host does not know the lease, this reply is false, and the `pushes` reply is undefined. */
 const accepted = { reply: bool, error: writeError }
 const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
 
 /**
- * Declares the requests that a region passes on to its host. Only their address differs on the way: a caller names the
- * region's epoch, and the region names itself. Those that change an actor are answered once that is committed.
+ * Declares the requests that a region forwards to its host. The two hops differ only in the `address` fields: a caller
+ * names the region's epoch, and the region names itself. A request that changes an actor is answered once the change is
+ * committed.
  */
 function hostRequests<Address extends object>(address: Fields<Address>) {
   const addressed = <Body>(body: Fields<Body>) =>
@@ -278,7 +301,10 @@ function hostRequests<Address extends object>(address: Fields<Address>) {
 
 export type ForwardedKind = keyof ReturnType<typeof hostRequests>
 
-/** What durable actors add to the protocol of a region. */
+/**
+ * The requests that durable actors add to the protocol of a region. Those from `load-rows` onwards are sent by the
+ * region's own host. `load-floors` reads the GC watermarks.
+ */
 export const linkProtocol = {
   ...hostRequests({ epoch }),
   /** Delivers messages from one region to another. Each side follows the other's clock. */
@@ -319,6 +345,10 @@ export type LinkProtocol = typeof linkProtocol
 
 export const hostedRegion = declareActor(regionActor.kind, linkProtocol)
 
+/**
+ * The protocol of a user thread's host actor. Regions use it to open and close their hosts and to forward requests,
+ * running attempts of effects to report their progress, and the node to retire the thread.
+ */
 const hostProtocol = {
   /** Replaces the region's host, unless it has this token. The reply tells whether it did. */
   open: request({ descriptor, token: count }, { reply: bool }),
@@ -346,5 +376,5 @@ const hostProtocol = {
 }
 export type HostProtocol = typeof hostProtocol
 
-/** One on each user thread. Its key is the number of the shard. */
+/** The runtime actor that holds all hosts of one user thread. Its key is the number of the thread's shard. */
 export const hostActor = declareActor('durable-host', hostProtocol)

@@ -1,4 +1,7 @@
-/** What the backups on all threads of a node know of each other, and of the node's writes. */
+/**
+ * Counts a node's running backups and disk writes, in memory that all its threads share. `source.ts` uses the counts to
+ * limit concurrent backups, and to slow a backup down while the node is writing.
+ */
 
 const BATCHES = 0
 

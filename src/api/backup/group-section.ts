@@ -1,6 +1,8 @@
 /**
- * Reads a key-value group's section of a backup: from this node's member, on a store from another, and
- * without a quorum from the most advanced member that responds.
+ * Reads the leases and pairs of a key-value group (`chainfire` or `system`) for a backup (`source.ts`).
+ *
+ * They normally come from this node's member of the group. A node with the role `store` has no member, and asks another
+ * node. If the group has no quorum, the most advanced member that responds is read, and the section is marked as stale.
  */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'

@@ -1,6 +1,10 @@
 /**
- * etcd's require-leader option (metadata `hasleader: true`). Clients give up a watch that is told
- * "no leader", so that is a verdict, not a momentary state: calls wait out a start or an election.
+ * Implements etcd's require-leader option (metadata `hasleader: true`), which fails calls and ends streams while this
+ * member has no leader.
+ *
+ * Clients abandon a watch that fails with "no leader", so a start or an ordinary election must not cause that error.
+ * The monitor polls the member's status, and reaches its *verdict* of "no leader" only after several election timeouts.
+ * Until then, calls wait.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,6 +1,9 @@
 /**
- * Checks a deployment before the switch: reads the actors' rows, and has this node's staged code try them.
- * One that has little time takes a workflow's unfinished runs before its other actors.
+ * Checks that a deployment's code works with the stored actors, before the cluster switches to that code. This file
+ * reads the actors' rows page by page, and sends them to this node's *staged* code, which is loaded but does not serve
+ * yet (`node/deploy/check.ts`).
+ *
+ * A quick check has a time limit, so it checks a workflow's unfinished runs before the other runs.
  */
 
 import { deployerActor } from '../../actors/deployer/protocol.ts'

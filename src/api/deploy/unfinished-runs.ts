@@ -1,4 +1,7 @@
-/** Finds the runs that a deployment's check must take first, in the index `status` of the current code. */
+/**
+ * Lists a workflow's parked and running runs, which a quick check of a deployment (`check.ts`) tries first. They come
+ * from the `status` index that the currently deployed code maintains.
+ */
 
 import type { KeyText } from '../../base/bytes.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'

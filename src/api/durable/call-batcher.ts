@@ -1,9 +1,11 @@
 /**
- * Combines the calls that a thread's clients make to one region before the shard's next turn, and decides how long to wait.
+ * Combines the calls that a thread's clients make to one region before the shard's next turn, and decides how long to
+ * wait for the answer. `pending-call.ts` submits each attempt of a call here.
  *
- * An attempt that times out leaves its call undetermined, and sending the call again adds to the load. So a busy host must
- * answer before that: each request says how long its calls may wait for their turn, and the host gives back those that it has
- * not begun by then. They have certainly not been applied, and end as `overloaded` if their time runs out.
+ * An attempt that times out leaves its call undetermined, and sending the call again adds to the load. So a busy host
+ * must answer before the timeout: each request says how soon its calls must start (`startWithinMs`), and the host gives
+ * back the calls that it has not started by then. Such an attempt has certainly not been applied, so its call can end
+ * as `overloaded` when its time runs out.
  */
 
 import { hostedRegion } from '../../actors/durable/protocol.ts'
@@ -27,20 +29,23 @@ export const answerMsOf = (timeoutMs: number): number => Math.min(MAX_ANSWER_MS,
 
 const fits: BatchLimit = (calls, bytes) => calls <= MAX_CALLS_PER_REQUEST && bytes <= REQUEST_BYTES
 
-/** An end user has paid for sending its input once. Sending a large one again would add to an overload. */
+/**
+ * Returns whether the call is an end user's and has a large input. The user's rate limit has paid for sending the input
+ * only once, and sending it again would add to an overload.
+ */
 export const isCostlyToResend = ({ user, input }: RoutedCall): boolean =>
   user !== undefined && isLarge(input)
 
-/** Undefined if the host has given the call back. */
+/** Receives the response to an attempt. The outcome is undefined if the host gave the call back without starting it. */
 type OnOutcome = OnResponse<CallOutcome | undefined>
 
 interface Attempt {
   readonly region: RoutedRegion
   readonly call: RoutedCall
   readonly backoff: TracedBackoff
-  /** It is combined only with calls to the same actor. */
+  /** Whether the call may be combined only with calls to the same actor. */
   readonly apart: boolean
-  /** The host is on this node, or has just answered, so its silence would mean that it is slow rather than dead. */
+  /** Whether the host is on this node or has just answered. Silence then means that it is slow rather than dead. */
   readonly isHostAlive: boolean
 }
 
@@ -67,7 +72,10 @@ export class CallBatcher {
   }
 }
 
-/** Such an attempt gets all of its call's time at once. The wait for a dead node still ends with its link. */
+/**
+ * Returns whether the attempt may use all of its call's remaining time, instead of the usual timeout of one attempt. If
+ * the host's node dies, the wait still ends when the link to that node closes.
+ */
 const isPatient = ({ call, isHostAlive }: Attempt): boolean => isHostAlive || isCostlyToResend(call)
 
 function sendBatch(

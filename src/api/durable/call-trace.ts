@@ -17,7 +17,10 @@ export class ActorCallTrace implements CallTrace {
     this.#call = call
   }
 
-  /** Returns the trace context of the span. `isKnown`: the code has this handler. Clients must not invent names of spans. */
+  /**
+   * Starts the call's span, and returns its trace context. The span is named after the handler only if the code has
+   * that handler (`isKnown`), so that clients cannot invent span names.
+   */
   start(
     tracer: Tracer,
     traceparent: string | undefined,
@@ -42,7 +45,7 @@ export class ActorCallTrace implements CallTrace {
     return { ...this.#names(), traceId: traceIdOf(this.#span?.trace) }
   }
 
-  /** They may not have been validated. */
+  /** Returns the call's kind, key and handler, shortened because they may not have been validated. */
   #names() {
     const { actor, handler } = this.#call
     return {

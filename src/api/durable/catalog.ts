@@ -1,26 +1,30 @@
-/** The durable kinds that one thread serves to clients: those of the node's config, and the deployed ones. */
+/**
+ * Holds the manifests of the actor kinds that one thread serves to clients: the kinds in the node's config, and the
+ * deployed kinds. `refresh` replaces the whole set after a deployment. `rules.ts` authorizes requests by these
+ * manifests, and `router.ts` validates requests against them.
+ */
 
 import { setImmediate } from 'node:timers/promises'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 
-/** The kinds of the current deployment, or undefined if it still has the number `known`. */
+/** Reads the kinds of the current deployment. The value is undefined if the deployment's number is still `known`. */
 interface ManifestSource {
   manifest(
     known: number,
   ): Promise<Outcome<{ number: number; kinds: readonly KindManifest[] } | undefined>>
 }
 
-/** Never changes, so that a request is authorized and served by the same definitions. */
+/** An immutable snapshot of the kinds, so that a request is authorized and served by the same definitions. */
 export interface KnownKinds<Kind = KindManifest> {
   readonly kinds: ReadonlyMap<string, Kind>
-  /** The deployment that a node must run to serve the kind. 0 for a kind of the config. */
+  /** Returns the number of the deployment that a node must run to serve the kind, or 0 for a kind of the config. */
   deploymentOf(kind: string): number
 }
 
 export class Catalog {
   current: KnownKinds
-  /** False until the deployed kinds were read, and while a deployment is known to be missing. */
+  /** False until the deployed kinds have been read, and after a new deployment was announced but could not be read. */
   isLoaded: boolean
   onChange: (before: KnownKinds) => void = () => {}
   readonly #configured: ReadonlyMap<string, KindManifest>
@@ -45,7 +49,10 @@ export class Catalog {
     return this.#store !== undefined && !this.#configured.has(kind)
   }
 
-  /** Learns of every deployment that was committed before this call, or resolves to false. Callers share reads. */
+  /**
+   * Loads every deployment that was committed before this call. Resolves to false if the read fails. A read in progress
+   * may be too old, so concurrent callers share the next read.
+   */
   refresh(): Promise<boolean> {
     this.#nextRead ??= this.#reading.then(() => {
       this.#nextRead = undefined
@@ -60,7 +67,8 @@ export class Catalog {
     const manifest = await this.#store?.manifest(this.#number)
     if (manifest?.ok === false) return false
     if (manifest?.value !== undefined) {
-      // Only promise callbacks lie between the gate and a handler, so this cannot come between them.
+      // Switch the kinds in a new event-loop callback. Only promise callbacks run between the authorization of a
+      // request and its handler, so both then see the same kinds.
       await setImmediate()
       const before = this.current
       this.#number = manifest.value.number

@@ -1,4 +1,10 @@
-/** One attachment of a client, between the router that has it and the protocol that carries its pushes. */
+/**
+ * Connects one subscription of a client to the protocol that carries its pushes. A subscription is a connection, an
+ * event subscription, a watch, a stream or a wait.
+ *
+ * The host's pushes arrive through `router-subscriptions.ts` and go to the protocol's `Sink`. Events first pass through
+ * `event-subscription.ts`, which fills any gaps. Broadcasts are dropped while the client reads too slowly.
+ */
 
 import { must } from '../../base/assert.ts'
 import { checkSize, MAX_BROADCAST_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
@@ -10,7 +16,7 @@ import type { ActorRouter, Attached, Origin, Sink } from './contracts.ts'
 import { EventSubscription } from './event-subscription.ts'
 import type { OnPush, Subscription } from './router-subscriptions.ts'
 
-/** Lets clients notice a dead node, and keeps proxies from closing an idle stream. */
+/** The interval of heartbeats, which let clients notice a dead node and keep proxies from closing an idle stream. */
 export const HEARTBEAT_MS = 15_000
 
 const TOO_FAST: ServiceProblem = {
@@ -25,7 +31,7 @@ export class ClientSubscription implements Attached {
   readonly #onClose: () => void
   #eventSubscription: EventSubscription | undefined
   #subscription: Subscription | undefined
-  /** Its user's token was renewed before it was open. */
+  /** The user of a token that was renewed before the router had opened the subscription. */
   #renewed: VerifiedUser | undefined
   #isClosed = false
 
@@ -61,7 +67,7 @@ export class ClientSubscription implements Attached {
     })
   }
 
-  /** For a problem whose text is about the request, or its user. */
+  /** Ends the subscription. Even an end user sees the problem's text, so the text must not describe the cluster. */
   end(problem: ServiceProblem): void {
     if (this.#isClosed) return
     this.close()

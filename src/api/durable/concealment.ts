@@ -1,4 +1,7 @@
-/** Keeps the cluster's troubles from end users. Such a problem's text names nodes and regions, and is for operators. */
+/**
+ * Hides the details of cluster failures from end users. The text of such a problem can name nodes and regions, and is
+ * meant for operators, so an end user gets the same code with a generic text.
+ */
 
 import { OUT_OF_TIME, RESULT_NOT_KEPT } from '../../core/durable/end-users.ts'
 import type { ServiceOutcome, ServiceProblem } from '../../core/durable/operations.ts'
@@ -11,7 +14,7 @@ const TEXTS: Partial<Record<ServiceProblem['code'], string>> = {
   'no-space': 'the service has no space left',
 }
 
-/** These are about the user. */
+/** The texts that are never replaced, because they describe the user's own limits. */
 const SHOWN = [RESULT_NOT_KEPT.text, OUT_OF_TIME.text]
 
 export function problemFor({ user }: ClientIdentity, problem: ServiceProblem): ServiceProblem {

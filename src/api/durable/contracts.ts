@@ -1,4 +1,7 @@
-/** What the service of actors needs of the router behind it, and of the codecs in front of it. */
+/**
+ * The interfaces around `service.ts`: the router behind the service, and what the codecs (gRPC, HTTP and WebSocket) in
+ * front of the service pass to it.
+ */
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import type { JobCredential } from '../../core/durable/bulk.ts'
@@ -18,31 +21,31 @@ export interface ActorRouter
     | ('timeoutMs' | 'after' | 'openSession' | 'call' | 'attach')
     | ('readRecord' | 'readEvents' | 'inspect' | 'list' | 'search')
   > {
-  /** The model has no workers, and no counts. */
+  /** The simulator's model has no workers and no counts, so it lacks `queues` and `readCounts`. */
   readonly queues?: DurableRouter['queues']
   readonly readCounts?: DurableRouter['readCounts']
   readonly hasNewFormats?: boolean
   within(timeoutMs: number): ActorRouter
 }
 
-/** Where a request comes from. */
+/** What the service knows about the sender of a request. `port.ts` builds it once the request is authorized. */
 export interface Origin {
   readonly identity: ClientIdentity
-  /** The time that its client gives it. */
+  /** The time that the client allows for the request. */
   readonly timeoutMs: number
   readonly requestBytes: number
-  /** The client no longer waits for the answer. */
+  /** Whether the client has stopped waiting for the answer. */
   readonly isClosed: boolean
-  /** Of an end user. */
+  /** The caller's rate and memory budgets, if the caller is an end user. */
   readonly account?: UserAccount | undefined
-  /** Undefined unless the caller is a principal. */
+  /** The restrictions of the caller's credential, which a bulk job inherits. Undefined unless the caller is a principal. */
   readonly credential?: JobCredential | undefined
-  /** Undefined if the caller may see every actor. */
+  /** Returns a filter for the keys that the caller may read, or undefined if the caller may read every actor. */
   readableKeys?(kind: string, iam: ActorIam | undefined): KeyFilter | undefined
-  /** Default: it may. */
+  /** Returns whether the caller may read all actors of the kind. Without this method, nothing is restricted. */
   mayReadAll?(kind: string, iam: ActorIam | undefined): boolean
   auditInfoOf?(action: string, target: string): AdminAuditInfo
-  /** Gets what the slow log shows of a call. */
+  /** Receives the description of a call for the slow log. */
   onTrace?(trace: CallTrace): void
 }
 
@@ -53,13 +56,15 @@ export interface PauseService {
 
 export type Answer<T> = (outcome: ServiceOutcome<T>) => void
 
-/** Takes the pushes of one attachment. */
+/** Sends the pushes of one subscription to its client. Each codec has an implementation. */
 export interface Sink {
   push(push: ClientPush): void
-  /** The client is behind. It then gets no broadcasts, and its events wait until `drained` is called. */
+  /** Whether the client reads too slowly. Broadcasts are then dropped, and events wait for `Attached.drained`. */
   readonly isCongested: boolean
 }
 
+/** A codec's handle on an open subscription. */
 export interface Attached extends Subscription {
+  /** Resumes the events. The codec calls this when its sink is no longer congested. */
   drained(): void
 }

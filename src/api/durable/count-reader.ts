@@ -1,4 +1,8 @@
-/** Adds up the counts of all regions. See `core/durable/counts.ts`. */
+/**
+ * Computes the cluster's counts of runs, dead letters and backlog by adding up one row from each region.
+ * `core/durable/counts.ts` maintains the rows. `service.ts` also uses the sum to count a workflow's runs by status
+ * without scanning an index.
+ */
 
 import { keyText } from '../../base/bytes.ts'
 import { addCounts, type Counts, decodeCounts } from '../../core/durable/counts.ts'
@@ -12,6 +16,7 @@ import { type RegionReader, readEach } from './region-reader.ts'
 
 export interface Sum {
   readonly counts: Counts
+  /** False if some region has not counted all of its records since its key range last changed. */
   readonly isExact: boolean
 }
 
@@ -31,14 +36,17 @@ export function readCounts(reader: RegionReader, done: Done<Sum>): void {
     )
   }
   const end = (areExact: boolean[]) => done(success({ counts, isExact: areExact.every(Boolean) }))
-  // No kind begins with that byte.
+  // No kind begins with the byte 0xff, so this range covers all actors.
   reader.locate(
     { from: '', to: '\xff' },
     andThen(done, (regions) => readEach(regions, readOne, andThen(done, end))),
   )
 }
 
-/** The statuses that a count of a workflow's index `status` selects. Undefined if it has further conditions. */
+/**
+ * Returns the statuses that a count on a workflow's `status` index selects. Returns undefined if the stored counts
+ * cannot answer the search, for example because it has further conditions.
+ */
 export function statusesOf({ options }: Search): readonly string[] | undefined {
   const { equals, isGrouped, reverse: _, ...others } = options
   const [status, time] = partsOf(equals)

@@ -1,4 +1,7 @@
-/** Reads the events that the subscribers of one thread have missed. Those at the same position share a read. */
+/**
+ * Reads stored events for the subscribers of one thread, when `event-subscription.ts` finds that a subscriber has
+ * missed some. Subscribers that need the same range share one read.
+ */
 
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
@@ -18,7 +21,7 @@ import { failWith } from './outcome.ts'
 const PAGE_EVENTS = 64
 /** A page ends with the event that reaches this size. */
 const PAGE_BYTES = 64 * 1024
-/** Each returns up to a megabyte. */
+/** The limit on concurrent reads, each of which returns up to a megabyte. */
 const MAX_READS = 16
 
 /** The events after `after`, up to `last`. */
@@ -35,7 +38,12 @@ export const eventRowsOf = ({ actor, after, last }: EventRange): RowScan => ({
   reverse: false,
 })
 
-/** Takes the first of the rows from `eventRowsOf`. A page without events has passed a jump. */
+/**
+ * Builds a page from as many of the rows of `eventRowsOf` as fit. Fails with `fell-behind` if the next event is gone.
+ *
+ * Event numbers can jump, as after a restore. If the first row marks a jump, the page has no events, and its `last` is
+ * the position after the jump.
+ */
 export function pageOf(
   after: number,
   rows: Iterable<readonly [row: KeyText, value: Bytes]>,

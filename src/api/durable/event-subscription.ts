@@ -1,6 +1,10 @@
 /**
- * A subscriber's position. The actor's host pushes new events, and how far this subscriber may read. What was not pushed,
- * or came while the client was behind, is read from the store. So a slow client holds nothing, and at last falls behind.
+ * Delivers an actor's events to one subscriber, in order and without gaps. The subscriber's position is the number of
+ * the last event that it has.
+ *
+ * The actor's host pushes new events, and says how far this subscriber may read. Events that were not pushed, or that
+ * arrived while the client was congested, are read from the store (`event-reader.ts`). So no events are buffered here
+ * for a slow client. If its next event is no longer stored, the subscription ends with `fell-behind`.
  */
 
 import { fellBehind, firstPosition } from '../../core/durable/events.ts'
@@ -13,9 +17,12 @@ import type { Done } from './outcome.ts'
 
 export type EventStore = Pick<ActorRouter, 'readRecord' | 'readEvents' | 'after'>
 
-/** What a stored event costs besides its data. Decoding many small ones takes longer than one large one. */
+/** The bytes charged per stored event besides its data, because many small events decode more slowly than a large one. */
 const EVENT_BYTES = 128
-/** An end user's reads are small, because each is paid for only afterwards, and all her subscriptions may read at once. */
+/**
+ * An end user's reads are small, because each is charged only afterwards, and all of the user's subscriptions may read
+ * at once.
+ */
 const USER_EVENTS_PER_READ = 64
 const RATE_POLL_MS = 250
 
@@ -25,16 +32,17 @@ export class EventSubscription {
   readonly #sink: Sink
   /** An end user's budget, which pays for the events that are read from the store. */
   readonly #account: UserAccount | undefined
-  /** The last event that the client has. Undefined until that is known to be a valid start. */
+  /** The number of the last event that the client has. Undefined until the requested start has been validated. */
   #position: number | undefined
-  /** The last event that it may read. Undefined until the host has admitted it. */
+  /** The number of the last event that the client may read. Undefined until the host has admitted the subscriber. */
   #readable: number | undefined
-  /** A new host has fewer events than the client. */
+  /** Whether a host has reported fewer events than the client has, so that the position must be checked again. */
   #mayBeAhead = false
+  /** Whether the client has been sent a page. It gets a first page even if there are no events. */
   #hasPage = false
-  /** The record has told where its events begin, which the position 0 stands for. */
+  /** Whether the actor's record has shown where its events begin. Position 0 stands for that beginning. */
   #knowsFirst = false
-  /** It follows the size of the events, because a page takes only as many as fit. */
+  /** The number of events to request. It adapts to their size, because events that do not fit a page are read in vain. */
   #eventsPerRead = Infinity
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
@@ -61,7 +69,7 @@ export class EventSubscription {
     this.advance()
   }
 
-  /** Call it also when the client has caught up. */
+  /** Takes the next step: checks the position, or reads missing events. Also call this when congestion ends. */
   advance(): void {
     const [position, readable] = [this.#position, this.#readable]
     if (!this.#isReady || readable === undefined) return
@@ -87,7 +95,10 @@ export class EventSubscription {
     this.#sink.push({ type: 'events', page })
   }
 
-  /** A subscription that has begun continues through a deletion, but not if its events were lost. */
+  /**
+   * Validates the position against the actor's record. A subscription that has begun continues through a deletion of
+   * the actor, but ends if events that the client has seen were lost.
+   */
   #checkPosition(): void {
     const check = (record: ActorRecord): ActorOutcome<number> => {
       const known = this.#position
@@ -135,6 +146,7 @@ export class EventSubscription {
     })
   }
 
+  /** Marks a read as running, and returns its callback, which passes the value to `use` and then advances. */
   #afterRead<T>(use: (value: T) => void): Done<T> {
     this.#status = 'reading'
     return (outcome) => {

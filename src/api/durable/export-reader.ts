@@ -1,4 +1,8 @@
-/** Reads chosen actors for an export, one page at a time, and all at one timestamp. */
+/**
+ * Reads the rows of selected actors for an export, which a simulation can load. All pages are read at one timestamp, so
+ * the export is a consistent snapshot. Actors that the caller may not read are left out. `grpc/export-streams.ts` sends
+ * the pages.
+ */
 
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { VERSIONS } from '../../base/versions.ts'
@@ -40,7 +44,7 @@ export interface ExportRequest {
 type Kinds = ReadonlyMap<string, KindAccess & Pick<KindManifest, 'details'>>
 type Row = ExportActorsResponse['rows'][number]
 
-/** Events need another permission, and a simulation has no use for the other rows. */
+/** The row types that are exported. Events need another permission, and a simulation has no use for the other types. */
 const EXPORTED = [
   'record',
   'cursor',
@@ -78,7 +82,7 @@ export class ExportReader {
   readonly #request: ExportRequest
   /** The selections that no actor has matched yet, in key order. */
   readonly #unmatched: Set<ActorSelection & RowRange>
-  /** The latest record, if its actor is exported. */
+  /** The key of the last record scanned, whose actor's other rows follow it. Undefined if that actor is not exported. */
   #actor: KeyText | undefined
 
   constructor(clients: Clients, kinds: Kinds, timeoutMs: number, request: ExportRequest) {
@@ -90,12 +94,12 @@ export class ExportReader {
     this.#unmatched = new Set(ranges.sort((a, b) => (a.from < b.from ? -1 : 1)))
   }
 
-  /** The first page has no rows. Throws `Status`. */
+  /** Yields the pages of the export. The first and the last page have no rows. Throws a `Status` on failure. */
   async *pages(): AsyncGenerator<ExportActorsResponse, void> {
     const readTs = await this.#chooseTimestamp()
     const header = { clusterVersion: VERSIONS.max, timeMs: physicalMs(readTs) }
     yield { ...header, rows: [], isLast: false }
-    // Selections may overlap, so this never goes back.
+    // Selections may overlap, so the position only moves forward, and no row is exported twice.
     let position = ''
     for (const selection of [...this.#unmatched]) {
       const { kind, key, isPrefix, from, to } = selection
@@ -112,7 +116,10 @@ export class ExportReader {
     yield { ...header, rows: [], isLast: true }
   }
 
-  /** While hosts have leased timestamps, a later commit could be below it: a message would be applied, but not sent. */
+  /**
+   * Returns the snapshot's timestamp, once no host holds leased timestamps. With a lease, a later commit could fall
+   * below the snapshot, and the export could show a message as applied but never sent.
+   */
   async #chooseTimestamp(): Promise<Timestamp> {
     const { timestamps, external } = this.#clients
     for (;;) {
@@ -171,11 +178,14 @@ function rangeOf(selection: ActorSelection): RowRange {
     : { from, to: afterActor(from) }
 }
 
-/** An actor can have very many events, and a region as many index entries. */
+/**
+ * Returns where the scan continues, skipping the rows of a type that is not exported. An actor can have very many
+ * events, and a region very many index entries.
+ */
 const skipOmitted = (row: KeyText): KeyText =>
   EXPORTED.includes(parseRow(keyBytes(row)).type) ? row : afterType(row)
 
-/** Sessions hold the replies to other principals. The rest describes rows that are left out. */
+/** Strips a record of its sessions, which hold replies to other principals, and of references to rows not exported. */
 const withoutOmitted = (record: ActorRecord): ActorRecord => ({
   ...record,
   sessions: [],

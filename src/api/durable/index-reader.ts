@@ -1,4 +1,10 @@
-/** Reads an index from all regions of its kind, at one timestamp. See `core/durable/indexes.ts` for the rows. */
+/**
+ * Reads an index from all regions of its kind, at one timestamp, for `search-reader.ts`. Each region indexes only its
+ * own actors (`core/durable/indexes.ts`).
+ *
+ * After a split, the older entries of the right part stay in the left part until the right part has built its own
+ * index. The rows of both regions are then combined, as `core/durable/index-state.ts` describes.
+ */
 
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import {
@@ -19,10 +25,10 @@ import { andThen, type Done, success } from '../flaredb/router/outcome.ts'
 import type { Reader } from '../flaredb/router/reader.ts'
 import { type RegionReader, readEach, UNREADABLE } from './region-reader.ts'
 
-/** Of all regions together, unless each then read too few. */
+/** The number of entries that one `read` divides among the regions. A share is at least `MIN_REGION_ENTRIES`. */
 const ROUND_ENTRIES = 10_000
 const MIN_REGION_ENTRIES = 16
-/** A record may have nearly 1 MiB, and one read 16 MiB. */
+/** A record can have nearly 1 MiB, and one read can return 16 MiB. */
 const RECORDS_PER_READ = 16
 
 interface RegionPage extends RegionRows {
@@ -31,7 +37,7 @@ interface RegionPage extends RegionRows {
 }
 
 export class IndexReader {
-  /** A read has failed because a region lacked an index at this timestamp. */
+  /** Whether a read has failed because a region had not built a needed index at this timestamp. */
   isBuilding = false
   readonly #regions: RegionReader
   readonly #search: Search
@@ -43,7 +49,10 @@ export class IndexReader {
     this.#kind = search.id.slice(0, search.id.indexOf('/'))
   }
 
-  /** Reads the first entries of the search's range. After a failure, the regions may have changed since the timestamp. */
+  /**
+   * Reads each region's first entries in the search's range. After a failure, the caller must start again at a new
+   * timestamp, because the regions may have changed.
+   */
   read(done: Done<readonly RegionEntries[]>): void {
     const join = (pages: readonly RegionPage[]): void => {
       const found = pages.flatMap((page, index) => {
@@ -58,7 +67,7 @@ export class IndexReader {
     this.#regions.locate(listRange(this.#kind, ''), andThen(done, readAll))
   }
 
-  /** Reads the records of these actors, a few at a time, and keeps only their entries. */
+  /** Reads the records of these actors, a few at a time, and keeps only the index entries that each record lists. */
   readListed(
     reader: Reader,
     keys: readonly string[],
@@ -76,7 +85,7 @@ export class IndexReader {
     else reader.get(rows, this.#regions.snapshot.readTs, andThen(done, onRows))
   }
 
-  /** The pages are in the order of the regions. */
+  /** Reads one page from each region. The pages are in the order of the regions. */
   #readAll(regions: readonly RoutedRegion[], done: Done<readonly RegionPage[]>): void {
     const share = Math.max(MIN_REGION_ENTRIES, Math.floor(ROUND_ENTRIES / regions.length))
     const limit = Math.min(this.#search.wanted, share)
@@ -89,7 +98,10 @@ export class IndexReader {
     )
   }
 
-  /** The left part of a split may have entries of the kind, but none of its actors. */
+  /**
+   * Prepends the page of the preceding region if the first region is the right part of a split. The left part may still
+   * hold entries of the kind, although it has none of the kind's actors.
+   */
   #addLeftPart(pages: RegionPage[], limit: number, done: Done<readonly RegionPage[]>): void {
     const [first] = pages
     if (first?.role !== 'right' || first.from === '') {

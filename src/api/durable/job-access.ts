@@ -1,6 +1,7 @@
 /**
- * Checks and audits a job's calls as if its author had made them, with the policy as it is now. A job runs in an actor
- * process, which has users' code and no copy of the policy, so it asks the node's main thread through `actors/durable/bulk/gate.ts`.
+ * Authorizes and audits a bulk job's calls as if its author had made them, under the current policy. A job runs in an
+ * actor process, which has users' code and no copy of the policy, so the job asks the node's main thread through
+ * `actors/durable/bulk/gate.ts`.
  */
 
 import { must } from '../../base/assert.ts'

@@ -1,4 +1,10 @@
-/** Lists the keys of a kind's actors in the order of their UTF-8 bytes, one page at a time. */
+/**
+ * Lists the keys of a kind's actors in the order of their UTF-8 bytes, one page at a time, for `router.ts`. It scans
+ * the kind's rows for records, and skips the actors that the caller may not read.
+ *
+ * A page's `next` is a position, which the client passes as `from` to continue. A position contains a key, so it must
+ * never name an actor that is hidden from the caller.
+ */
 
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { checkStoredIam, type KindAccess } from '../../core/durable/iam.ts'
@@ -39,7 +45,7 @@ const TOO_FEW = problem(
   'the list has passed too many other actors; narrow it with a prefix, or page with "from"',
 )
 const SCAN = { limit: 1000, reverse: false, keysOnly: false, readTs: undefined }
-/** Follows a key in the position just after it. */
+/** The suffix that turns a key into the position just after that key. */
 const AFTER = '\x01'
 
 /** Returns an error message if the request is malformed. */
@@ -49,14 +55,18 @@ export function checkList(kind: string, { prefix, after, from }: PageOptions): s
   return checkKind(kind) ?? keys.map(checkActorKey).find(Boolean)
 }
 
-/** The rows that a request selects. `from` may exceed `to`. */
+/** Returns the range of rows that a request selects. If the range is empty, `from` may exceed `to`. */
 export function rangeOfList(kind: string, { prefix = '', after, from = '' }: PageOptions) {
   const range = listRange(kind, prefix, after)
   const position = actorRow({ kind, key: from })
   return position > range.from ? { ...range, from: position } : range
 }
 
-/** Reads until it has found a key. After a quarter of its time, it also ends at a position that it may reveal. */
+/**
+ * Reads one page, scanning until it finds a key or reaches the end. If the client pages with `from`, the page may also
+ * end empty after a quarter of the time, at a position that the client may see. After three quarters of the time
+ * without a page, the request fails.
+ */
 export function listKeys(
   source: Source,
   kind: string,
@@ -101,13 +111,19 @@ export function listKeys(
   else end([], undefined)
 }
 
-/** An actor can have very many rows, and a region as many index entries. */
+/**
+ * Returns where the scan continues: at `row` if it is a record, and otherwise after all rows of its owner. An actor can
+ * have very many rows, and a region very many index entries.
+ */
 function nextActor(row: KeyText): KeyText {
   const [owner = '', rest] = row.split('\0')
   return rest === undefined ? owner : afterActor(owner)
 }
 
-/** Undefined if it would name a hidden actor, or if a region ends there within a character. */
+/**
+ * Returns the position of a row. Returns undefined if the position would name a hidden actor, or is not a valid key, as
+ * when a region ends in the middle of a UTF-8 character.
+ */
 function positionOf(row: KeyText, { filter = () => true }: ListRequest): string | undefined {
   const bytes = Buffer.from(keyBytes(row.slice(row.indexOf('/') + 1)))
   const position = bytes.toString()

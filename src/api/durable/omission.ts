@@ -1,4 +1,7 @@
-/** Hides from operators the members that a kind names in `history.omit`. */
+/**
+ * Hides from operators the properties that a kind names in `history.omit`. `service.ts` applies this to each result of
+ * `inspect`: the state, the failures and the page of rows. The stored data does not change.
+ */
 
 import { parseJson } from '../../base/json.ts'
 import { propertiesOf } from '../../base/properties.ts'
@@ -10,14 +13,14 @@ import type { ActorSnapshot } from '../../core/durable/types.ts'
 import { hide, hideText, OMITTED } from '../../formats/omitted.ts'
 import { describeEntry } from './pages.ts'
 
-/** The members of an entry and of its actions that have users' values. */
+/** The properties of a history entry, and of its actions, that hold users' values. */
 const VALUES = ['input', 'reply', 'before', 'after', 'data']
 
 interface Page {
   readonly rows: readonly { readonly key: unknown; readonly value: unknown }[]
 }
 
-/** `collection` is that of its page. */
+/** Returns the snapshot with its omitted values hidden. `collection` names the source of the snapshot's page. */
 export function withoutOmitted(
   snapshot: ActorSnapshot,
   collection: string | undefined,
@@ -50,7 +53,7 @@ export function withoutOmitted(
   }
 }
 
-/** The entry may be older than the `omit`. */
+/** Hides the omitted values in a history entry, which may have been written before `omit` named them. */
 function hideEntry(value: unknown, names: readonly string[]): HistoryEntry {
   const entry = value as HistoryEntry
   if (entry.type === 'attempt') {
@@ -72,7 +75,10 @@ function hideEntry(value: unknown, names: readonly string[]): HistoryEntry {
   return { ...hideIn(entry), ...(error && { error }), actions: entry.actions.map(hideIn) }
 }
 
-/** A part of a JSON text can lack the name that its values have. */
+/**
+ * Hides the omitted values in JSON text. Text that does not parse is hidden entirely, because a fragment can contain an
+ * omitted value without its property name.
+ */
 function hideJson(json: string, names: readonly string[]): string {
   try {
     return json && JSON.stringify(hide(JSON.parse(json), names))

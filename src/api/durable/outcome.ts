@@ -1,11 +1,14 @@
-/** The outcomes of requests for durable actors. */
+/**
+ * Helpers for the outcomes of requests to durable actors. An outcome is a value, or a problem: an error value with a
+ * code and a text.
+ */
 
 import type { ActorErrorCode, ActorOutcome } from '../../core/durable/types.ts'
 import type { OnFailure, ProblemReason } from '../flaredb/router/outcome.ts'
 
 export type Done<T> = (outcome: ActorOutcome<T>) => void
 
-/** All others are `unavailable`. */
+/** The problem codes for the failures of FlareDB's router. Any other reason becomes `unavailable`. */
 const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
   overloaded: 'overloaded',
   'no-space': 'no-space',
@@ -29,6 +32,7 @@ export const NEW_PERMISSION = problem(
   'a deployment has changed the permission; try again',
 )
 
+/** Returns a callback that converts a failure of FlareDB's router to an actor problem, and passes it to `done`. */
 export const failWith =
   (done: Done<never>): OnFailure =>
   ({ problem: { reason, text } }) =>

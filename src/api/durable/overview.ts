@@ -1,4 +1,4 @@
-/** What the service says of all kinds together: what they are, their counts, and their pauses. */
+/** Helps `service.ts` with the requests that span all kinds: listing the kinds, counting, and pausing effects. */
 
 import { type ClusterCounts, countsOfKind } from '../../core/durable/counts.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
@@ -28,6 +28,7 @@ export const listKinds = (kinds: Kinds): LoadedKind[] =>
     effects: effectsOf(each),
   }))
 
+/** Returns the counts of the kinds in which the caller may read every actor. */
 export function countsFor(origin: Origin, kinds: Kinds, { counts, isExact }: Sum): ClusterCounts {
   const shown = [...kinds.values()].filter(
     ({ kind, iam }) => origin.mayReadAll?.(kind, iam) ?? true,
@@ -39,7 +40,10 @@ export function countsFor(origin: Origin, kinds: Kinds, { counts, isExact }: Sum
   return { kinds: shown.map(countsOf), isExact }
 }
 
-/** Returns an error message. A misspelled effect would go on running. */
+/**
+ * Returns an error message if the request is invalid. Pausing an unknown effect is an error, because after a typo the
+ * intended effect would go on running.
+ */
 export function checkPause(
   { scope, name, isPaused }: PauseRequest,
   kinds: Kinds,

@@ -1,4 +1,7 @@
-/** The pages of rows that `inspect` shows: of a collection, of the tasks, of the dead letters or of the history. */
+/**
+ * Reads the page of rows that `inspect` (`router.ts`) shows: rows of a collection, tasks, dead letters or history
+ * entries. `selectRows` turns the request into a key range, and `readPage` scans that range.
+ */
 
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { markBytes, parseJson, parseStrictJson } from '../../base/json.ts'
@@ -46,11 +49,14 @@ interface Selection {
   readonly to: KeyText
   readonly limit: number
   show(row: StoredRow): ShownRow
-  /** A task in this range that has no row. */
+  /** The task that is stored in the actor's record instead of a row, if its ID is in this range. */
   readonly inline?: ShownRow | undefined
 }
 
-/** `declared` is undefined if this node lacks the kind. */
+/**
+ * Returns the rows to read, and how to show them. `declared` names the kind's collections, and is undefined if this
+ * node lacks the kind.
+ */
 export function selectRows(
   actor: KeyText,
   record: ActorRecord,
@@ -74,7 +80,7 @@ export function selectRows(
       const from = historyRow(actor, Math.min(next, Math.max(first, idOf(last) + 1)))
       return { ok: true, value: { from, to: historyRow(actor, next), limit, show: showEntry } }
     }
-    // No collection has the ID 0.
+    // No collection has the ID 0, so a collection that the record lacks gets an empty range.
     const { id = 0 } = record.collections.find(({ name }) => name === collection) ?? {}
     if (id === 0 && declared?.includes(collection) === false) {
       return problem(
@@ -95,7 +101,7 @@ export function selectRows(
   }
 }
 
-/** Passes on the page as JSON. Only the last one can be empty. */
+/** Reads a page of the selection, and passes it to `done` as JSON text. Only the last page can be empty. */
 export function readPage(
   reader: Reader,
   selection: Selection,
@@ -122,7 +128,7 @@ export function shownPage(
   const rows = stored.map(show)
   if (inline !== undefined) {
     const at = rows.findIndex(({ key }) => key >= inline.key)
-    // It may have moved to a row since the record was read.
+    // The inline task may have moved to a row since the record was read, and must not appear twice.
     if (at >= 0 && rows[at]?.key !== inline.key) rows.splice(at, 0, inline)
     else if (at < 0 && !more) rows.push(inline)
   }

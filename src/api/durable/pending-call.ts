@@ -1,4 +1,9 @@
-/** One call on its way to its actor. It is sent until it has a result, or its deadline has passed. */
+/**
+ * Takes one call to its actor: locates the actor's region, sends the call through `call-batcher.ts`, and retries until
+ * there is a result or the deadline has passed. Retries are safe, because the call keeps its session and sequence
+ * number. Once an attempt may have been applied, a failure is reported as `undetermined`, unless the call is a query or
+ * was withdrawn.
+ */
 
 import { keyBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
@@ -17,7 +22,10 @@ import { answerMsOf, type CallBatcher, isCostlyToResend } from './call-batcher.t
 import type { Catalog } from './catalog.ts'
 import { type Done, failWith, NEW_PERMISSION, problem, UNKNOWN_CODE } from './outcome.ts'
 
-/** A first retry is immediate, even if the attempt before it has used up the time. */
+/**
+ * The time that must remain for a costly call to be sent again. The backoff alone would make the first retry even if no
+ * time were left.
+ */
 const MIN_COSTLY_ATTEMPT_MS = 100
 
 const NOT_STARTED = errorOutcome(
@@ -25,7 +33,7 @@ const NOT_STARTED = errorOutcome(
   "the call did not get its turn in time, because its actor's node is overloaded; send fewer calls at a time, or add capacity",
 )
 
-/** With this code, the client opens a new session. */
+/** This problem has the code `session-expired`, which makes the client open a new session. */
 const FUTURE_SESSION = problem(
   'session-expired',
   "the session is ahead of the cluster's time, as after a restore; open a new session",
@@ -45,7 +53,7 @@ export class PendingCall {
   readonly #done: Done<CallAnswer>
   #call: RoutedCall
   #mayBeApplied = false
-  /** The host has given it back, so it is no longer combined with calls to other actors. */
+  /** True once the host has given the call back unstarted. It is then no longer combined with calls to other actors. */
   #apart = false
   /** Whether the host has answered the latest attempt. */
   #hasAnswered = false
@@ -64,7 +72,10 @@ export class PendingCall {
     this.#done = done
   }
 
-  /** The eviction of a session from the future would expire all sessions until then. */
+  /**
+   * Checks that the call's session, which is a timestamp, is not in the future, and then sends the call. An actor that
+   * evicted a future session would treat all sessions up to that time as expired.
+   */
   start(): void {
     const { id, position = id } = this.#call
     const session = laterTs(id.session, position.session)
@@ -112,7 +123,11 @@ export class PendingCall {
     return problem.reason !== 'overloaded' && this.#backoff.remainingMs > MIN_COSTLY_ATTEMPT_MS
   }
 
-  /** During a deployment, this thread or the actor's host may have had the older code. */
+  /**
+   * Handles a host's rejection. During a deployment, this thread or the host may have had older code, so a rejection
+   * that depends on the code first refreshes the catalog. The call is retried if there is a newer deployment that
+   * requires the same permission.
+   */
   #onRejected(rejection: ActorProblem): void {
     const { catalog } = this.#deps
     const { code, text } = rejection

@@ -1,6 +1,9 @@
 /**
- * What lies between a codec and the service: the gate, the limits of the port, and its metrics. The gRPC server has
- * the same for the requests that it decodes itself.
+ * Admits requests on their way from a codec (HTTP, WebSocket or gRPC) to `service.ts`. Each request passes the gate,
+ * which authenticates and authorizes it, and counts towards the port's memory limits and metrics. The gate sees every
+ * request as a gRPC method, so `rules.ts` covers all codecs.
+ *
+ * The gRPC server does the same for the requests that it decodes itself, so those skip the admission here.
  */
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
@@ -56,15 +59,15 @@ export interface Client {
   readonly fields: HeaderFields
   readonly peer: Peer
   readonly requestBytes?: number | undefined
-  /** Default: as `grpc-timeout` says. */
+  /** The time allowed for the request. By default, the `grpc-timeout` header decides. */
   readonly timeoutMs?: number
 }
 
-/** A request that has not been answered, or an attachment. */
+/** A codec's handle on a subscription, or on a request that has not been answered. */
 export interface Exchange {
-  /** Whether the service has it. Until then, its bytes count for its connection. */
+  /** Whether the request has been passed to the service. Until then, its bytes are charged to its connection. */
   readonly isAdmitted: boolean
-  /** The client has gone. Nothing is answered or pushed afterwards. */
+  /** Reports that the client has gone. Nothing is answered or pushed afterwards. */
   close(): void
 }
 
@@ -97,7 +100,7 @@ class GatedCall implements InterceptedCall, Exchange {
   }
 }
 
-/** The gate authorizes it again for as long as it is open. */
+/** A long-lived request, which the gate keeps authorizing while it is open, and aborts if its caller loses access. */
 export class GatedStream extends GatedCall implements InterceptedStream {
   readonly retained = new Set<Retained>()
   granted: readonly unknown[] = []
@@ -161,7 +164,7 @@ class CallOrigin implements Origin {
   }
 }
 
-/** An attachment that the gate has admitted, or is looking at. */
+/** A subscription that the gate has admitted, or is still checking. */
 export interface GatedSubscription extends Attached, Exchange {
   readonly stream: GatedStream
 }
@@ -175,12 +178,12 @@ export class ActorPort {
     this.#options = options
   }
 
-  /** For a request that the gate has admitted. */
+  /** Returns the origin of a request that the gate has admitted. */
   originOf(call: AdmittedRequest, timeoutMs = budgetMsOf(call)): Origin {
     return new CallOrigin(call, timeoutMs, this.#options.projects)
   }
 
-  /** Answers once, perhaps before it returns, unless the exchange is closed. */
+  /** Admits and runs a request. Calls `done` once, perhaps synchronously, unless the exchange is closed first. */
   request<Name extends RequestName>(
     name: Name,
     request: Requests[Name],
@@ -217,7 +220,10 @@ export class ActorPort {
     return call
   }
 
-  /** Like `request`. A client that does not order its calls cannot follow a wait either, so this does it. */
+  /**
+   * Like `request`, for a call. A client that sends no `order` cannot follow a deferred reply either, so the port waits
+   * for that reply on the client's behalf.
+   */
   call(request: CallRequest, client: Client, done: Answer<CallAnswer>): Exchange {
     if (request.order !== undefined) return this.request('call', request, client, done)
     let wait: Pick<Exchange, 'close'> | undefined
@@ -232,7 +238,10 @@ export class ActorPort {
     }
   }
 
-  /** Passes on the answer to a call, or for a client that knows no waits its deferred reply. */
+  /**
+   * Passes a call's outcome to `done`. If the reply is deferred and the client cannot follow it, waits for the reply
+   * instead, and returns a handle that ends the wait.
+   */
   awaitReply(
     request: CallRequest,
     client: Client,
@@ -251,7 +260,7 @@ export class ActorPort {
     return new ProxyWait(port, { ...request, withdraws: outcome.value.wait }, done)
   }
 
-  /** The sink may get pushes before it returns. */
+  /** Admits and opens a subscription. The sink may get pushes before this method returns. */
   attach(request: AttachRequest, client: Client, sink: Sink): GatedSubscription {
     const { kind, key, type, name } = request
     const isCall = type !== 'subscribe' && type !== 'stream'
@@ -300,7 +309,7 @@ export class ActorPort {
     }
   }
 
-  /** Does not call back once the call is closed. */
+  /** Asks the gate whether the request is allowed. Does not call `done` once the call is closed. */
   ask(call: GatedCall, request: unknown, done: (rejection: Rejection) => void): void {
     const decided = (rejection: Rejection): void => {
       if (!call.isClosed) done(rejection)
@@ -310,13 +319,16 @@ export class ActorPort {
     else decided(decision)
   }
 
-  /** Ends the attachments. Requests still complete. */
+  /** Ends all subscriptions. Requests still complete. */
   stop(): void {
     this.#isStopping = true
     for (const stream of this.#streams) stream.abort(STOPPING)
   }
 
-  /** `serve` must call `release` once, when the service has let go of the request. */
+  /**
+   * Asks the gate, reserves the request's memory and a connection slot, and calls `serve`. `serve` must call `release`
+   * once, when the service has let go of the request.
+   */
   #admit(
     call: GatedCall,
     request: unknown,
@@ -325,7 +337,7 @@ export class ActorPort {
   ): void {
     const { slots } = this.#options
     const { account, connection } = call.peer
-    // Smaller requests are bounded by their number.
+    // Small requests reserve no memory, because the limit on their number bounds them.
     const bytes = call.requestBytes >= MIN_POOLED_BYTES ? call.requestBytes : 0
     const reserve = () => bytes === 0 || account?.budget.startRequest(bytes, account.isTrusted)
     this.ask(call, request, (rejection) => {

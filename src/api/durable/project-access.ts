@@ -1,4 +1,8 @@
-/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list or a search shows. */
+/**
+ * Makes the access decisions that the rules in `rules.ts` cannot make from a request alone: which keys a list, a search
+ * or an export shows, and whether a project exists. The actors of a kind with the `iam` option belong to projects, and
+ * have keys of the form `ORG/PROJECT/NAME`.
+ */
 
 import type { ActorIam } from '../../core/durable/types.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
@@ -16,18 +20,21 @@ export class ProjectAccess {
     this.#policy = policy
   }
 
-  /** Whether a key or prefix names a project that does not exist. Only for authorized callers. */
+  /**
+   * Returns whether a key or prefix names a project that does not exist. Call this only for authorized callers, because
+   * even its duration reveals the answer.
+   */
   async lacksProject(key: string): Promise<boolean> {
     const [, id] = /^([^/]+\/[^/]+)\//.exec(key) ?? []
     if (id === undefined || this.#exists(id)) return false
-    // It may have just been created on another node.
+    // The project may have just been created on another node.
     await this.#policy.newest()
     return !this.#exists(id)
   }
 
   /**
-   * A list can span projects, and each has its own restrictions. Denying the list instead would let one
-   * tenant stop a service that lists all of them.
+   * Returns a filter for the keys that the caller may read. A list can span projects, each with its own restrictions.
+   * Denying the whole list instead would let one tenant stop a service that lists all projects.
    */
   readableKeys(call: InterceptedCall, kind: string, iam: ActorIam | undefined): KeyFilter {
     return (key) => {

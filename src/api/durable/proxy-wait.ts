@@ -1,4 +1,9 @@
-/** Follows a deferred reply for a client that only sends a request and reads its response, such as curl. */
+/**
+ * Follows a deferred reply for a client that only sends a request and reads its response, such as curl.
+ *
+ * When a handler defers its reply, the call's answer names a wait, to which a client library subscribes. For a simpler
+ * client, `port.ts` uses this class to subscribe, and keeps the request open until the reply arrives.
+ */
 
 import { must } from '../../base/assert.ts'
 import type {
@@ -14,7 +19,7 @@ import { resultIn } from './service.ts'
 
 const RETRY_MS = 200
 
-/** The port, for one client. */
+/** The operations of `ActorPort` that a wait needs, bound to one client. */
 interface Port {
   attach(request: AttachRequest, sink: Sink): Pick<Attached, 'close'>
   withdraw(call: CallRequest): void
@@ -23,7 +28,7 @@ interface Port {
 
 export class ProxyWait {
   readonly #port: Port
-  /** The call, as the request that withdraws its wait. */
+  /** The original call, with the wait's ID in `withdraws`. Sending this request withdraws the wait. */
   readonly #call: CallRequest
   readonly #done: Answer<CallAnswer>
   #subscription: Pick<Attached, 'close'> | undefined
@@ -37,7 +42,10 @@ export class ProxyWait {
     this.#attach()
   }
 
-  /** A client with a session or an idempotency key may return, so its wait lasts until the host gives up on it. */
+  /**
+   * Stops waiting because the client has gone, and withdraws the wait. A client with a session or an idempotency key
+   * may return, so its wait is left until the host gives up on it.
+   */
   close(): void {
     const { session, idempotencyKey } = this.#call
     const isGone = !this.#isOver && session === undefined && idempotencyKey === undefined
@@ -61,7 +69,7 @@ export class ProxyWait {
     if (code === 'unavailable' && !this.#port.isStopping())
       this.#retry = setTimeout(() => this.#attach(), RETRY_MS).unref()
     else if (code === 'withdrawn') this.#finish({ ok: false, problem: push.problem })
-    // Any other code would say that the handler has not run.
+    // Passing on any other code would wrongly tell the client that the handler has not run.
     else this.#finish(problem('undetermined', `the call has run, and was waiting: ${text}`))
   }
 

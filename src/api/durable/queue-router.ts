@@ -1,4 +1,10 @@
-/** Takes workers' polls to the matcher and then to a host, and their reports to their actors. It keeps nothing between requests. */
+/**
+ * Routes workers' polls and reports, and keeps no state between requests.
+ *
+ * A poll has two steps. It first waits at the matcher (`actors/durable/matcher`), to which hosts offer their backlog,
+ * until the matcher names a host and a partition with work. It then asks that host for attempts, and returns to the
+ * matcher if it gets none. A report goes straight to the actor that the attempt's ID names.
+ */
 
 import { SYSTEM } from '../../actors/chainfire/system/group.ts'
 import {
@@ -31,9 +37,12 @@ import { handleResponse } from '../flaredb/router/region-sender.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { type Done, failWith, problem } from './outcome.ts'
 
-/** Short, because nothing ends the poll of a node that has died, or of a revoked credential. */
+/**
+ * The longest wait at the matcher. It is short, because nothing else ends a poll whose node has died or whose
+ * credential was revoked.
+ */
 const POLL_MS = 5000
-/** What a poll keeps of its time for the commit of its attempts. */
+/** The part of a poll's time that is kept for the host to commit the attempts. */
 const HOST_POLL_MS = 1500
 const MATCHER_MS = 1000
 const RETRY_MS = 20
@@ -56,7 +65,7 @@ const NOT_STARTED = errorOutcome('overloaded', 'the report did not get its turn 
 export interface QueueRouterOptions {
   readonly clients: Clients
   readonly node: NodeName
-  /** Of one request. */
+  /** The time allowed for one request. */
   readonly timeoutMs: number
 }
 
@@ -95,7 +104,7 @@ export class QueueRouter {
     else this.#report({ ...report, id }, done)
   }
 
-  /** `declared` are listed even if they have neither workers nor work. */
+  /** Lists the task queues. The queues of the `declared` effects appear even if they have neither workers nor work. */
   list(declared: readonly QueuedEffect[], done: Done<readonly QueueStatus[]>): void {
     const { clients, timeoutMs } = this.#options
     const backoff = new Backoff(clients.external, timeoutMs)
@@ -111,6 +120,7 @@ export class QueueRouter {
     return matcherActor.ref(this.#options.node, SYSTEM)
   }
 
+  /** Waits at the matcher for work. `failed` is the previous match, if its host could not be asked. */
   #match(poll: OpenPoll, failed?: Source): void {
     const { external } = this.#options.clients
     const { request, backoff, untilMs, done } = poll
@@ -138,7 +148,7 @@ export class QueueRouter {
     const { external } = this.#options.clients
     const { request, untilMs, isClosed, done } = poll
     const { node, region, epoch, partition } = source
-    // If the worker has gone, this still makes the host offer its work again.
+    // If the worker has gone, ask for no attempts. The request still makes the host offer its work again.
     const max = isClosed() ? 0 : request.max
     const message = {
       kind: 'take-attempts',

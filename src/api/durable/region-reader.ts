@@ -1,4 +1,8 @@
-/** Reads from each region of a range, at one timestamp. Unlike a `Reader`, it does not follow keys into a region with another epoch. */
+/**
+ * Reads from each region of a range at one timestamp, for `index-reader.ts` and `count-reader.ts`. Their rows describe
+ * one particular region. So a read fails if the region's epoch has changed, whereas FlareDB's `Reader` would follow the
+ * keys into the new region.
+ */
 
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
@@ -16,7 +20,7 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 const CONCURRENT_READS = 16
 export const UNREADABLE = errorOutcome('unavailable', 'the index cannot be read at present')
 
-/** The results are in the order of the items. */
+/** Runs `read` for each item, with limited concurrency. The results are in the order of the items. */
 export function readEach<Item, T>(
   items: readonly Item[],
   read: (item: Item, done: Done<T>) => void,
@@ -42,7 +46,7 @@ export class RegionReader {
     this.snapshot = { readTs, bypassTxns: [] }
   }
 
-  /** The regions that overlap the range, in order. */
+  /** Finds the regions that overlap the range, in key order. */
   locate(range: RowRange, done: Done<readonly RoutedRegion[]>, regions: RoutedRegion[] = []): void {
     const onRegion = (region: RoutedRegion): void => {
       const from = keyText(region.descriptor.to)
@@ -53,12 +57,13 @@ export class RegionReader {
     this.locateOne(range.from, false, andThen(done, onRegion))
   }
 
+  /** Finds the region that contains `row`, or with `below` the region that contains the position just below `row`. */
   locateOne(row: KeyText, below: boolean, done: Done<RoutedRegion>): void {
     const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(row), below }
     this.#clients.cache.locate(position, this.#backoff, done)
   }
 
-  /** For a few small rows. */
+  /** Reads a few small rows of a region in one request. */
   get(
     region: RoutedRegion,
     rows: readonly KeyText[],

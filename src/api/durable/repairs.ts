@@ -1,4 +1,10 @@
-/** What a job does to actors, as a client of them. See `actors/durable/bulk/job.ts`. */
+/**
+ * Carries out the effects of a bulk job (`actors/durable/bulk/job.ts`), as a client of the target actors. `find`
+ * selects a batch of targets, and `act` applies the job's action to each, with the permissions of the job's author.
+ *
+ * Each call has an idempotency key, so an attempt can be repeated. A call also has a precondition, if the cluster
+ * version allows, so that it skips an actor that no longer matches or whose key has been reused.
+ */
 
 import { backoffMs } from '../../base/backoff.ts'
 import { shortDigest } from '../../base/crypto.ts'
@@ -40,11 +46,11 @@ import type { Done } from './outcome.ts'
 import type { ServedKind } from './overview.ts'
 import { SharedSession } from './shared-session.ts'
 
-/** How a job waits for a run that needs further handlers: the first delay, which then doubles, and the last. */
+/** The delays between checks of a run that is still working. They double from `firstMs`, and stop at `giveUpAtMs`. */
 const POLL = { firstMs: 10, giveUpAtMs: 5000 }
 const CALLER = { requestBytes: 0, isClosed: false }
 
-/** An `ApplicationError` tells that another attempt would not help. */
+/** Awaits a request to the router. Throws an `ApplicationError` if a retry would not help, and otherwise an `Error`. */
 async function ask<T>(send: (done: Done<T>) => void): Promise<T> {
   const outcome = await new Promise<ActorOutcome<T>>(send)
   if (outcome.ok) return outcome.value
@@ -55,7 +61,7 @@ async function ask<T>(send: (done: Done<T>) => void): Promise<T> {
 export interface RepairDeps extends Pick<Repairs, 'hasPreconditions'> {
   readonly kinds: ReadonlyMap<string, ServedKind>
   router(): ActorRouter
-  /** As `authorizeJobCalls`. */
+  /** Authorizes calls for the job's author. See `authorizeJobCalls` in `job-access.ts`. */
   authorize(calls: JobCalls): Promise<readonly string[] | undefined>
 }
 
@@ -132,8 +138,9 @@ export class RoutedRepairs implements Repairs {
     return { keys: (JSON.parse(entries) as IndexEntry[]).map(({ key }) => key), next }
   }
 
+  /** Returns the key with its actor's current generation, which is null if the actor no longer matches the job. */
   async #identify({ kind, where = {} }: Job, key: string): Promise<Exclude<Target, string>> {
-    // A malformed key fails later, by itself.
+    // A malformed key must not fail the whole batch. It fails alone when the job acts on it.
     const record = await this.#read(kind, key).catch((error) =>
       error instanceof ApplicationError ? undefined : Promise.reject(error),
     )
@@ -170,7 +177,10 @@ export class RoutedRepairs implements Repairs {
     return Promise.all(targets.map(verdictOf))
   }
 
-  /** A target that has only a key gets no precondition, so it is checked here. That is done once, because the action changes it. */
+  /**
+   * Returns for each target whether it may still match. A target that is only a key gets no precondition, so its record
+   * is checked here. The result is saved for later attempts, because the action itself can end the match.
+   */
   #mayMatch(job: Job, targets: readonly Target[], once: Attempt['once']): Promise<boolean[]> {
     const mayMatch = async (target: Target) =>
       (typeof target === 'string' ? await this.#identify(job, target) : target).generation !== null
@@ -246,7 +256,10 @@ export class RoutedRepairs implements Repairs {
     }
   }
 
-  /** One that dies again keeps its ID, so it is not replayed twice. */
+  /**
+   * Replays the actor's dead letters in the order of their IDs, and returns whether any was replayed. A letter that
+   * fails again keeps its ID, so it is not replayed twice.
+   */
   async #replay(job: Job, key: string, onlyIf: Precondition | undefined): Promise<boolean> {
     let hasReplayed = false
     for (let after = '', more = true; more; ) {
@@ -266,7 +279,10 @@ export class RoutedRepairs implements Repairs {
     return hasReplayed
   }
 
-  /** Returns whether it had something to do. Nobody waits for the reply to a signal. */
+  /**
+   * Calls the action's handler, and returns whether the actor had something to do. A deferred reply is awaited only for
+   * a retry, and not for a signal.
+   */
   async #call(
     job: Job,
     key: string,
@@ -289,7 +305,8 @@ export class RoutedRepairs implements Repairs {
       ask<CallAnswer>((done) =>
         this.#session.call(this.#router(), { ...call, withdraws }, CALLER, done),
       )
-    // A withdrawal returns the reply if there is one, and the run keeps the wait otherwise.
+    // Poll by withdrawing the wait. A withdrawal returns the reply if there is one, and the run keeps the wait
+    // otherwise.
     const replyTo = (wait: string) =>
       send(wait).catch((error) => (error.code === 'withdrawn' ? undefined : Promise.reject(error)))
     const first = await send()

@@ -1,4 +1,7 @@
-/** Checks calls and attachments, and makes of them what a host gets. Of a value, it looks only at the size. */
+/**
+ * Validates calls and subscriptions for `router.ts`, and converts them to the form that an actor's host receives. An
+ * input is checked only for its size, because users' values are parsed in the actor process.
+ */
 
 import { shortDigest } from '../../base/crypto.ts'
 import { clientNameOf } from '../../core/durable/end-users.ts'
@@ -45,12 +48,12 @@ export interface ClientCall extends ActorCall, ClientIdentity, Pick<RoutedCall, 
 export const checkActor = ({ kind, key }: ActorId): string | undefined =>
   checkKind(kind) ?? checkActorKey(key)
 
-/** `definition` is undefined if this node lacks the kind. */
+/** Returns the problem of an invalid call. `definition` is undefined if this node lacks the kind. */
 export function checkCall(
   call: ClientCall,
   definition: KindAccess | undefined,
 ): ActorProblem | undefined {
-  // An end user learns the names of the handlers only once `authorize` has admitted it.
+  // An end user must not learn which handlers exist before the kind's `authorize` has admitted that user.
   const isChecked = !isRepair(call.handler) && call.user === undefined
   const rejection = isChecked ? checkCallable(definition, call) : undefined
   const text = checkFields(call) ?? checkNumbers(call)
@@ -73,7 +76,7 @@ function checkFields(call: ClientCall): string | undefined {
 
 const NO_WAIT_ID = 'the wait is not one that a call has returned'
 
-/** An actor stores `sequence + 1`. */
+/** Returns whether a sequence number is valid. An actor stores `sequence + 1`, which must be a safe integer too. */
 const isSequence = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0
 
 function checkNumbers({ id, order }: ClientCall): string | undefined {
@@ -92,7 +95,7 @@ function checkNumbers({ id, order }: ClientCall): string | undefined {
 export function routedCall(call: ClientCall, definition: KindAccess | undefined): RoutedCall {
   const { actor, handler, input, id, principal, user, withdraws, lacksProject = false } = call
   const { order, onlyIf } = call
-  // The node that runs the call compares this with its own definition.
+  // The node that runs the call compares this permission with its own definition of the kind.
   const permission = definition && permissionOf(definition, handler)
   const access = permission === undefined ? undefined : { permission, lacksProject }
   const once = onceOf(call, clientNameOf(call))
@@ -100,20 +103,23 @@ export function routedCall(call: ClientCall, definition: KindAccess | undefined)
   return { actor, handler, input, id, access, principal, user, once, position, withdraws, onlyIf }
 }
 
-/** A query takes none, and neither does a call that this node would refuse. */
+/**
+ * Returns whether a call to this handler takes a position in its session's order. A query does not, and neither does a
+ * call that this node would refuse.
+ */
 function isOrdered(definition: KindAccess | undefined, handler: string): boolean {
   if (definition === undefined || isRepair(handler)) return true
   const name = handlerOf(definition, handler)
   return isCallable(definition, name) && roleOf(definition, name) !== 'query'
 }
 
-/** Each caller has its own keys, so none can read or suppress another's calls. */
+/** Hashes a call's idempotency key with the caller's name, so that no caller can read or suppress another's calls. */
 export function onceOf(call: Pick<ActorCall, 'idempotencyKey'>, caller = ''): RoutedCall['once'] {
   if (!call.idempotencyKey) return undefined
   return { hash: shortDigest(`${caller}\0${call.idempotencyKey}`), checksum: '' }
 }
 
-/** Drops what the type does not use, so that it is neither kept in memory nor sent to a host. */
+/** Returns the request without the fields that its type ignores, so that they are neither kept nor sent to a host. */
 export function attachRequestOf(
   request: Pick<AttachRequest, 'kind' | 'key' | 'type'> & Partial<AttachRequest>,
 ): AttachRequest {
@@ -138,7 +144,7 @@ export function checkSubscription(request: SubscriptionRequest): string | undefi
   )
 }
 
-/** How this node has authorized an attachment to a kind with the `iam` option. */
+/** Returns the permission by which this node has authorized a subscription, if the kind has the `iam` option. */
 export function accessOf(
   request: SubscriptionRequest,
   definition: KindAccess | undefined,

@@ -1,7 +1,11 @@
 /**
- * The attachments of one thread. For each region in which it has one, it holds a lease at the host: one request at a time
- * takes its changes there, and a long poll brings the pushes back. After any failure it declares all of them again
- * under a new lease, so no request is repeated, and no broadcast arrives twice.
+ * Keeps the subscriptions of one thread's clients declared at their actors' hosts, and delivers the hosts' pushes. The
+ * other end is `actors/durable/subscriptions/host-subscriptions.ts`.
+ *
+ * Subscriptions are grouped by region, and each group holds a lease at the region's host. One request at a time takes
+ * the group's changes (attach, detach, broadcast) to the host. A long poll renews the lease and brings the pushes back.
+ * After any failure, the group declares all its subscriptions again under a new lease. So no request is ever repeated,
+ * and no broadcast arrives twice.
  */
 
 import { hostedRegion } from '../../actors/durable/protocol.ts'
@@ -28,11 +32,11 @@ import { failWith } from './outcome.ts'
 const POLL_MS = 2500
 /** A handler can keep the host from answering for about this long. */
 const BUSY_MS = 1500
-/** Attachments end if their region cannot be reached for this long, so that their clients try another node. */
+/** Subscriptions end if their region cannot be reached for this long, so that their clients try another node. */
 const PATIENCE_MS = 12_000
-/** Beyond this, the broadcasts for a region are dropped. */
+/** New broadcasts are dropped once a region's unsent changes reach this size. */
 const MAX_UNSENT_BYTES = 2 * 1024 * 1024
-/** Beyond this, new attachments are refused too. */
+/** New subscriptions are refused once a region's unsent changes reach this size. */
 const MAX_QUEUED_BYTES = 16 * 1024 * 1024
 const QUEUE_FULL = errorOutcome('overloaded', 'too many connections and watches are being opened')
 const CHANGE_BYTES = 64
@@ -41,28 +45,28 @@ const LEASE_ENDED = errorOutcome('unavailable', "the actor's host does not keep 
 export type OnPush = (push: Omit<Push, 'to'>) => void
 
 export interface Subscription {
-  /** Of a connection. `data` is JSON text. */
+  /** Sends a broadcast, if the subscription is a connection. `data` is JSON text. */
   broadcast(name: string, data: string): void
-  /** The same user has a new token, so `authorize` decides again. */
+  /** Passes on the same user's new token, so that the kind's `authorize` decides again. */
   renew(user: VerifiedUser): void
-  /** No push follows. Idempotent, and not needed after `ended`. */
+  /** Ends the subscription, after which no push follows. Idempotent, and not needed after an `ended` push. */
   close(): void
 }
 
 interface Entry {
   readonly id: number
   request: SubscriptionRequest
-  /** Undefined once it is closed. */
+  /** Undefined once the subscription is closed. */
   onPush: OnPush | undefined
   group: Group | undefined
 }
 
-/** The attachments in one region, while that has the same range. */
+/** The subscriptions in one region. A group is dissolved when the region's key range changes. */
 interface Group {
   readonly key: string
   readonly from: Bytes
   readonly entries: Map<number, Entry>
-  /** Its deadline counts from the last reply to a poll. */
+  /** Paces the retries. Each reply to a poll replaces this backoff, and so extends the deadline. */
   backoff: TracedBackoff
   /** Undefined between a failure and the next attempt. */
   lease: Lease | undefined
@@ -95,7 +99,7 @@ function bytesOf(change: SubscriptionChange): number {
 export class RouterSubscriptions {
   readonly #clients: Clients
   readonly #groups = new Map<string, Group>()
-  /** Names this router in the whole cluster, also after a restart or a restore. */
+  /** A timestamp that identifies this router in the whole cluster, even across a restart or a restore. */
   #router: Timestamp | undefined
   #lastId = 0
   #lastLease = 0
@@ -125,6 +129,7 @@ export class RouterSubscriptions {
     return new Backoff(this.#clients.external, PATIENCE_MS)
   }
 
+  /** Obtains the router's ID if there is none yet, and then locates the entry's region. */
   #identify(entry: Entry): void {
     const backoff = this.#backoff()
     const onTimestamp = (timestamp: Timestamp): void => {
@@ -167,7 +172,7 @@ export class RouterSubscriptions {
     else this.#send(group, { change: 'attach', id: entry.id, request: entry.request })
   }
 
-  /** Begins a lease. */
+  /** Begins a new lease, and sends all of the group's subscriptions to the host. */
   #declare(group: Group, region: RoutedRegion): void {
     const unsent = new Fifo<SubscriptionChange>()
     const number = ++this.#lastLease
@@ -230,7 +235,7 @@ export class RouterSubscriptions {
     return { epoch: region.descriptor.epoch, router: this.#router as Timestamp, lease: number }
   }
 
-  /** Ignores the responses of a lease that has been given up. */
+  /** Returns the response handler for a request under `lease`. The handler does nothing once that lease is given up. */
   #responder<T>(
     group: Group,
     lease: Lease,
@@ -261,7 +266,7 @@ export class RouterSubscriptions {
     failing(this.#dissolve(group))(failure)
   }
 
-  /** Returns its entries, which are in no group from now on. */
+  /** Removes the group, and returns its entries, which then belong to no group. */
   #dissolve(group: Group): Entry[] {
     const entries = [...group.entries.values()]
     this.#groups.delete(group.key)

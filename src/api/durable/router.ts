@@ -1,6 +1,9 @@
 /**
- * Routes requests for durable actors to the leaders of their regions, and retries them until the
- * deadline. Like FlareDB's router, it belongs to one shard, holds only caches, and never throws.
+ * Routes the requests of `service.ts` to the leaders of their actors' regions, and retries them until the deadline.
+ * Calls (`pending-call.ts`) and subscriptions go to the region's host, which runs users' code. Reads, such as
+ * `inspect`, `list` and `search`, go straight to FlareDB's rows.
+ *
+ * Like FlareDB's router, this router belongs to one shard, holds nothing durable, and never throws.
  */
 
 import { keyBytes } from '../../base/bytes.ts'
@@ -65,13 +68,13 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
-  /** Tells whether all nodes understand the formats of Plasma 0.5. Default: they may not. */
+  /** Returns whether all nodes understand the formats of Plasma 0.5. Default: false. */
   readonly hasNewFormats?: (() => boolean) | undefined
 }
 
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
-/** What the views of a router share. */
+/** The state that a router shares with the views that `within` returns. */
 interface Shared extends CallDeps {
   hasNewFormats(): boolean
   known(): KnownKinds<Kind>
@@ -132,12 +135,15 @@ export class DurableRouter {
     return this.#known.kinds
   }
 
-  /** Returns a view of this router whose requests take at most `timeoutMs`. It keeps the present kinds. */
+  /**
+   * Returns a view of this router whose requests take at most `timeoutMs`. The view keeps the current kinds, even after
+   * a deployment.
+   */
   within(timeoutMs: number): DurableRouter {
     return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs), this.#known)
   }
 
-  /** Returns false if the thread is stopping. */
+  /** Runs `callback` after a delay. Returns false instead if the thread is stopping. */
   after(ms: number, callback: () => void): boolean {
     return this.#clients.external.after(ms, callback)
   }
@@ -149,7 +155,7 @@ export class DurableRouter {
     )
   }
 
-  /** After any problem but `undetermined`, this request has not applied the call. */
+  /** Calls an actor's handler. After any problem but `undetermined`, this request has not applied the call. */
   call(request: ClientCall, done: Done<CallAnswer>): void {
     const { actor, handler, trace } = request
     const definition = this.#kinds.get(actor.kind)
@@ -169,7 +175,7 @@ export class DurableRouter {
     )
   }
 
-  /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */
+  /** Reads an actor linearizably, without running user code. The value is undefined if there is no such actor. */
   inspect({ rows, ...actor }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
     const definition = this.#kinds.get(actor.kind)
     const declared = definition && Object.keys(definition.collections)
@@ -184,7 +190,7 @@ export class DurableRouter {
     })
   }
 
-  /** The reader keeps the kinds by which the request was authorized. */
+  /** Validates an export and creates its reader, which keeps the kinds by which the request was authorized. */
   export(request: ExportRequest, done: Done<ExportReader>): void {
     const kinds = this.#kinds
     this.#begin(checkExport(request, kinds), done, () =>
@@ -192,7 +198,7 @@ export class DurableRouter {
     )
   }
 
-  /** A linearizable read. An actor that has none has a new record. */
+  /** Reads an actor's record linearizably. The value is `NEW_RECORD` if no record is stored. */
   readRecord(actor: ActorId, done: Done<ActorRecord>): void {
     this.#begin(this.#checkRead(actor), done, (backoff) => {
       const onRows = ([row]: readonly ResultRow[]): void => {
@@ -209,7 +215,7 @@ export class DurableRouter {
     this.#shared.events.read(range, done)
   }
 
-  /** The caller must close it. */
+  /** Opens a subscription, which the caller must close. */
   attach(request: SubscriptionRequest, onPush: OnPush, done: Done<Subscription>): void {
     const { actor, name, user } = request
     const error = this.#checkRead(actor) ?? checkSubscription(request)
@@ -221,7 +227,7 @@ export class DurableRouter {
     })
   }
 
-  /** Returns a function that tells whether the kind still requires the permissions that it does now. */
+  /** Returns a function that tells whether the kind's required permissions are unchanged. A deployment can change them. */
   #watchPermission(kind: string, handler: string): () => boolean {
     const permissions = (): string => {
       const definition = this.#shared.known().kinds.get(kind)
@@ -251,7 +257,7 @@ export class DurableRouter {
     })
   }
 
-  /** A page is a snapshot, which has every call that had returned before it. */
+  /** Reads one page of a search. The page is a snapshot that reflects every call that had returned before this request. */
   search(request: SearchRequest, filter: KeyFilter | undefined, done: Done<SearchPage>): void {
     const definition = this.#kinds.get(request.kind)
     const ids = definition && (definition.indexIds ?? {})
@@ -260,7 +266,7 @@ export class DurableRouter {
     )
   }
 
-  /** Reads one row of each region. */
+  /** Adds up the cluster's counts, reading one row of each region. */
   readCounts(done: Done<Sum>): void {
     this.#begin(undefined, done, (backoff) => {
       const restart: OnFailure = (failure) => backoff.retry(0, failure, begin, failWith(done))
@@ -284,7 +290,10 @@ export class DurableRouter {
     return new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', backoff)
   }
 
-  /** Fails an invalid request. The first valid one creates the namespace. */
+  /**
+   * Fails the request as invalid if there is an `error`. Otherwise ensures that the actors' namespace exists in
+   * FlareDB, and calls `run`.
+   */
   #begin(
     error: string | undefined,
     done: Done<never>,

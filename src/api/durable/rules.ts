@@ -1,6 +1,9 @@
 /**
- * Authorization rules for users' actors. The resource is `actor/KIND/KEY`, unless the kind has the `iam`
- * option.
+ * The authorization rules for users' actors. A rule maps a request to the IAM actions and resources that its caller
+ * needs, which the gate then checks. `project-access.ts` filters the results that a rule cannot foresee.
+ *
+ * An actor's resource is normally `actor/KIND/KEY`. A kind with the `iam` option instead names its own actions, and its
+ * keys, `ORG/PROJECT/NAME`, name resources in projects.
  */
 
 import { type BulkAction, parseJobKey } from '../../core/durable/bulk.ts'
@@ -41,40 +44,43 @@ const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
   id: `${kind}/${key}`,
 })
 
-/** The host checks that a reported attempt was taken from this queue. No queue has the name that stands for a malformed one. */
+/**
+ * Returns the access that a worker's poll or report requires. The host checks that a reported attempt really belongs to
+ * the named task queue. A malformed name is replaced by a name that no task queue can have.
+ */
 function working({ queue }: { readonly queue: string }): RequiredAccess[] {
   const id = checkQueue(queue) === undefined ? queue : '(malformed)'
   return [{ action: 'actor:queue:work', resource: { kind: 'queue', id } }]
 }
 
-/** Returns undefined for a malformed key. */
+/** Returns the resource of an actor that belongs to a project, or undefined for a malformed key. */
 function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {
   const parsed = parseProjectKey(key)
   if (parsed === undefined) return undefined
   return { kind: iam.resource ?? kind, id: parsed.name, org: parsed.org, project: parsed.project }
 }
 
-/** What `inspect` requires. Undefined for a malformed key. */
+/** Returns the access that reading an actor requires, or undefined for a malformed key. */
 export function readAccess(iam: ActorIam | undefined, actor: ActorId): RequiredAccess | undefined {
   if (iam === undefined) return { action: READ, resource: actorResource(actor) }
   const resource = projectResource(iam, actor)
   return resource && { action: iam.read, resource }
 }
 
-/** All resources whose ID starts with that of `first`. */
+/** Returns the range of all resources whose ID starts with the ID of `first`. */
 const rangeFrom = (first: ResourceRef): ResourceRef => ({
   ...first,
   end: afterPrefix(first.kind, first.id) ?? '',
 })
 
-/** The resources that a prefix selects, in the lowest scope that it names completely. */
+/** Returns the resources that a key prefix selects, in the narrowest scope (project, org or system) that it fully names. */
 function prefixResource(iam: ActorIam, kind: string, prefix: string): ResourceRef {
   const [, org, project, id = ''] = /^([^/]+)\/(?:([^/]+)\/(.*))?/s.exec(prefix) ?? []
   const scope = { ...(org && { org }), ...(project && { project }) }
   return rangeFrom({ kind: iam.resource ?? kind, id, ...scope })
 }
 
-/** Conditions see the handler as `resource.attribute.handler`. */
+/** Adds the handler to a resource. A policy's conditions see it as `resource.attribute.handler`. */
 const withHandler = (resource: ResourceRef, handler: string): ResourceRef => ({
   ...resource,
   attributes: { handler },
@@ -86,13 +92,16 @@ function inScope(action: string, resource: ResourceRef): RequiredAccess {
   return { action, resource, target: `${kind}/${id}${end === undefined ? '' : '*'} in ${scope}` }
 }
 
-/** What a list of the actors whose keys begin with this one requires. */
+/** Returns the access that is required to list the actors whose keys begin with `prefix.key`. */
 export function listAccess(iam: ActorIam | undefined, prefix: ActorId): RequiredAccess {
   if (iam !== undefined) return inScope(iam.read, prefixResource(iam, prefix.kind, prefix.key))
   return { action: READ, resource: rangeFrom(actorResource(prefix)) }
 }
 
-/** What a job does to each actor. The name of a signal is not in its key. */
+/**
+ * The IAM action and the handler that a bulk job uses on each actor. `signal` has no handler here, because a job's key
+ * does not contain the signal's name.
+ */
 const JOB_ACTIONS: Record<BulkAction, [action: string, handler?: string]> = {
   cancel: [CALL, 'cancel'],
   resume: [CALL, 'resume'],
@@ -116,8 +125,8 @@ function actingInProjects(
 }
 
 /**
- * A job may find any actor of a kind, so it starts only if its author may act on all of them. Each of its calls is checked
- * again when it is made, by `job-access.ts`.
+ * Returns the access that a call to a bulk job requires. A job may find any actor of a kind, so it starts only if its
+ * author may act on all of them. `job-access.ts` checks each of the job's calls again when it is made.
  */
 function bulkAccess(request: ActorId & { handler: string }, kinds: KindLookup): RequiredAccess[] {
   const job = parseJobKey(request.key)
@@ -141,8 +150,8 @@ function bulkAccess(request: ActorId & { handler: string }, kinds: KindLookup): 
 }
 
 /**
- * A malformed key, or a handler without an action, requires only authentication: the router rejects
- * both with a precise error.
+ * Returns the rule of each gRPC method. A malformed key, or a handler without an action, requires only authentication,
+ * because both are rejected later with a precise error.
  */
 export function actorRules(kinds: KindLookup) {
   const reading = (action: string) => (actor: ActorId) => {

@@ -1,4 +1,8 @@
-/** Reads one page of a search. It begins again at a new timestamp if the regions change, or an index is being built. */
+/**
+ * Reads one page of an index search. It feeds entries from `index-reader.ts` to a `Search` (`core/durable/search.ts`),
+ * which merges and filters them, until the page is complete. The page starts again at a new timestamp if the regions
+ * change, or an index is still being built.
+ */
 
 import type { IndexIds, SearchPage, SearchRequest } from '../../core/durable/indexes.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
@@ -25,13 +29,16 @@ export interface PendingSearch {
   readonly clients: Clients
   readonly backoff: TracedBackoff
   readonly request: SearchRequest
-  /** Undefined if there is no such kind. */
+  /** The IDs of the kind's indexes. Undefined if there is no such kind. */
   readonly ids: IndexIds | undefined
   readonly filter: KeyFilter | undefined
   readonly done: Done<SearchPage>
 }
 
-/** `wasBuilding` is kept, because the last attempt before the deadline has too little time to learn the reason. */
+/**
+ * Makes one attempt at the page, and calls itself to retry. `wasBuilding` says that an earlier attempt met an
+ * unfinished index. The final error needs that, because the last attempt has too little time to learn the reason.
+ */
 export function readSearch(pending: PendingSearch, wasBuilding = false): void {
   const { clients, backoff, request, ids, filter, done } = pending
   const parsed = Search.of(request, ids)

@@ -1,6 +1,9 @@
 /**
- * The service of actors. gRPC, HTTP and the WebSocket are codecs in front of it, and the gate has admitted what it gets.
- * It has no clock and no socket, so the simulator runs it too.
+ * Implements the actors' API independently of the protocol. gRPC, HTTP and the WebSocket are codecs in front of this
+ * service, and the gate has already authenticated and authorized each request (`port.ts`). The service verifies
+ * sessions, charges end users' budgets, passes requests to `router.ts`, and hides what a caller may not see.
+ *
+ * The service has no timers or sockets of its own, so the simulator runs it too.
  */
 
 import type { Meter } from '../../base/ports.ts'
@@ -60,9 +63,9 @@ export interface ActorServiceOptions {
   /** Undefined if FlareDB is disabled. */
   readonly router: ActorRouter | undefined
   readonly sessions: Sessions
-  /** Those that the node has loaded. */
+  /** Returns the kinds that the node has loaded. */
   kinds(): ReadonlyMap<string, ServedKind>
-  /** Only the client port of a real node has it. */
+  /** Lists and changes the pauses of effects. Only the client port of a real node has this service. */
   readonly pauses?: PauseService | undefined
   /** Undefined with `access: open`. */
   readonly projects?: Pick<ProjectAccess, 'lacksProject'> | undefined
@@ -78,7 +81,10 @@ type Handlers = {
   ) => void
 }
 
-/** A deferred reply that comes this soon needs no second request. The call keeps its place among its client's meanwhile. */
+/**
+ * How long a call is held open for its deferred reply. A reply that comes this soon needs no second request. Meanwhile
+ * the call still counts towards its client's window of open calls.
+ */
 const HOLD_MS = 200
 
 export const DISABLED: ServiceProblem = {
@@ -102,7 +108,10 @@ export class ActorService {
   /** The names of the counters of calls, by kind and outcome. */
   readonly #counters = new Map<string, Readonly<Record<string, string>>>()
 
-  /** By session and actor. Only the latest call is held, so that many waits do not fill their client's window. */
+  /**
+   * The functions that release held calls, by session and actor. Only the latest call of each pair is held, so that
+   * many waits do not fill their client's window of open calls.
+   */
   readonly #held = new Map<string, () => void>()
   readonly #handlers: Handlers = {
     openSession: (_, origin, done) => this.#openSession(origin, done),
@@ -133,7 +142,7 @@ export class ActorService {
     this.#options = options
   }
 
-  /** Answers once, perhaps before it returns. */
+  /** Runs a request, and calls `done` once, perhaps synchronously. */
   request<Name extends RequestName>(
     name: Name,
     request: Requests[Name],
@@ -143,12 +152,15 @@ export class ActorService {
     this.#handlers[name](request, origin, done)
   }
 
-  /** The sink may get pushes before it returns. The caller must close it, unless it has ended. */
+  /**
+   * Opens a subscription, which the caller must close unless it has ended. The sink may get pushes before this method
+   * returns.
+   */
   attach(request: AttachRequest, origin: Origin, sink: Sink): Attached {
     const { router } = this.#options
     const { after = 0, input, type } = request
     if (type === 'subscribe') this.#options.meter.count('plasma_actor_subscriptions_total')
-    // A call that waits keeps its input in memory, like one that runs.
+    // A call that waits keeps its input in memory, so a large input is charged as for a running call.
     const release =
       input.length > MAX_DATA_BYTES ? origin.account?.beginCall(input.length) : undefined
     const isRefused = release instanceof Status
@@ -169,13 +181,19 @@ export class ActorService {
     return this.#options.router?.hasNewFormats === true
   }
 
-  /** A job acts with the restrictions of its author's credential, which only this node knows. */
+  /**
+   * Returns a call's input. If the call starts a bulk job, adds the restrictions of the author's credential, which the
+   * job must obey and which only this node knows.
+   */
   #inputOf({ kind, handler, input }: CallRequest, origin: Origin): string {
     const startsJob = kind === BULK && handler === 'start' && this.#hasNewFormats
     return startsJob && origin.credential ? withCredential(input, origin.credential) : input
   }
 
-  /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
+  /**
+   * Returns a router with the request's timeout, or fails the request if FlareDB is disabled. The kind is not checked,
+   * because the actors of a kind that this node lacks may be stored or run elsewhere.
+   */
   #router({ timeoutMs }: Origin, done: Answer<never>): ActorRouter | undefined {
     const { router } = this.#options
     if (router === undefined) done({ ok: false, problem: DISABLED })
@@ -228,14 +246,18 @@ export class ActorService {
       }
       this.#call(router, call, origin, done)
     }
-    // The gate has not authorized any other call, and the time of the check reveals its result.
+    // Look up the project only if the gate has checked a permission in it. Otherwise the duration of the lookup would
+    // tell any authenticated caller whether the project exists.
     const { iam } = definition ?? {}
     const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(request.key)
     if (projects && isAuthorized) void projects.lacksProject(request.key).then(send)
     else send(false)
   }
 
-  /** Undefined for a call without a session. */
+  /**
+   * Verifies the call's signed sessions, and returns its ID and order. Returns `foreign` if a session was not signed
+   * for this caller, and undefined for a call without a session.
+   */
   #numbersOf(request: CallRequest, identity: ClientIdentity): Numbers | 'foreign' | undefined {
     const { session: signed = '', sequence = 0, ackedBelow = 0, order } = request
     if (signed === '' && sequence === 0 && order === undefined) return undefined
@@ -283,6 +305,7 @@ export class ActorService {
     else this.#shared.call(router, request, origin, onAnswer)
   }
 
+  /** Waits up to `HOLD_MS` for a deferred reply. Answers with the reply if it comes, and otherwise with `deferred`. */
   #hold(
     router: ActorRouter,
     { actor, handler: name, input, id }: AdmittedCall,
@@ -315,7 +338,7 @@ export class ActorService {
     return tracer && trace.start(tracer, traceparent, { isKnown, isEndUser: user !== undefined })
   }
 
-  /** Only loaded kinds count, or clients could create any label. */
+  /** Counts a call in the metrics. Unknown kinds are skipped, or clients could create arbitrary labels. */
   #count(kind: string, outcome: CallAnswer['type'] | 'failed'): void {
     if (!this.#options.kinds().has(kind)) return
     const names = this.#counters.get(kind) ?? countersOf(kind)
@@ -351,7 +374,7 @@ export class ActorService {
     })
   }
 
-  /** A count by status needs no entries. */
+  /** Runs a search. Where possible, a count of runs by status uses the regions' stored counts instead of the index. */
   #search(request: SearchRequest, origin: Origin, done: Answer<SearchPage>): void {
     const { kind, index, countOnly } = request
     const { role, iam, indexIds } = this.#options.kinds().get(kind) ?? {}
@@ -392,7 +415,7 @@ export class ActorService {
 
 type Numbers = Pick<ActorCall, 'id' | 'order'>
 
-/** Without an ID, it gets one in the thread's own session. */
+/** An authorized call. A call without an ID gets one from the thread's `SharedSession`. */
 type AdmittedCall = Omit<ClientCall, 'id' | 'trace'> & {
   readonly id: ClientCall['id'] | undefined
   trace: string | undefined
@@ -400,7 +423,7 @@ type AdmittedCall = Omit<ClientCall, 'id' | 'trace'> & {
 
 const hasId = (call: AdmittedCall): call is AdmittedCall & ClientCall => call.id !== undefined
 
-/** The deferred reply, if a push to a wait has it. */
+/** Returns the deferred reply that a push to a wait carries, if any. */
 export function resultIn(push: ClientPush): CallResult | undefined {
   if (push.type === 'value') return { type: 'returned', reply: push.data }
   return push.type === 'threw' ? push : undefined

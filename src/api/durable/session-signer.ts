@@ -1,4 +1,7 @@
-/** The sessions that clients get. */
+/**
+ * Signs the sessions that `service.ts` gives to clients, and verifies them on each call. A session and a sequence
+ * number identify a call, so that an actor can answer a retry with the stored reply.
+ */
 
 import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
@@ -15,7 +18,7 @@ export interface Sessions {
   verify(signed: string, caller: string): Timestamp | undefined
 }
 
-/** Per generation. A principal's name has at most 2 KiB. */
+/** The size of each generation of the cache. An entry includes a principal's name, which has at most 2 KiB. */
 const VERIFIED_SESSIONS = 1024
 
 /**
@@ -24,7 +27,7 @@ const VERIFIED_SESSIONS = 1024
  * get the ID with a MAC over it and their principal.
  */
 export class SessionSigner implements Sessions {
-  /** A MAC takes a fifth of the time with a key object. */
+  /** The keys are `KeyObject`s, with which a MAC takes a fifth of the time. */
   readonly #keys: readonly KeyObject[]
   /** The valid MACs by session ID and principal. The MAC is not in the key, so that it is compared in constant time. */
   readonly #verified = new GenerationCache<Bytes>(VERIFIED_SESSIONS)
@@ -53,7 +56,7 @@ export class SessionSigner implements Sessions {
     const known = this.#verified.get(name)
     if (known !== undefined && timingSafeEqual(mac, known)) return session
     if (!this.#keys.some((key) => timingSafeEqual(mac, macOf(key, id, principal)))) return undefined
-    // A view would keep the request's buffer.
+    // Copy the MAC, because a view would keep its whole underlying buffer in memory.
     this.#verified.set(name, Uint8Array.from(mac))
     return session
   }

@@ -1,4 +1,7 @@
-/** The problems of the actor service as gRPC statuses, whose messages have the form `actor: CODE: text`. */
+/**
+ * Converts between the actor service's problems (error values) and gRPC statuses. The message of such a status has the
+ * form `actor: CODE: text`.
+ */
 
 import { abbreviate } from '../../core/durable/limits.ts'
 import type { ServiceProblem } from '../../core/durable/operations.ts'
@@ -23,7 +26,10 @@ const CODES: Readonly<Record<ServiceProblem['code'], CodeNumber>> = {
   disabled: Code.FAILED_PRECONDITION,
 }
 
-/** Of the gates, which serve all services. They have not let the request pass. */
+/**
+ * The problem codes for the rejections of a gate, which authorizes requests for all services and so uses plain gRPC
+ * statuses. A rejected request has not run, so any other status becomes `unavailable`.
+ */
 const GATE_CODES: Partial<Record<CodeNumber, ServiceProblem['code']>> = {
   [Code.INVALID_ARGUMENT]: 'invalid',
   [Code.UNAUTHENTICATED]: 'unauthenticated',
@@ -31,7 +37,7 @@ const GATE_CODES: Partial<Record<CodeNumber, ServiceProblem['code']>> = {
   [Code.RESOURCE_EXHAUSTED]: 'overloaded',
 }
 
-/** A text may quote the request, and clients accept only 8 KiB of metadata, percent-encoded. */
+/** The limit on a problem's text, which may quote the request. Clients accept only 8 KiB of percent-encoded metadata. */
 const MAX_TEXT_LENGTH = 600
 
 class ActorStatus extends Status {
@@ -48,7 +54,10 @@ export const codeOf = (problem: ServiceProblem): CodeNumber => CODES[problem.cod
 export const statusOf = (code: ServiceProblem['code'], text: string): Status =>
   new ActorStatus({ code, text: abbreviate(text, MAX_TEXT_LENGTH) })
 
-/** Clients of gRPC know a gate's errors by their texts, so these get them unchanged. */
+/**
+ * The original status of each problem that came from a gate. gRPC clients recognize a gate's errors by their texts, so
+ * `statusFor` returns that status unchanged.
+ */
 const gateStatuses = new WeakMap<ServiceProblem, Status>()
 
 export const statusFor = (problem: ServiceProblem): Status =>

@@ -1,6 +1,9 @@
 /**
- * A backup is needed most when no quorum can confirm who may take one. So `Snapshot` has a gate of its own,
- * which then decides by the latest state that the node can reach. That is also what the backup contains.
+ * Authorizes backups (`Maintenance.Snapshot`), also in a cluster that has lost its quorum.
+ *
+ * The ordinary gate rejects calls when no quorum can confirm its policy, but that is when a backup is needed most. So
+ * backups have their own gate, which falls back on the latest state that the node can reach. The backup contains that
+ * same state.
  */
 
 import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.ts'

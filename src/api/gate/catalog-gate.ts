@@ -1,6 +1,10 @@
 /**
- * The permission for an actor depends on its kind. So a request for a kind or handler that this thread does not
- * know waits for the current deployment, and one is admitted again if the kinds change before it is served.
+ * Wraps a gate so that requests to durable actors are authorized against a current *catalog*, which is this thread's
+ * list of actor kinds. The required permission depends on the kind's definition, and a deployment can change that
+ * definition.
+ *
+ * A request for an unknown kind or handler waits until the catalog is refreshed. If the catalog changes while the inner
+ * gate decides, the request is authorized again.
  */
 
 import { parseJobKey } from '../../core/durable/bulk.ts'

@@ -1,6 +1,9 @@
 /**
- * Takes the requests with a token of the application's identity provider away from the node's own gate. It
- * verifies the token, applies the user's limits, and lets it reach only actors, whose `authorize` decides the rest.
+ * Admits the requests of *end users*, whose tokens come from the application's identity provider rather than from the
+ * cluster. All other requests pass on to the wrapped gate.
+ *
+ * This gate verifies the token (`user-tokens.ts`), applies the user's limits (`user-accounts.ts`), and allows only
+ * `USER_METHODS`. Each actor's own `authorize` function then decides what the user may do.
  */
 
 import { GenerationCache } from '../../base/generation-cache.ts'

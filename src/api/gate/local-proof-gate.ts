@@ -1,4 +1,8 @@
-/** With `access: open`, keeps the callers of a proxy on the node's machine from running code on the nodes. */
+/**
+ * With `access: open`, protects the calls that let a caller run code on the nodes: deploying, and creating an invite. A
+ * connection from the node's own machine may come from a proxy that serves anybody. So a local caller must also prove
+ * that it can read the node's key (`formats/local-proof.ts`).
+ */
 
 import { timingSafeEqual } from 'node:crypto'
 import { type Challenge, challengeText, PROOF_FIELD, proofOf } from '../../formats/local-proof.ts'

@@ -1,4 +1,7 @@
-/** What end users cost the thread that they send to. What they cost an actor's thread is counted there. */
+/**
+ * Limits each end user's request rate and the memory of that user's running calls, on the thread that receives the
+ * requests. `actors/durable/host/user-usage.ts` limits what a user consumes on the thread that runs the actor.
+ */
 
 import { Debts } from '../../base/debts.ts'
 import { Holdings } from '../../base/holdings.ts'

@@ -1,4 +1,7 @@
-/** What the commands that retry one run or many share. */
+/**
+ * The flags for retrying workflow runs, and the printing of a retry's plan. `plasma workflow` and `plasma bulk` share
+ * them.
+ */
 
 import type { Command } from 'commander'
 import type { RetriedStep, RetryPlan, RunRetryOptions } from '../../workflows/status.ts'

@@ -1,4 +1,7 @@
-/** Finds the kinds that a bundle's code sends to, but that it does not export. Their work would wait for another deployment. */
+/**
+ * Warns about actor kinds that a bundle defines and sends to, but does not export. Only exported kinds are deployed, so
+ * work for the others would wait until a later deployment exports them.
+ */
 
 import { type BundleWarning, locator } from './warnings.ts'
 

@@ -23,7 +23,7 @@ import {
 import { parseIp } from '../../base/ip.ts'
 import { isWildcard, machineAddresses, withoutZone } from '../../node/config/addresses.ts'
 
-/** PEM-encoded. The key is in PKCS #8 format. */
+/** A certificate and its private key, both PEM-encoded. The key is in PKCS #8 format. */
 export interface CertificateWithKey {
   readonly cert: string
   readonly key: string
@@ -91,7 +91,7 @@ export class Authority {
     return new Authority(await toPem(certificate, keys), certificate, keys.privateKey)
   }
 
-  /** Throws unless the key is a P-256 key. */
+  /** Loads an existing CA from its certificate and key. Throws unless the key is a P-256 key. */
   static async load(issued: CertificateWithKey): Promise<Authority> {
     const der = createPrivateKey(issued.key).export({ format: 'der', type: 'pkcs8' })
     const key = await webcrypto.subtle.importKey('pkcs8', der, ECDSA, false, ['sign'])
@@ -115,7 +115,10 @@ export class Authority {
     ])
   }
 
-  /** Server certificates also allow client authentication, because nodes act as both. */
+  /**
+   * Issues a certificate with a new key. A server's certificate also allows client authentication, because nodes act as
+   * both.
+   */
   async issue(request: CertificateRequest): Promise<CertificateWithKey> {
     const isServer = request.hosts.length > 0
     const keyPurposes = isServer ? [OID.serverAuth, OID.clientAuth] : [OID.clientAuth]

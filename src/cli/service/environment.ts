@@ -28,14 +28,14 @@ export interface ClusterSection {
   readonly cacert?: string | undefined
   readonly cert?: string | undefined
   readonly key?: string | undefined
-  /** Contains an API key. */
+  /** The path of a file that contains an API key. */
   readonly tokenFile?: string | undefined
 }
 
 const path = z.string({ error: 'must be a path' }).min(1, { error: 'must be a path' }).optional()
 const error = 'must be a list of host:port, like [127.0.0.1:2379]'
 
-/** The schema of the key `cluster`. */
+/** The zod schema of the `cluster` section of a program's config file. */
 export const clusterSection: z.ZodType<ClusterSection> = z.strictObject({
   endpoints: z
     .array(z.string({ error }).regex(/^.+:\d{1,5}$/, { error }), { error })
@@ -46,7 +46,10 @@ export const clusterSection: z.ZodType<ClusterSection> = z.strictObject({
   tokenFile: path,
 })
 
-/** Reads the files that the section of the config `file` names. Throws if one is missing, for `reportError`. */
+/**
+ * Converts the `cluster` section of the config at `file` into options for `connect`, by reading the TLS and token files
+ * that the section names. If a file is missing, throws an error that `reportError` prints as a message.
+ */
 export function connectOptionsOfSection(section: ClusterSection, file: string): ConnectOptions {
   const [cacert, cert, key, tokenFile] = [
     section.cacert,

@@ -1,4 +1,7 @@
-/** For commands on resources that belong to a project, and that reach their desired state later. */
+/**
+ * Helpers for commands that manage a project's resources, such as VMs: checking a resource's name, and waiting until
+ * the resource reaches its desired state.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CommandError } from '../error.ts'
@@ -6,7 +9,10 @@ import { EXIT } from '../output.ts'
 
 const EXAMPLES = { 'ORG/PROJECT': 'acme/shop', 'ORG/PROJECT/NAME': 'acme/shop/web' }
 
-/** Returns `text`. Throws `CommandError` unless it has the parts of `form`. */
+/**
+ * Checks that `text` is a name of the given form, such as `acme/shop` for `ORG/PROJECT`, and returns it. Otherwise
+ * throws `CommandError`.
+ */
 export function checkName(text: string, form: 'ORG/PROJECT' | 'ORG/PROJECT/NAME'): string {
   const parts = text.split('/')
   if (parts.length === form.split('/').length && !parts.includes('')) return text
@@ -15,6 +21,7 @@ export function checkName(text: string, form: 'ORG/PROJECT' | 'ORG/PROJECT/NAME'
 
 const POLL_MS = 200
 
+/** The options of `waitFor`. */
 export interface Waiting<T> {
   /** Names the resource in messages. */
   readonly name: string
@@ -22,9 +29,9 @@ export interface Waiting<T> {
   /** Describes a state that is not final, such as `starting`. Undefined ends the wait. */
   pending(state: T): string | undefined
   readonly timeoutMs: number
-  /** Follows the error after a timeout. */
+  /** What the user should do after a timeout. It is appended to the error message. */
   readonly advice: string
-  /** Default: each new description is printed to standard error. */
+  /** Suppresses progress messages. By default, each new result of `pending` is printed to standard error. */
   readonly quiet?: boolean
 }
 

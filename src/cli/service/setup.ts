@@ -24,10 +24,12 @@ export interface ServiceSetup {
 }
 
 /**
- * Creates the account unless it exists, sets its role's permissions, and writes a new API key and a
- * config with the endpoints and the `shareableTlsFiles` of `flags`. Returns the files.
- * Throws `CallFailed`, and `CommandError` if a file exists or cannot be written, or if a record with
- * this ID has another purpose. A failure leaves no file, and revokes the key.
+ * Gives a program access to the cluster. Creates its service account unless that exists, sets the permissions of its
+ * role, and writes a config file and a new API key. The config has the endpoints and the `shareableTlsFiles` of
+ * `flags`. Returns the paths of the config and the key.
+ *
+ * Throws `CallFailed` if a request fails. Throws `CommandError` if a file exists or cannot be written, or if an IAM
+ * record with the account's ID has another purpose. A failure leaves no file, and revokes the key.
  */
 export async function setUpService(
   client: PlasmaClient,

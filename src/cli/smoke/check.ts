@@ -36,7 +36,7 @@ export interface Check {
 export interface AppSmoke {
   /** Says which program is not installed, in which case the application is skipped. */
   missing(): string | undefined
-  /** They run in order. Each returns a short description of its result, or throws. */
+  /** The checks, which run in order. Each returns a short description of its result, or throws. */
   readonly checks: readonly { readonly name: string; run(context: SmokeContext): Promise<string> }[]
 }
 

@@ -1,4 +1,7 @@
-/** A client's connection to an actor, which lasts through reconnects. */
+/**
+ * Implements the connection that `ActorClient.join` returns. `follower.ts` reconnects after failures. This file buffers
+ * the actor's broadcasts until the application reads them.
+ */
 
 import type {
   BroadcastArguments,
@@ -12,13 +15,18 @@ import type { Follower } from './follower.ts'
 import { Inbox } from './inbox.ts'
 import type { OpenSubscription } from './transport.ts'
 
-/** Yields the broadcasts to one reader. If that is 1024 behind, the oldest are dropped. It throws if the actor ends the connection. */
+/**
+ * A connection to an actor, which reconnects by itself. Iterate over it, with one reader at a time, to receive
+ * broadcasts. If the reader is 1024 broadcasts behind, the oldest are dropped. The iteration throws an `ActorError` if
+ * the actor ends the connection.
+ */
 export interface ActorConnection<A extends DurableActor = DurableActor>
   extends AsyncIterable<BroadcastOf<A>> {
-  /** As the actor sees it. It changes when the client reconnects. */
+  /** The ID by which the actor knows this connection. It changes when the client reconnects. */
   readonly id: string
   /** Sends one of the kind's `clientBroadcasts` to the other connections. It is dropped while the client reconnects. */
   broadcast(...broadcast: BroadcastArguments<A>): void
+  /** Disconnects from the actor, and ends the iteration. */
   close(): void
 }
 
@@ -29,7 +37,7 @@ export class JoinedActor implements ActorConnection {
   readonly #follower: Follower
   readonly #closing = new AbortController()
   readonly #signal: AbortSignal
-  /** An error, or undefined, is the last one. */
+  /** The unread broadcasts. An item without a broadcast marks the end of the connection, and has the error, if any. */
   readonly #inbox = new Inbox<{ readonly broadcast?: unknown; readonly error?: unknown }>()
   #subscription: OpenSubscription | undefined
 
@@ -38,7 +46,10 @@ export class JoinedActor implements ActorConnection {
     this.#signal = AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])])
   }
 
-  /** Keeps it connected, also if nobody reads it. Resolves to the reason for its end. */
+  /**
+   * Keeps the connection open, even if nobody reads it, and calls `onJoined` each time it has connected. When the
+   * connection ends, resolves to the error with which `join` rejects if it is still pending.
+   */
   async run(request: AttachRequest, onJoined: () => void): Promise<unknown> {
     const { items } = this.#inbox
     const onAttached = (subscription: OpenSubscription): void => {
@@ -77,7 +88,7 @@ export class JoinedActor implements ActorConnection {
       const { broadcast, error } = (await this.#inbox.take(this.#signal)) ?? {}
       if (broadcast !== undefined) yield broadcast as never
       else {
-        // A later reader must not wait either.
+        // Put the end marker back, or a later reader would wait forever.
         this.#inbox.push({ error })
         if (error !== undefined) throw error
         return

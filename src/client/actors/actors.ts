@@ -1,4 +1,7 @@
-/** The actors of a real cluster: the typed client, with its transport over gRPC. */
+/**
+ * The actor client for programs that use gRPC. It combines the `ActorClient` of `client.ts` with `grpc-transport.ts`,
+ * and adds the administrative methods that the browser's client lacks.
+ */
 
 import type { ClusterCounts } from '../../core/durable/counts.ts'
 import type { RequestName, Requests } from '../../core/durable/operations.ts'
@@ -15,6 +18,7 @@ import { requestWithRetries } from './retries.ts'
 import type { ActorClientOptions } from './types.ts'
 
 export class Actors extends ActorClient {
+  /** Starts, inspects and stops bulk jobs. */
   readonly jobs: Jobs = new Jobs(this)
   readonly #transport: GrpcTransport
   readonly #timeoutMs: number
@@ -26,31 +30,41 @@ export class Actors extends ActorClient {
     this.#timeoutMs = options.timeoutMs
   }
 
-  /** Lists the queues that are declared, or have workers or work. */
+  /** Lists the task queues that are declared, or have workers or work. */
   queues(): Promise<readonly QueueStatus[]> {
     return this.#request('listQueues', {})
   }
 
-  /** The runs by status, the dead letters and the backlog of each kind of which you may inspect every actor. It reads no actor. */
+  /**
+   * Returns each kind's numbers of runs by status, dead letters and tasks in the backlog, without reading any actor. A
+   * kind is included only if you may inspect all of its actors.
+   */
   counts(): Promise<ClusterCounts> {
     return this.#request('count', {})
   }
 
-  /** Keeps attempts of effects from beginning, in the whole cluster, until `resume`. Those in progress finish. */
+  /**
+   * Pauses the effects that `target` selects: no attempt begins anywhere in the cluster until `resume`. Running
+   * attempts finish.
+   */
   pause(target: PauseTarget): Promise<PauseReply> {
     return this.#request('pause', { ...target, isPaused: true })
   }
 
-  /** Ends that pause. Others may still cover its effects. */
+  /** Ends the pause that has this target. An effect stays paused if another pause also covers it. */
   resume(target: PauseTarget): Promise<PauseReply> {
     return this.#request('pause', { ...target, isPaused: false })
   }
 
+  /** Lists the pauses that are in force. */
   pauses(): Promise<readonly Pause[]> {
     return this.#request('listPauses', {})
   }
 
-  /** Yields the file of `plasma actor export` in pieces. It is whole only if no `ActorError` is thrown. A kind with `history.omit` needs `withOmitted`. */
+  /**
+   * Exports the selected actors, and yields the file of `plasma actor export` in pieces. If an `ActorError` is thrown,
+   * the file is incomplete. To export a kind that has `history.omit`, set `withOmitted`.
+   */
   export(
     actors: readonly ActorSelection[],
     { withOmitted = false } = {},

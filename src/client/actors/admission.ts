@@ -24,12 +24,12 @@ interface Waiter {
 
 export class Admission {
   readonly #clock: ClientClock
-  /** When each call has got its slot, oldest first. */
+  /** The calls that hold a slot, with the time at which each got it, oldest first. */
   readonly #admittedMs = new Map<object, number>()
   readonly #waiting = new Fifo<Waiter>()
   #isCheckScheduled = false
   #lastAnswerMs = -Infinity
-  /** When the latest call that was answered quickly had got its slot. */
+  /** The admission time of the call that was most recently answered within `SLOW_MS`. */
   #quickCallMs = -Infinity
 
   constructor(clock: ClientClock) {

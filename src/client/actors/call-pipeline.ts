@@ -1,7 +1,13 @@
 /**
- * A client's open calls to one actor. Each attempt names those before it, and the actor keeps that order
- * (`core/durable/order.ts`). So an attempt need not wait for earlier replies, but only until all earlier calls are on
- * their way, in the same session.
+ * A *pipeline* holds one client's open calls to one actor, and tells `caller.ts` when each may be sent.
+ *
+ * Each attempt names the open calls before it, and the actor enforces that order within a session
+ * (`core/durable/order.ts`). So an attempt need not wait for earlier replies. It waits only until all earlier calls
+ * other than queries are in flight, in the same session.
+ *
+ * A call is *given up* if the client has stopped retrying it without learning its outcome. Such a call may still
+ * arrive. The next calls therefore use its session and name it, until one of them has *passed* it: once the actor has
+ * run a later call of the session, it never runs the earlier one.
  */
 
 import type { CallRequest } from '../../core/durable/operations.ts'
@@ -11,11 +17,11 @@ export interface OpenCall {
   readonly handler: string
   readonly sequence: number
   readonly bytes: number
-  /** It is known to be one, so it holds back nothing. */
+  /** True if the handler is known to be a query. Later calls are not ordered behind a query. */
   readonly isQuery: boolean
-  /** Set by its first turn. */
+  /** The call's session, which is assigned when the pipeline first lets the call be sent. */
   session: string | undefined
-  /** An attempt is in flight. */
+  /** True while an attempt is in flight. */
   isSent: boolean
 }
 
@@ -25,23 +31,33 @@ interface Waiter {
   resolve(): void
 }
 
-/** More would only matter if all of these were queries. */
+/**
+ * The most handlers for which a given-up call is remembered. More would matter only if all of these handlers were
+ * queries.
+ */
 const MAX_GIVEN_UP = 64
 /**
- * As an actor's queue counts them, and less than it takes. Calls that are early would otherwise fill it, and keep out the
- * one that they wait for.
+ * The most input bytes for which one call counts, as in an actor's mailbox, and the most that may be in flight, which
+ * is less than the mailbox holds. Otherwise calls that arrive early could fill the mailbox, and keep out the call that
+ * they wait for.
  */
 const [MAX_CALL_BYTES, MAX_SENT_BYTES] = [256 * 1024, 768 * 1024]
 
 export class CallPipeline {
   /** The number of calls that have ended. */
   ends = 0
-  /** In order. */
+  /** The open calls, oldest first. */
   readonly #open: OpenCall[] = []
   readonly #waiters = new Map<OpenCall, Waiter>()
-  /** By handler, the latest calls that were given up and may still arrive. Only a call in their session passes them. */
+  /**
+   * The sequence number of each handler's latest given-up call that may still arrive. Only a call in the same session
+   * can pass these calls.
+   */
   #givenUp: { readonly session: string; readonly calls: Map<string, number> } | undefined
-  /** By session, the first call that was given up. Its result must stay for a repeat. */
+  /**
+   * The sequence number of each session's first given-up call. The actor must keep that call's result, in case the user
+   * repeats the call.
+   */
   readonly #kept = new Map<string, number>()
 
   get isIdle(): boolean {
@@ -63,7 +79,10 @@ export class CallPipeline {
     return call
   }
 
-  /** Calls back, perhaps before it returns, once the call has a session and counts as sent. */
+  /**
+   * Calls `resolve`, perhaps synchronously, once the call may be sent. By then the call has a session and counts as
+   * sent.
+   */
   awaitEarlierCalls(call: OpenCall, current: string, resolve: () => void): void {
     this.#waiters.set(call, { current, resolve })
     this.#advance()
@@ -73,6 +92,10 @@ export class CallPipeline {
     this.#waiters.delete(call)
   }
 
+  /**
+   * Returns the earlier calls that an attempt must name: for each handler, the latest open call and the latest given-up
+   * call.
+   */
   earlierThan(call: OpenCall): EarlierCall[] {
     if (this.#open[0] === call && this.#givenUp === undefined) return []
     const open = new Map<string, number>()
@@ -91,17 +114,23 @@ export class CallPipeline {
     return earlier
   }
 
-  /** The lowest call of the session whose result is still needed. */
+  /**
+   * Returns the sequence number from which the session's results must not be acknowledged, or Infinity if no call was
+   * given up.
+   */
   keptFrom(session: string): number {
     return this.#kept.get(session) ?? Infinity
   }
 
-  /** The actor no longer applies any call of this session. */
+  /** Forgets the given-up calls of an expired session, because the actor no longer applies any call of that session. */
   onExpired(session: string): void {
     if (this.#givenUp?.session === session) this.#givenUp = undefined
   }
 
-  /** `answered`: the actor has run it, so it has passed all calls before it. `refused`: it never will. */
+  /**
+   * Removes a call that has ended. `answered` means that the actor has run the call, which has therefore passed all
+   * earlier calls. `refused` means that the actor will not run it, and `given-up` that the actor still might.
+   */
   end(call: OpenCall, outcome: 'answered' | 'refused' | 'given-up'): void {
     this.#open.splice(this.#open.indexOf(call), 1)
     this.ends++
@@ -126,7 +155,9 @@ export class CallPipeline {
     this.#kept.set(session, Math.min(sequence, this.keptFrom(session)))
   }
 
+  /** Releases the waiting calls that may now be sent, in order. */
   #advance(): void {
+    // The session of the earlier calls that are in flight.
     let ahead: string | undefined
     let bytes = 0
     for (const call of this.#open) {

@@ -1,6 +1,6 @@
 /**
- * Sends the calls of one turn of the event loop in shared requests, because a gRPC request costs the client
- * several times as much as the rest of a call. Each call still has its own result.
+ * Batches the calls that `grpc-transport.ts` makes in one iteration of the event loop into shared requests, because a
+ * gRPC request costs the client several times as much as the rest of a call. Each call still has its own result.
  */
 
 import { status } from '@grpc/grpc-js'
@@ -22,17 +22,20 @@ interface Call {
   reject(error: unknown): void
 }
 
-/** A request has one deadline, so its calls have the same timeout. Nearly all attempts do. */
+/**
+ * The calls that share one request. A request has one deadline, so they must have the same timeout, as nearly all
+ * attempts do.
+ */
 interface Batch {
   readonly timeoutMs: number
-  /** On the clock of `performance.now`. */
+  /** The request's deadline, on the clock of `performance.now`. */
   readonly deadlineMs: number
   readonly calls: Call[]
   readonly encoded: Uint8Array[]
   bytes: number
 }
 
-/** The tag and length of a call in the request. */
+/** The bytes that the protobuf tag and length add to each call in the request. */
 const FIELD_BYTES = 4
 
 export class CallSender {
@@ -46,7 +49,7 @@ export class CallSender {
   /** Makes one attempt, like `Endpoints.attempt`. */
   send(request: CallActorRequest, timeoutMs: number): Promise<CallActorResponse> {
     const encoded = unlessThrows(() => encodeMessage(CallActorRequest, request))
-    // That reports why the request is invalid.
+    // If the request cannot be encoded, `#sendAlone` fails too, and reports why.
     if (encoded === undefined) return this.#sendAlone(request, timeoutMs)
     const bytes = FIELD_BYTES + encoded.length
     const batch = this.#batchFor(bytes, timeoutMs)
@@ -55,7 +58,10 @@ export class CallSender {
     return new Promise((resolve, reject) => batch.calls.push({ request, resolve, reject }))
   }
 
-  /** A call that exceeds the limit by itself stays alone in its batch. */
+  /**
+   * Returns the open batch if the call fits, and otherwise begins a new batch. A call above the size limit stays alone
+   * in its batch.
+   */
   #batchFor(bytes: number, timeoutMs: number): Batch {
     const open = this.#open
     const hasRoom =

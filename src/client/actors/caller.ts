@@ -1,4 +1,15 @@
-/** Delivers a client's calls: once, in order for each actor, and through retries. */
+/**
+ * Delivers a client's calls with retries, so that each is applied at most once, and calls to the same actor apply in
+ * order.
+ *
+ * A call is identified by a *session*, which is an ID that the cluster issues to the client, and a sequence number. The
+ * actor stores the result under that pair, and answers a retry from it, until a later call acknowledges the result with
+ * `ackedBelow`. Before it is sent, a call waits for its number, for a slot (`admission.ts`) and for earlier calls
+ * (`call-pipeline.ts`).
+ *
+ * If the retries end after an attempt that may have been applied, the call is *given up*, and fails as `undetermined`.
+ * The user can then *repeat* it. A repeat has the ID of the original call, but a new position in the order of calls.
+ */
 
 import { must } from '../../base/assert.ts'
 import { Sequencer } from '../../base/sequencer.ts'
@@ -19,7 +30,7 @@ import type {
 } from './transport.ts'
 import { ATTEMPT_MS } from './transport.ts'
 
-/** What the user has asked for. */
+/** A call as the user has made it, without the fields for deduplication and ordering. */
 export type PlainCall = Omit<
   CallRequest,
   'session' | 'sequence' | 'ackedBelow' | 'order' | 'withdraws'
@@ -38,27 +49,29 @@ export interface CallId {
 
 export interface Delivery {
   readonly isQuery: boolean
-  /** Of a call that was given up, and is repeated. */
+  /** The ID of the given-up call that this call repeats, if any. */
   readonly repeats?: CallId | undefined
   readonly signal?: AbortSignal | undefined
-  /** Returns what `retry` of an undetermined error does. */
+  /** Returns the function behind `ActorError.retry`, for a call that has ended as undetermined with this ID. */
   retryOf(id: CallId): () => Promise<unknown>
 }
 
-/** One call, between its attempts. */
+/** The state that a call keeps between its attempts. */
 interface Sending extends Delivery {
   readonly plain: PlainCall
   readonly pipeline: CallPipeline
   readonly call: OpenCall
   readonly ackedBelow: number
   readonly deadlineMs: number
+  /** The request of the latest attempt. */
   request: CallRequest | undefined
   /** Set once an attempt may have been applied. The call must then keep this ID. */
   pending: CallId | undefined
+  /** The number of attempts that have failed with `session-expired`. */
   expiries: number
 }
 
-/** The actors for which the client remembers a call that it has given up, besides those with open calls. */
+/** The most pipelines that are kept without open calls, only to remember a given-up call. */
 const MAX_IDLE_PIPELINES = 10_000
 
 const BEHIND = { ok: false, problem: { code: 'early', text: BEHIND_OTHERS } } as const
@@ -75,12 +88,15 @@ export class Caller {
   readonly #transport: Pick<ActorTransport, 'clock' | 'request'>
   readonly #clock: ClientClock
   readonly #timeoutMs: number
-  /** What a call gets beyond its timeout while earlier ones hold it back, and what it needs at least. */
+  /**
+   * The extra time that a call gets while earlier calls hold it back. A call is also not begun with less than this time
+   * left.
+   */
   readonly #spareMs: number
   readonly #sequencer = new Sequencer()
   readonly #admission: Admission
   readonly #pipelines = new Map<string, CallPipeline>()
-  /** Oldest first. */
+  /** The names of the pipelines that have a given-up call but no open calls, oldest first. */
   readonly #idlePipelines = new Set<string>()
   #session: { readonly id: string; readonly sinceMs: number } | undefined
   #opening: Promise<TransportOutcome<string>> | undefined
@@ -93,7 +109,7 @@ export class Caller {
     this.#spareMs = timeoutMs / 4
   }
 
-  /** Rejects with `ActorError`. */
+  /** Sends a call, with retries, and resolves to the actor's answer. Rejects with an `ActorError`. */
   deliver(plain: PlainCall, delivery: Delivery): Promise<Delivered> {
     const name = `${plain.kind}/${plain.key}`
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs
@@ -137,12 +153,13 @@ export class Caller {
       return { request: must(request, 'an answer follows a request'), answer: outcome.value }
     }
     const { problem } = outcome
-    // Only the actor says `key-reused`, and it has looked for an earlier attempt first.
+    // `key-reused` is a certain refusal even after a lost attempt, because the actor first looks for that attempt's
+    // result.
     if (pending === undefined || problem.code === 'key-reused') {
       pipeline.end(call, 'refused')
       throw notApplied(problem)
     }
-    // Later calls in this session would acknowledge the result that a repeat needs.
+    // Stop using the session, because later calls in it would acknowledge the result that a repeat needs.
     this.#retire(pending.session)
     pipeline.end(call, problem.code === 'session-expired' ? 'refused' : 'given-up')
     throw undetermined(sending, pending, problem)
@@ -159,7 +176,10 @@ export class Caller {
     return withRetries(this.#clock, () => this.#attemptInOrder(sending), retriesUntil)
   }
 
-  /** A call that was early because of one that has ended since need not back off. */
+  /**
+   * Makes an attempt. If the outcome is `early`, and another call of the pipeline has ended meanwhile, tries again
+   * without backing off.
+   */
   async #attemptInOrder(sending: Sending): Promise<TransportOutcome<TransportReplies['call']>> {
     for (;;) {
       const { ends } = sending.pipeline
@@ -198,7 +218,10 @@ export class Caller {
     }
   }
 
-  /** Returns undefined if it is the call's turn now, and otherwise whether that has come in time. */
+  /**
+   * Returns undefined if the call may be sent now. Otherwise returns a promise of whether the pipeline has released the
+   * call in time.
+   */
   #awaitEarlierCalls(
     { pipeline, call, deadlineMs }: Sending,
     current: string,
@@ -227,19 +250,23 @@ export class Caller {
     this.#retire(session)
     pipeline.onExpired(session)
     sending.expiries++
+    // The call may move to a new session unless an attempt may have been applied under the expired one.
     if (sending.pending === repeats) call.session = undefined
   }
 
+  /** Returns the time until which the call is retried after this problem, or false if the problem is final. */
   #retriesUntil({ deadlineMs, pending, repeats, expiries }: Sending, problem: Problem) {
     if (problem.code === 'early') return deadlineMs + this.#spareMs
     // An overloaded node would answer a hurried attempt too late, and a certain refusal would become undetermined.
     if (problem.code === 'overloaded' && pending === undefined)
       return deadlineMs - Math.min(this.#spareMs, ATTEMPT_MS / 2)
     if (problem.code !== 'session-expired') return isTransient(problem) && deadlineMs
-    // Either session of a repeat may have expired, and only that of its place can be replaced.
+    // A repeat has two sessions: that of the original call's ID, and that of its own position. Either may have expired,
+    // and only the second can be replaced, so a repeat is retried once.
     return (pending === undefined || (repeats !== undefined && expiries === 1)) && deadlineMs
   }
 
+  /** Drops a pipeline that has no open calls, unless it must remember a given-up call. */
   #putAway(name: string, pipeline: CallPipeline): void {
     if (this.#pipelines.get(name) !== pipeline) return
     if (pipeline.hasGivenUp) this.#idlePipelines.add(name)
@@ -255,7 +282,7 @@ export class Caller {
     return session && this.#clock.nowMs() - session.sinceMs <= SESSION_MS ? session.id : undefined
   }
 
-  /** Concurrent calls share one request. */
+  /** Asks the cluster for a new session. Concurrent calls share one request. */
   #openSession(deadlineMs: number): Promise<TransportOutcome<string>> {
     const open = () => this.#transport.request('openSession', {}, leftMs(this.#clock, deadlineMs))
     this.#opening ??= open().then((outcome) => {
@@ -266,6 +293,7 @@ export class Caller {
     return this.#opening
   }
 
+  /** Makes the client open a new session for later calls, if this session is the current one. */
   #retire(session: string): void {
     if (this.#session?.id === session) this.#session = undefined
   }

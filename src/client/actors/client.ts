@@ -1,6 +1,6 @@
 /**
- * The typed client of actors. It gets time and I/O from its transport, so programs, web pages and the simulator
- * all run this code.
+ * The typed client of actors. It validates arguments, and leaves calls to `caller.ts` and subscriptions to
+ * `follower.ts`. It gets time and I/O from its transport, so programs, web pages and the simulator all run this code.
  */
 
 import type {
@@ -60,8 +60,11 @@ import type {
 import { runOf, type WorkflowRun } from './workflow-run.ts'
 
 /**
- * Each method takes the definition of a kind, or its name, as in `actor<typeof cart>('cart', key)`. Requests reject with
- * `ActorError`. What follows an actor reconnects for as long as the cluster is unavailable, and throws any other error.
+ * Calls, reads and follows durable actors. A parameter named `of` takes the definition of a kind, or its name, as in
+ * `actor<typeof cart>('cart', key)`.
+ *
+ * Requests reject with an `ActorError`. `subscribe`, `watch`, `stream` and `join` reconnect for as long as the cluster
+ * is unavailable or overloaded, and throw any other error.
  */
 export class ActorClient {
   readonly #transport: ActorTransport
@@ -77,7 +80,13 @@ export class ActorClient {
     this.#follower = new Follower(transport, onWarning)
   }
 
-  /** Returns an actor's handlers as methods, without a request. The calls to one actor apply in the order in which you make them. */
+  /**
+   * Returns an object with a method for each of the actor's handlers. No request is made until you call a method. This
+   * client's calls to one actor apply in the order in which you make them.
+   *
+   * @example
+   * await actors.actor(counter, 'visits').add(1)
+   */
   actor<A extends DurableActor>(of: A | string, key: string, options?: ActorOptions): Calls<A> {
     const handlers = typeof of === 'string' ? undefined : of.handlers
     const kind = typeof of === 'string' ? of : of.kind
@@ -87,7 +96,10 @@ export class ActorClient {
     }) as Calls<A>
   }
 
-  /** Returns the methods of a workflow's run, without a request. */
+  /**
+   * Returns an object that starts, signals and reads the workflow's run with this key. No request is made until you
+   * call a method.
+   */
   workflow<W extends Workflow>(
     of: W | string,
     key: string,
@@ -168,7 +180,7 @@ export class ActorClient {
     for await (const { entries } of this.#pages(kindOf(of), index, options, false)) yield* entries
   }
 
-  /** The number of entries that `search` would yield. */
+  /** Returns the number of entries that `search` would yield. */
   async count<A extends DurableActor>(
     of: A | string,
     index: IndexOf<A>,
@@ -179,7 +191,10 @@ export class ActorClient {
     return total
   }
 
-  /** Like `count`, for each part that follows `equals` in those entries, such as each status of a workflow's runs. */
+  /**
+   * Counts entries like `count`, grouped by the part of their value that follows `options.equals`. For example, it can
+   * return the number of a workflow's runs for each status.
+   */
   async countBy<A extends DurableActor>(
     of: A | string,
     index: IndexOf<A>,
@@ -192,14 +207,14 @@ export class ActorClient {
     return totals
   }
 
-  /** Yields what is kept of an actor's history, oldest first. */
+  /** Yields the retained entries of an actor's history, oldest first. */
   history(of: DurableActor | string, key: string): AsyncGenerator<DescribedEntry, void, void> {
     return this.#rows(kindOf(of), key, HISTORY)
   }
 
   /**
-   * Yields an actor's events in order, each once, from the one after `after`; by default only new ones. It fails with
-   * `fell-behind` if the next event is no longer kept.
+   * Yields an actor's events in order, each once. It begins after the event with the number `after`, and by default
+   * yields only new events. It fails with `fell-behind` if the next event is no longer kept.
    */
   async *subscribe<A extends DurableActor>(
     of: A | string,
@@ -220,8 +235,11 @@ export class ActorClient {
   }
 
   /**
-   * Returns an actor's queries as methods, which yield the result, and then each new one. Results in between may be
-   * skipped, and one may be repeated after a failure.
+   * Returns an object with a method for each of the actor's queries. A method yields the query's current result, and
+   * then each new result. Intermediate results may be skipped, and a result may be repeated after a failure.
+   *
+   * @example
+   * for await (const total of actors.watch(cart, key).total()) console.log(total)
    */
   watch<A extends DurableActor>(
     of: A | string,
@@ -235,7 +253,10 @@ export class ActorClient {
     }) as Watches<A>
   }
 
-  /** Yields an update whenever the actor's effects of this name publish chunks, beginning with those that are running. */
+  /**
+   * Yields an update whenever one of the actor's effects of this name publishes chunks, including effects that are
+   * already running.
+   */
   async *stream<Chunk = unknown>(
     of: DurableActor | string,
     key: string,
@@ -247,7 +268,10 @@ export class ActorClient {
     yield* updatesOf(pushes) as AsyncGenerator<StreamUpdate<Chunk>, void, void>
   }
 
-  /** Connects to an actor, and resolves after its `onConnect`. It rejects with `invalid` if it is ended before that. */
+  /**
+   * Connects to an actor, and resolves after the actor's `onConnect` has run. Rejects with `invalid` if the signal
+   * aborts or the client is closed before then.
+   */
   join<A extends DurableActor>(
     of: A | string,
     key: string,
@@ -291,8 +315,9 @@ export class ActorClient {
   }
 
   /**
-   * Makes a run that is parked or has ended go on from a step, and returns what it will do again. It rejects with `threw`,
-   * and a `thrown.code` such as `running`, `no-step`, `unclear` or `invalid-result`.
+   * Retries a run that is parked or has ended, from one of its steps, and returns the plan of what the run will do
+   * again. If the run cannot be retried, rejects with `threw`, and a `thrown.code` such as `running`, `no-step`,
+   * `unclear` or `invalid-result`.
    */
   async retry(
     of: Workflow | string,
@@ -352,7 +377,10 @@ function subscription(
   return { ...actor, type, name: checkName(name), input: encodeValue(input, 'input') }
 }
 
-/** Without the handlers, it has a method of every name. `await` would call `then`, so it lacks that. */
+/**
+ * Returns an object whose methods call `run`: one for each handler, or for any name if `handlers` is undefined. The
+ * object never has a method `then`, which `await` would call.
+ */
 function methodsFor(
   handlers: object | undefined,
   run: (name: string, input: unknown) => unknown,
@@ -364,7 +392,10 @@ function methodsFor(
   return Object.fromEntries(names.map((name) => [name, methodOf(name)]))
 }
 
-/** The work goes on after an abort, until it has withdrawn its wait. */
+/**
+ * Runs `work`, but rejects as soon as the signal aborts. The work continues in the background, so that a call can
+ * withdraw its wait.
+ */
 function unlessAborted<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
   if (signal === undefined) return work()
   signal.throwIfAborted()
@@ -377,7 +408,10 @@ function unlessAborted<T>(signal: AbortSignal | undefined, work: () => Promise<T
   })
 }
 
-/** JSON would drop such a value, and a search for one customer's actors would find everyone's. A range may have an open end. */
+/**
+ * Throws if a condition, its `equals` or its `prefix` is explicitly undefined. JSON would drop the value, and a search
+ * for one customer's actors would find everyone's. The ends of a range may be undefined.
+ */
 function refuseUndefinedValues(conditions: NonNullable<SearchOptions['where']>): void {
   for (const [index, condition] of Object.entries(conditions)) {
     const isUnset = (name: 'equals' | 'prefix') =>

@@ -1,4 +1,8 @@
-/** A client's wait for a reply that an actor has deferred. */
+/**
+ * Waits for a reply that an actor has deferred. The actor answers such a call with the ID of a *wait*, to which the
+ * client subscribes through `follower.ts`. After a timeout or an abort, the client *withdraws* the wait, which tells
+ * the actor that nobody expects the reply any more.
+ */
 
 import type { CallRequest } from '../../core/durable/operations.ts'
 import { ActorError, errorOf, notApplied } from './error.ts'
@@ -14,7 +18,7 @@ export interface Wait {
   readonly signal: AbortSignal | undefined
 }
 
-/** A wait that could not be withdrawn in this time is withdrawn by its actor's host. */
+/** How long the client tries to withdraw a wait. If the client fails, the actor's host withdraws the wait. */
 const WITHDRAWAL_MS = 2000
 
 export async function awaitReply(
@@ -32,7 +36,7 @@ export async function awaitReply(
     signal: signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
   }
   const call = `the call of ${name} on ${kind}/${key}`
-  // Any other code would say that the handler has not run.
+  // A lost reply is `undetermined`, because the code of its cause would tell the user that the handler has not run.
   const lost = (cause: ActorError): ActorError =>
     new ActorError(
       'undetermined',
@@ -51,7 +55,7 @@ export async function awaitReply(
   } finally {
     cancel?.()
   }
-  // The reply may have come meanwhile, and is then the answer to this.
+  // Withdraw the wait. If the actor has replied meanwhile, the withdrawal returns that reply.
   const withdrawal = { ...request, order: undefined, withdraws: wait }
   const outcome = await requestWithRetries(transport, 'call', withdrawal, WITHDRAWAL_MS)
   if (outcome.ok) return 'reply' in outcome.value ? outcome.value.reply : undefined

@@ -1,10 +1,14 @@
-/** The error of every failed request to an actor. */
+/** Defines `ActorError`, which users catch, and builds it from the `Problem` values that transports return. */
 
 import type { Problem, Thrown } from './transport.ts'
 
 /**
- * `threw`: the handler threw. `withdrawn`: it has run, and the wait for its deferred reply was given up. `undetermined`: it
- * may have run. After any other code it has not.
+ * Says why a request has failed, and whether the handler has run.
+ *
+ * - `threw`: the handler threw an exception.
+ * - `withdrawn`: the handler has run, but the wait for its deferred reply was given up.
+ * - `undetermined`: the handler may have run. See `ActorError.retry`.
+ * - Any other code: the handler has not run.
  */
 export type ActorFailureCode = Exclude<Problem['code'], 'session-expired' | 'early'>
 
@@ -15,12 +19,13 @@ interface Details {
   readonly cause?: unknown
 }
 
+/** The error of every failed request to an actor. Its `code` tells whether the handler has run. */
 export class ActorError extends Error {
   override readonly name = 'ActorError'
   readonly code: ActorFailureCode
   /** The handler's exception, if the code is `threw`. `message` is then the exception's message. */
   readonly thrown: Thrown | undefined
-  /** Set if an `undetermined` call can be repeated. See `CallOptions.callId`. */
+  /** The ID with which an `undetermined` call can be repeated, if a repeat is possible. See `CallOptions.callId`. */
   readonly callId: string | undefined
   readonly #retry: Details['retry']
 
@@ -43,12 +48,13 @@ export class ActorError extends Error {
 
 export const invalid = (text: string): ActorError => new ActorError('invalid', text)
 
+/** Converts a problem to an error, and replaces the internal codes `early` and `session-expired` with public ones. */
 export function errorOf({ code, text, thrown }: Problem): ActorError {
   if (code === 'early') return new ActorError('overloaded', BEHIND_OTHERS)
   return new ActorError(code === 'session-expired' ? 'unavailable' : code, text, { thrown })
 }
 
-/** The error of a request that certainly had no effect. */
+/** Returns the error of a request that certainly had no effect. `undetermined` becomes `unavailable`. */
 export const notApplied = (problem: Problem): ActorError =>
   errorOf(problem.code === 'undetermined' ? { ...problem, code: 'unavailable' } : problem)
 

@@ -8,7 +8,7 @@ import { notApplied } from './error.ts'
 import { withRetries } from './retries.ts'
 import type { ClientClock, TransportOutcome } from './transport.ts'
 
-/** One actor, or with `isPrefix` those whose keys start with `key`. */
+/** Selects the actor with this kind and key or, with `isPrefix`, all actors of the kind whose keys start with `key`. */
 export interface ActorSelection {
   readonly kind: string
   readonly key: string
@@ -31,7 +31,10 @@ const INTERRUPTED = {
   problem: { code: 'unavailable', text: 'the export was interrupted; start it again' },
 } as const
 
-/** Only the start is retried, because another stream would have another timestamp. */
+/**
+ * Yields a piece of the file for each response of the stream that `open` returns. Failures are retried only until the
+ * first response, because a new stream would read at another timestamp.
+ */
 export async function* exportChunks(
   clock: ClientClock,
   timeoutMs: number,

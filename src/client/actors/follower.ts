@@ -1,4 +1,8 @@
-/** Keeps a client's attachments open, and begins each again for as long as the cluster is unavailable. */
+/**
+ * Keeps a client's *subscriptions* open: its connections, event subscriptions, watches, streams and waits for deferred
+ * replies. A transport (`transport.ts`) attaches a subscription only once. This file attaches it again, with backoff,
+ * for as long as the cluster is unavailable or overloaded.
+ */
 
 import type { AttachRequest } from '../../core/durable/operations.ts'
 import type { ActorError } from './error.ts'
@@ -11,14 +15,17 @@ import { CLOSED } from './transport.ts'
 export type Push = Exclude<Message, { problem: Problem }>
 
 export interface Following {
-  /** Is asked for each attempt. */
+  /** Returns the request for the next attempt to attach, so that an event subscription can resume where it has stopped. */
   request(): AttachRequest
   readonly signal: AbortSignal | undefined
   onAttached?(subscription: OpenSubscription): void
 }
 
 const MAX_BACKOFF_MS = 2000
-/** If the application is this many messages behind, the attachment is begun again once it has caught up. */
+/**
+ * With this many unread messages, a subscription to events or chunks is closed. It is reopened once the application has
+ * caught up.
+ */
 const MAX_UNREAD = 64
 const BEHIND: Problem = { code: 'overloaded', text: 'the application reads too slowly' }
 
@@ -31,7 +38,10 @@ export class Follower {
     this.#onWarning = onWarning
   }
 
-  /** It ends when the signal aborts or the client is closed, and throws any problem that does not pass. */
+  /**
+   * Yields a subscription's pushes until the signal aborts or the client is closed. Throws an `ActorError` for a
+   * problem that is not temporary.
+   */
   async *follow(following: Following): AsyncGenerator<Push, void, void> {
     const { clock } = this.#transport
     if (this.#transport.isClosed) throw errorOf(CLOSED)
@@ -47,7 +57,7 @@ export class Follower {
     }
   }
 
-  /** Returns the problem that has ended it, if any. */
+  /** Attaches once, and yields the pushes. Returns the problem that has ended the subscription, if any. */
   async *#attach({ request, signal, onAttached }: Following) {
     const inbox = new Inbox<Message>()
     const subscription: OpenSubscription = this.#transport.attach(request(), (message) =>
@@ -71,7 +81,10 @@ export class Follower {
   }
 }
 
-/** A WebSocket has no backpressure, so this bounds what waits for an application that reads slowly. */
+/**
+ * Adds a message to the inbox. A WebSocket has no backpressure, so the inbox is bounded here: a new value replaces an
+ * unread value, and too many events or chunks close the subscription.
+ */
 function keep(message: Message, inbox: Inbox<Message>, subscription: OpenSubscription): void {
   const { items } = inbox
   const isFull = items.length >= MAX_UNREAD

@@ -1,4 +1,7 @@
-/** The transport of programs: `plasma.v1.Actors`. */
+/**
+ * Implements the `ActorTransport` of `transport.ts` over the gRPC service `plasma.v1.Actors`, and converts gRPC
+ * failures to `Problem` values. `../endpoints.ts` chooses the node, and fails over to another.
+ */
 
 import type { ServiceError } from '@grpc/grpc-js'
 import type {
@@ -32,9 +35,12 @@ import { ATTEMPT_MS, CLOSED, decodeAnswer, decodePush, SYSTEM_CLOCK } from './tr
 
 const { fullName, methods } = ActorsDefinition
 
-/** A node responds every 15 s. */
+/** A stream is abandoned after this long without a response. A healthy node responds every 15 s. */
 const SILENT_MS = 35_000
-/** A stream that has lasted this long had a valid token, and the next may have a newer one. */
+/**
+ * A stream that fails as unauthenticated after this long is assumed to have outlived a valid token. A new stream may
+ * get a newer token.
+ */
 const ADMITTED_MS = 1000
 
 const ENDED: Problem = { code: 'unavailable', text: 'the stream has ended, or its node is silent' }
@@ -156,7 +162,10 @@ export class GrpcTransport implements ActorTransport {
     yield { type: 'ended', problem: problem as ServiceProblem }
   }
 
-  /** It ends without a problem if the node is silent, or a new login may help. */
+  /**
+   * Opens a stream, and yields its responses, followed by the problem that has ended it. No problem is yielded if the
+   * node went silent or new credentials may help. The callers report such an end as `unavailable`.
+   */
   async *#responses<Response>(
     open: () => ResponseStream<Response>,
     signal?: AbortSignal,
@@ -196,7 +205,7 @@ export class GrpcTransport implements ActorTransport {
   }
 }
 
-/** Undefined for a heartbeat. */
+/** Converts a response to a push. Returns undefined for a heartbeat. */
 function pushOf({ type, data, exception }: AttachActorResponse): ClientPush | undefined {
   if (exception !== undefined) return threwOf(exception)
   if (type === 'refused') return { type, problem: JSON.parse(data) }
@@ -205,14 +214,14 @@ function pushOf({ type, data, exception }: AttachActorResponse): ClientPush | un
 
 const STATUS_TEXT = /^actor: ([a-z-]+): (.*)$/s
 
-/** For rejections that come before the service sees the request. */
+/** The problem codes for the gRPC statuses with which a node rejects a request before the actor service sees it. */
 const CODES: Readonly<Record<string, Problem['code']>> = {
   UNAUTHENTICATED: 'unauthenticated',
   PERMISSION_DENIED: 'denied',
   UNIMPLEMENTED: 'disabled',
 }
 
-/** `lost` is the code for a request without a response. */
+/** Converts a gRPC failure to a problem. `lost` is the code to use if the request got no response. */
 function problemOf(
   { message, outcome, codeName }: CallFailed,
   lost: Problem['code'] = 'undetermined',

@@ -1,4 +1,7 @@
-/** The messages that have arrived, and that the application has not taken yet. */
+/**
+ * Buffers the messages of a subscription until the application reads them. The buffer has no limit, so its owner must
+ * bound `items`.
+ */
 
 export class Inbox<T> {
   readonly items: T[] = []
@@ -9,7 +12,10 @@ export class Inbox<T> {
     this.#wake?.()
   }
 
-  /** Resolves to undefined once the signal has aborted. Only one caller may wait. */
+  /**
+   * Removes and returns the oldest item, waiting for one if necessary. Resolves to undefined once the signal has
+   * aborted. Only one caller may wait at a time.
+   */
   async take(signal?: AbortSignal): Promise<T | undefined> {
     if (this.items.length === 0 && !signal?.aborted) {
       const wake = (): void => this.#wake?.()

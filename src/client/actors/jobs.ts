@@ -1,4 +1,7 @@
-/** The client of jobs, which act on all actors of a kind that match a search. They run in the cluster, and are kept for a week. */
+/**
+ * The client of bulk jobs, which act on all actors of a kind that match a search. A job runs in the cluster, and is
+ * kept for a week. Each job is a built-in actor (`actors/durable/bulk/job.ts`), whose key is the job's ID.
+ */
 
 import { propertiesOf } from '../../base/properties.ts'
 import {
@@ -11,7 +14,7 @@ import { BULK } from '../../core/durable/reserved-names.ts'
 import type { ActorClient } from './client.ts'
 import { ActorError } from './error.ts'
 
-/** The time in a job's ID counts down from here. */
+/** A job's ID begins with this number minus the current time, so that newer jobs sort first. */
 const LAST_MS = 9e12
 const QUERY = { isQuery: true }
 
@@ -23,8 +26,8 @@ export class Jobs {
   }
 
   /**
-   * Starts a job, and returns its ID. That needs the permission `actor:bulk:ACTION`, and those to read and change all actors
-   * of the kind. Rejects with `invalid` if a condition is undefined or empty.
+   * Starts a job, and returns its ID. You need the permission `actor:bulk:ACTION`, and the permissions to read and
+   * change all actors of the kind. Rejects with `invalid` if a condition is undefined or empty.
    */
   async start(action: BulkAction, kind: string, options: JobOptions): Promise<string> {
     const error = checkSelection(propertiesOf(options))
@@ -34,7 +37,7 @@ export class Jobs {
     return id
   }
 
-  /** Yields the IDs, newest first. */
+  /** Yields the IDs of the jobs, newest first. */
   list(): AsyncGenerator<string, void, void> {
     return this.#client.list(BULK)
   }
@@ -56,7 +59,7 @@ export class Jobs {
     }
   }
 
-  /** The batch in progress is finished. Returns false if the job had ended. */
+  /** Stops a job after the batch that is in progress. Returns false if the job had already ended. */
   async stop(id: string): Promise<boolean> {
     return (await this.#client.call(BULK, id, 'stop')) === true
   }

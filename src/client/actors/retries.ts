@@ -1,4 +1,7 @@
-/** When the client tries again. */
+/**
+ * Retries a client's requests with exponential backoff, until a deadline. Time and randomness come from the transport's
+ * clock.
+ */
 
 import { backoffMs } from '../../base/backoff.ts'
 import type { RequestName, Requests } from '../../core/durable/operations.ts'
@@ -19,15 +22,18 @@ const MIN_ATTEMPT_MS = 100
 export const sleep = (clock: ClientClock, ms: number): Promise<void> =>
   new Promise((resolve) => clock.after(ms, resolve))
 
-/** With jitter, because all clients of a node lose it at once. */
+/**
+ * Returns the delay before the next attempt. The delay has jitter, because all clients of a failed node would otherwise
+ * retry together.
+ */
 export function jitteredBackoffMs(clock: ClientClock, failures: number, maxMs: number): number {
   const ms = backoffMs(FIRST_BACKOFF_MS, maxMs, failures)
   return Math.ceil((ms * (1 + clock.random())) / 2)
 }
 
 /**
- * Makes at least one attempt, and returns the outcome of the last. `retriesUntil` returns the deadline for a problem
- * that may pass.
+ * Makes at least one attempt, and returns the outcome of the last. After each failure, `retriesUntil` returns the
+ * deadline for further attempts, or false if the problem is final.
  */
 export async function withRetries<T>(
   clock: ClientClock,
@@ -47,7 +53,10 @@ export async function withRetries<T>(
 export const leftMs = (clock: ClientClock, deadlineMs: number): number =>
   Math.max(1, Math.ceil(deadlineMs - clock.nowMs()))
 
-/** For a request that may be repeated as it is. */
+/**
+ * Sends a request, and retries it after transient problems for up to `timeoutMs`. The request must be safe to repeat
+ * unchanged.
+ */
 export function requestWithRetries<Name extends RequestName>(
   transport: ActorTransport,
   name: Name,

@@ -1,25 +1,29 @@
-/** Joins the chunks of an actor's effects to what each attempt has published so far. */
+/**
+ * Builds the updates that `ActorClient.stream` yields. A running effect can publish *chunks* of partial output, which a
+ * node pushes a few at a time. This file accumulates the chunks of each attempt, and drops duplicates.
+ */
 
 import type { Push } from './follower.ts'
 
 /** All that one attempt of an effect has published so far. */
 export interface StreamUpdate<Chunk = unknown> {
-  /** What `context.run` has returned for the effect. */
+  /** The effect's ID, as `context.run` has returned it. */
   readonly id: number
-  /** A retry has a higher one, and starts without chunks. */
+  /** The number of the attempt. A retry has a higher number, and starts without chunks. */
   readonly attempt: number
   readonly chunks: readonly Chunk[]
   /** The number of chunks before these that were no longer kept. */
   readonly skipped: number
-  /** The attempt has ended. A client that is away at that time is not told. */
+  /** True if the attempt has ended. A client that is disconnected at that moment gets no such update. */
   readonly isDone: boolean
 }
 
 interface ChunksMessage extends Omit<StreamUpdate, 'skipped'> {
+  /** The index of this message's first chunk among all chunks of the attempt. */
   readonly from: number
 }
 
-/** The effects of one stream that a client remembers, so that it yields no chunk twice. */
+/** The most effects of one stream that a client remembers in order to recognize duplicate chunks. */
 const MAX_KNOWN_EFFECTS = 1024
 
 export async function* updatesOf(
@@ -37,7 +41,10 @@ export async function* updatesOf(
   }
 }
 
-/** Returns undefined if the message has nothing new. After a reconnect, a node sends all chunks again. */
+/**
+ * Adds a message to an effect's latest update. Returns undefined if the message has nothing new, which happens because
+ * a node sends all chunks again after a reconnect.
+ */
 function merge(known: StreamUpdate | undefined, message: ChunksMessage): StreamUpdate | undefined {
   const { id, attempt, from, chunks, isDone } = message
   const first = { id, attempt, chunks, skipped: from, isDone }

@@ -1,4 +1,8 @@
-/** How the client reaches a cluster: over gRPC, over a WebSocket, or inside the simulator. It neither retries nor orders. */
+/**
+ * Defines the *transport*, through which the actor client reaches a cluster. `grpc-transport.ts`,
+ * `../browser/transport.ts` and the simulator implement it. A transport makes single attempts, and leaves retries and
+ * the order of calls to the client.
+ */
 
 import { parseJson } from '../../base/json.ts'
 import type { Result } from '../../base/result.ts'
@@ -12,14 +16,16 @@ import type {
 } from '../../core/durable/operations.ts'
 import type { CallAnswer, Exception } from '../../core/durable/types.ts'
 
+/** The exception that a handler has thrown. */
 export interface Thrown {
   readonly name: string
   readonly message: string
-  /** Only of an `ApplicationError`. */
+  /** The code of an `ApplicationError`. Other exceptions have neither `code` nor `data`. */
   readonly code?: string
   readonly data?: unknown
 }
 
+/** An error value that says why an attempt has failed. `error.ts` converts it to an `ActorError`. */
 export interface Problem {
   readonly code: ServiceProblem['code'] | 'threw'
   readonly text: string
@@ -28,37 +34,43 @@ export interface Problem {
 
 export type TransportOutcome<T> = Result<T, Problem>
 
-/** A handler's exception is a problem. */
+/**
+ * The reply to each request. A call gets the handler's reply, or the ID of a wait if the reply is deferred. An
+ * exception becomes a `Problem`.
+ */
 export interface TransportReplies extends Omit<Replies, 'call'> {
   call: { readonly reply: unknown } | { readonly wait: string }
 }
 
-/** A `ClientPush` with its value. `error` is the last one. */
+/**
+ * A `ClientPush` whose JSON has been parsed. `error` ends the subscription, whereas `refused` only reports a rejected
+ * broadcast.
+ */
 export type Message =
   | { readonly type: 'events' | 'value' | 'broadcast' | 'chunks'; readonly data?: unknown }
   | { readonly type: 'error'; readonly problem: Problem }
   | { readonly type: 'refused'; readonly problem: Problem }
 
 export interface OpenSubscription {
-  /** `data` is JSON text. */
+  /** Sends a broadcast to the actor's other connections. `data` is JSON text. */
   broadcast(name: string, data: string): void
-  /** No message follows. */
+  /** Ends the subscription. No message is delivered afterwards. */
   close(): void
 }
 
-/** Times are in milliseconds. */
+/** The client's source of time and randomness, which the simulator replaces. Times are in milliseconds. */
 export interface ClientClock {
-  /** Monotonic. */
+  /** Returns the time on a monotonic clock. */
   nowMs(): number
   /** Returns a function that cancels the timer. */
   after(ms: number, callback: () => void): () => void
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number
 }
 
 export interface ActorTransport {
   readonly clock: ClientClock
-  /** All that is open has then failed with `CLOSED`, or as undetermined. */
+  /** True once the client is closed. The operations that were open then fail with `CLOSED`, or as undetermined. */
   readonly isClosed: boolean
   /** Makes one attempt at one node, within `leftMs`. Requests leave in the order of these calls. It never rejects. */
   request<Name extends RequestName>(
@@ -66,16 +78,16 @@ export interface ActorTransport {
     request: Requests[Name],
     leftMs: number,
   ): Promise<TransportOutcome<TransportReplies[Name]>>
-  /** No message comes before it has returned. */
+  /** Opens a subscription at one node. `onMessage` is never called before `attach` has returned. */
   attach(request: AttachRequest, onMessage: (message: Message) => void): OpenSubscription
 }
 
-/** Fails over from a node that is paused or partitioned. */
+/** The timeout of one attempt, which lets the client fail over from a node that is paused or partitioned. */
 export const ATTEMPT_MS = 4000
 
 export const CLOSED: Problem = { code: 'invalid', text: 'the client is closed' }
 
-/** A longer delay would overflow, and end at once. */
+/** The longest delay that `setTimeout` supports. A longer delay would overflow, and the timer would fire at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1
 
 export const SYSTEM_CLOCK: ClientClock = {
@@ -92,14 +104,14 @@ function thrownBy({ name, message, code, data = '' }: Exception): Problem {
   return { code: 'threw', text: message, thrown }
 }
 
-/** For the transports that get values as text. */
+/** Parses the answer to a call, for the transports that receive values as JSON text. */
 export function decodeAnswer(answer: CallAnswer): TransportOutcome<TransportReplies['call']> {
   if (answer.type === 'threw') return { ok: false, problem: thrownBy(answer) }
   if (answer.type === 'deferred') return { ok: true, value: { wait: answer.wait } }
   return { ok: true, value: { reply: parseJson(answer.reply) } }
 }
 
-/** Likewise. */
+/** Parses a push, for the transports that receive values as JSON text. */
 export function decodePush(push: ClientPush): Message {
   if (push.type === 'threw') return { type: 'error', problem: thrownBy(push) }
   if ('problem' in push)

@@ -5,23 +5,30 @@ import type { ActorId, ActorSnapshot } from '../../core/durable/types.ts'
 import type { ActorError } from './error.ts'
 
 export interface ActorClientOptions {
-  /** The timeout per request, including retries. Default: 10 000. */
+  /** The timeout per request in milliseconds, including retries. Default: 10 000. */
   readonly timeoutMs?: number | undefined
-  /** Gets what throws no exception: a broadcast that was refused, or why the client must reconnect. */
+  /** Is called with the errors that are not thrown: a broadcast was refused, or the client must reconnect. */
   readonly onWarning?: ((error: ActorError) => void) | undefined
 }
 
 export interface ActorOptions {
   /**
-   * Up to 256 bytes, such as the ID of a webhook. For 24 hours, this principal's calls to the actor with the same
-   * key are applied once, and get the same result. Another handler or input fails with `key-reused`.
+   * A key of up to 256 bytes that deduplicates calls, such as the ID of a webhook. For 24 hours, this principal's calls
+   * to the actor with the same key are applied once, and get the same result. A call with the same key but another
+   * handler or input fails with `key-reused`.
    */
   readonly idempotencyKey?: string | undefined
   /** Your span as a W3C `traceparent`, which the call's trace continues. An invalid one is ignored. */
   readonly traceparent?: string | undefined
-  /** How long a call waits for a reply that its actor has deferred. It may be `Infinity`. Default: `timeoutMs`. */
+  /**
+   * How many milliseconds a call waits for a deferred reply before it fails with `withdrawn`. It may be `Infinity`.
+   * Default: `timeoutMs`.
+   */
   readonly waitMs?: number | undefined
-  /** Gives up the call, which then rejects with the signal's reason. It may have been applied, and its wait is withdrawn. */
+  /**
+   * Aborts the call, which then rejects with the signal's reason. The call may still be applied. A wait for a deferred
+   * reply is withdrawn.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -31,7 +38,7 @@ export interface CallOptions extends ActorOptions {
    * input. Any client of the same principal may do so.
    */
   readonly callId?: string | undefined
-  /** The handler is a query, so a call without a response is `unavailable`, not `undetermined`. */
+  /** Set this if the handler is a query. A call without a response then fails as `unavailable`, not `undetermined`. */
   readonly isQuery?: boolean | undefined
 }
 
@@ -40,15 +47,18 @@ export interface InspectOptions {
   readonly collection: string | undefined
   /** The last key of the previous page. */
   readonly after?: RowKey | undefined
-  /** Default: 100; at most 1000. A page also ends at about 1 MiB. */
+  /** The most rows in the page. Default: 100; at most 1000. A page also ends at about 1 MiB. */
   readonly limit?: number | undefined
 }
 
 /** The committed state of an actor, its timers, its unsent messages and its latest failures. */
 export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state' | 'page'> {
-  /** As stored, so it has an older format if `stateVersion` is below the definition's version. */
+  /** The state as it is stored. It has an older format if `stateVersion` is below the definition's version. */
   readonly state: State
-  /** Only with `InspectOptions`. Each row is as the actor's `version` stored it, and may be newer than the state. */
+  /**
+   * The rows that `InspectOptions` selects, if given. Each row has the format of its `version` of the actor, and may be
+   * newer than `state`.
+   */
   readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
 }
 
@@ -74,9 +84,9 @@ export interface ActorTask {
   readonly type: 'effect' | 'request' | 'result' | 'message' | 'timer'
   /** The handler that will run, or has failed. */
   readonly handler: string
-  /** Of the effect, or else of the handler. */
+  /** The input of the effect or, for other tasks, of the handler. */
   readonly input?: unknown
-  /** What was attached to the effect or the request. */
+  /** The data that the actor has attached to the effect or the request. */
   readonly data?: unknown
   /** The sender of a message, or the receiver of a request. */
   readonly peer?: ActorId
@@ -85,12 +95,12 @@ export interface ActorTask {
   readonly lost?: number
   /** Why the last attempt failed, or empty. */
   readonly error: string
-  /** In Unix milliseconds, like `dueMs`. */
+  /** When the task was created, in Unix milliseconds. */
   readonly createdMs: number
-  /** The next attempt, or the timeout. */
+  /** When the next attempt or the timeout is due, in Unix milliseconds. */
   readonly dueMs?: number
-  /** The queue that its caller has chosen. */
+  /** The task queue that the actor chose when it started the effect, if it chose one. */
   readonly queue?: string
-  /** The worker that has taken its latest attempt, unless that has ended. */
+  /** The worker that has the task's latest attempt. It is absent once that attempt has ended. */
   readonly worker?: { readonly name: string; readonly queue: string; readonly startedMs: number }
 }

@@ -1,4 +1,7 @@
-/** The client of a workflow's run, on top of calls. */
+/**
+ * Implements the object that `ActorClient.workflow` returns. A run is a durable actor (`workflows/define.ts`), so most
+ * methods call the handler of the same name. `result`, `until` and `steps` may take several requests.
+ */
 
 import type { Calls, StateOf } from '../../actors/durable/definition.ts'
 import { isTransient } from '../../core/durable/operations.ts'
@@ -15,18 +18,22 @@ import { ActorError, errorOf } from './error.ts'
 import { CLOSED } from './transport.ts'
 import type { CallOptions } from './types.ts'
 
-/** `start`, `startWith`, `cancel`, `resume`, `status`, `view`, a method for each signal, and these. */
+/**
+ * The client of one run of a workflow. It has the methods `start`, `startWith`, `cancel`, `resume`, `status`, `view`,
+ * `result`, `until` and `steps`, and a method for each of the workflow's signals.
+ */
 export type WorkflowRun<W extends Workflow> = {
-  /** Without a signal, it returns whether it has started a run. */
+  /** Starts a run with options. This form sends no signal, and returns whether it has started a run. */
   startWith(options: StartOptions<InputOf<W>, never>): Promise<boolean>
   /**
-   * Waits until the run has ended, also while it is parked, and returns its value. It rejects with the code `threw` if
-   * the run has failed or was cancelled, with `not-found` if there is none or it is deleted, and with the signal's reason.
+   * Waits until the run has ended, even while it is parked, and returns its value. Rejects with the code `threw` if the
+   * run has failed or was cancelled, with `not-found` if the run does not exist or is deleted, and with the signal's
+   * reason if `signal` aborts.
    */
   result(options?: { readonly signal?: AbortSignal }): Promise<ValueOf<W>>
   /**
-   * Waits until the run's view passes this test, and returns it. Views in between may be skipped, so it must stay true.
-   * It rejects as `result` does, and with `not-found` if the run completes without such a view.
+   * Waits until the run's view passes `test`, and returns that view. Intermediate views may be skipped, so test for a
+   * condition that stays true. Rejects as `result` does, and with `not-found` if the run completes without such a view.
    */
   until(
     test: (view: ViewOf<W>) => unknown,
@@ -62,7 +69,7 @@ export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
       awaitView(actor, test, signal),
   }
   const get = (_: object, name: string | symbol) => {
-    // `await` looks for `then`.
+    // `await` looks for `then`, and `JSON.stringify` for `toJSON`. Neither must call a handler.
     const isHandler = typeof name === 'string' && !(name in own) && !/^(then|toJSON)$/.test(name)
     return isHandler ? (input: unknown) => actor.call(name, input, {}) : Reflect.get(own, name)
   }
@@ -89,7 +96,7 @@ async function awaitView(
   test: (view: unknown) => unknown,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
-  // A watch is not ordered behind this client's start.
+  // Call `status` first, because a call is ordered behind this client's earlier `start`, and a watch is not.
   const { id } = await statusOf(actor, signal)
   for await (const run of actor.statuses(signal)) {
     const { status, view, error, endedMs } = run
@@ -116,7 +123,8 @@ async function awaitOutcome(
       if (code === 'not-started' || code === 'deleted')
         throw new ActorError('not-found', error.message)
       if (CANNOT_WAIT.includes(code)) return pollOutcome(actor, options.signal)
-      // The client was away for so long that the run has stopped waiting for it.
+      // `withdrawn` means that the client was disconnected for so long that the run has dropped its wait, so wait
+      // again.
       if (code !== 'withdrawn' && !(hasWaited && isTransient(error))) throw error
     }
   }
@@ -135,6 +143,7 @@ async function pollOutcome(actor: RunActor, signal: AbortSignal | undefined): Pr
   throw new ActorError('not-found', NO_RUN)
 }
 
+/** Reads the steps and notes of a run's journal, page by page. A step's end may be on a later page than its beginning. */
 export async function journalOf(actor: Pick<RunActor, 'call'>) {
   const steps: StepStatus[] = []
   const latest = new Map<string, StepStatus>()

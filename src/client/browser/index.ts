@@ -11,12 +11,12 @@ import { type SocketOptions, SocketTransport } from './transport.ts'
 
 export * from '../actors/index.ts'
 
-/** By default, `onWarning` is `console.warn`. */
+/** The options of `connect`. By default, `onWarning` writes to `console.warn`. */
 export interface BrowserOptions extends SocketOptions, ActorClientOptions {}
 
-/** Everything that it does shares one WebSocket. */
+/** The actor client for web pages. All of its calls and subscriptions share one WebSocket. */
 export class BrowserClient extends ActorClient {
-  /** Ends all operations. The socket also closes by itself when none is left. */
+  /** Closes the client, and ends all its operations. The socket also closes by itself when no operation is left. */
   readonly close: () => void
 
   constructor(options: BrowserOptions) {
@@ -34,5 +34,11 @@ function consoleWarnings(): (error: ActorError) => void {
   }
 }
 
-/** Makes no request. Throws a `TypeError` if there is no endpoint, or one is not a URL. */
+/**
+ * Creates a client, which opens its WebSocket on first use. Throws a `TypeError` if `endpoints` is empty, or has an
+ * entry that is not an HTTP or HTTPS URL.
+ *
+ * @example
+ * const actors = connect({ endpoints: ['http://127.0.0.1:2379'], token })
+ */
 export const connect = (options: BrowserOptions): BrowserClient => new BrowserClient(options)

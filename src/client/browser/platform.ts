@@ -1,4 +1,4 @@
-/** What the browser's client needs of its surroundings. The simulator has its own. */
+/** Puts the clock and the WebSocket of the browser's client behind an interface, so that the simulator can replace them. */
 
 import type { ClientClock } from '../actors/transport.ts'
 import { SYSTEM_CLOCK } from '../actors/transport.ts'
@@ -10,7 +10,7 @@ export interface SocketEvents {
 }
 
 export interface BrowserPlatform extends ClientClock {
-  /** No event comes before it has returned. */
+  /** Opens a WebSocket. No event is delivered before `openSocket` has returned. */
   openSocket(url: string, events: SocketEvents): { send(text: string): void; close(): void }
 }
 

@@ -1,21 +1,27 @@
-/** One WebSocket to one node, with the operations that it carries. It does not reconnect. */
+/**
+ * One WebSocket to one node. It carries many *operations*, which are requests and subscriptions, each with its own ID.
+ * The client sends a JSON header, and optionally a body on the next line. The node sends JSON arrays of messages.
+ *
+ * The socket authenticates, renews its token, and closes when it is idle or the node is silent. It never reconnects:
+ * `transport.ts` opens a new socket.
+ */
 
 import { parseJson } from '../../base/json.ts'
 import type { Message, Problem } from '../actors/transport.ts'
 import type { BrowserPlatform } from './platform.ts'
 
-/** The fields of a message other than its ID, and its value as JSON text. */
+/** The message that begins an operation: its header without the ID, and its body as JSON text. */
 export interface Request {
   readonly header: { readonly type: string; readonly [name: string]: unknown }
   readonly body?: string
 }
 
-/** `reply` and `deferred` are the last ones of their operations too. */
+/** A message for one operation. `reply`, `deferred` and `error` end the operation. */
 export type SocketMessage =
   | Message
   | { readonly type: 'reply' | 'deferred'; readonly data?: unknown }
 
-/** As a node sends it. */
+/** A message in the form in which a node sends it. */
 type Received = { readonly id?: number } & (
   | { readonly type: 'ready'; readonly expiresInMs?: number }
   | Exclude<SocketMessage, { problem: Problem }>
@@ -28,11 +34,14 @@ type Received = { readonly id?: number } & (
 export type Token = string | undefined
 
 const CONNECT_MS = 4000
-/** A node writes to a socket every 20 s. */
+/** The socket fails after this long without a message. A healthy node writes to it every 20 s. */
 export const SILENT_MS = 45_000
-/** A socket without operations is closed, so that it keeps no program from ending. */
+/** A socket is closed after this long without operations, so that it does not keep a program from exiting. */
 const IDLE_MS = 2000
-/** The next token is asked for when this much of its life is left, or half of it. */
+/**
+ * A new token is requested this long before the current one expires, or after half of the remaining time if that is
+ * later.
+ */
 const RENEW_BEFORE_MS = 30_000
 const MIN_RENEW_MS = 500
 
@@ -42,11 +51,11 @@ export const noResponse = (reason: string): Problem => ({
 })
 
 export class Socket {
-  /** Resolves to a problem unless the node has accepted the token. */
+  /** Resolves to undefined once the node has accepted the token, or to a problem if the socket closes first. */
   readonly ready: Promise<Problem | undefined>
-  /** Set once it is closed. */
+  /** The reason why the socket was closed, or undefined while it is open. */
   problem: Problem | undefined
-  /** It was closed because the node has failed. */
+  /** True if the socket was closed by a failure. The transport then moves to the next node. */
   hasFailed = false
   /** When the node has last sent something. */
   heardMs = 0
@@ -78,18 +87,18 @@ export class Socket {
     this.#start('silence', CONNECT_MS, () => this.fail(noResponse('timed out')))
   }
 
-  /** Whether an actor would see this client leave if it were closed. */
+  /** True if the socket carries a connection to an actor, which would see this client leave if the socket were closed. */
   get hasConnections(): boolean {
     return [...this.#operations.values()].some(({ type }) => type === 'connect')
   }
 
-  /** Call it only once it is ready. */
+  /** Sends the token to the node if it has changed. The socket must be ready. */
   setToken(token: Token): void {
     if (token !== this.#token) this.#send({ type: 'auth', token })
     this.#token = token
   }
 
-  /** Returns the operation's ID. Call it only while the socket is ready. */
+  /** Begins an operation, and returns its ID. The socket must be ready. */
   begin({ header, body }: Request, onMessage: (message: SocketMessage) => void): number {
     const id = ++this.#lastId
     this.#operations.set(id, { type: header.type, onMessage })
@@ -112,7 +121,7 @@ export class Socket {
     this.close(problem)
   }
 
-  /** Its calls end as undetermined, and its other operations with the problem. */
+  /** Closes the socket. Open calls fail as undetermined, and other operations fail with `problem`. */
   close(problem: Problem): void {
     if (this.problem !== undefined) return
     this.problem = problem
@@ -162,11 +171,15 @@ export class Socket {
     if (this.#isReady) return
     this.#isReady = true
     this.#watchSilence()
+    // No operation has the ID 0, so this only starts the idle timer.
     this.#forget(0)
     this.#onReady()
   }
 
-  /** Once it was ready, a new socket may do better: its token may be newer. */
+  /**
+   * Handles an error that concerns the whole socket. If the node had accepted a token before, `unauthenticated` becomes
+   * `unavailable`, so that the client retries on a new socket, which may get a newer token.
+   */
   #onRejected(problem: Problem): void {
     const mayPass = this.#isReady && problem.code === 'unauthenticated'
     this.fail(mayPass ? { ...problem, code: 'unavailable' } : problem)
@@ -178,7 +191,10 @@ export class Socket {
     else this.#start('silence', Math.ceil(leftMs), () => this.#watchSilence())
   }
 
-  /** Asks again and again, because the application may return the old token until shortly before its end. */
+  /**
+   * Schedules the renewal of a token that expires at `endMs`. The application is asked repeatedly, because it may
+   * return the old token until shortly before then.
+   */
   #renewBefore(endMs: number): void {
     const leftMs = endMs - this.#platform.nowMs()
     const delayMs = Math.max(leftMs - RENEW_BEFORE_MS, leftMs / 2, MIN_RENEW_MS)

@@ -1,4 +1,7 @@
-/** The transport of web pages. It keeps one socket to some node, and goes on to the next after a failure. */
+/**
+ * Implements the `ActorTransport` of `../actors/transport.ts` for web pages. It opens one socket (`socket.ts`) on
+ * demand, and moves to the next endpoint after a failure.
+ */
 
 import type {
   AttachRequest,
@@ -23,16 +26,22 @@ import { noResponse, type Request, Socket } from './socket.ts'
 export interface SocketOptions {
   /** The URLs of the nodes' ports for end users, or of their client ports, such as `http://127.0.0.1:2379`. After a failure, the next one is used. */
   readonly endpoints: readonly string[]
-  /** An end user's JWT, an access token or an API key. A function is asked for each operation, and before the token expires. If it throws, that counts as `unavailable`. */
+  /**
+   * An end user's JWT, an access token or an API key, or a function that returns one. The function is called for each
+   * operation, and before the token expires. If the function throws, the attempt fails as `unavailable`.
+   */
   readonly token?: string | (() => string | Promise<string>) | undefined
 }
 
-/** A node answers within `ATTEMPT_MS` of getting a request, and writes something within a second. */
+/**
+ * How long the client waits for an answer, besides the time for the upload. A healthy node answers within `ATTEMPT_MS`
+ * of getting a request, and writes something within a second.
+ */
 const PATIENCE_MS = ATTEMPT_MS + 500
 const SLOW_UPLOAD_BYTES_PER_MS = 50
 /** A timer may end this much too early. */
 const SLACK_MS = 50
-/** A character takes up to six bytes in a message's header. */
+/** The most characters in one field of a message's header, where a character takes up to six bytes. */
 const MAX_FIELD_LENGTH = 4096
 
 const MALFORMED: Problem = {
@@ -102,6 +111,7 @@ export class SocketTransport implements ActorTransport {
     this.#socket?.close(CLOSED)
   }
 
+  /** Sends a request, and waits for its answer. A timeout is returned as `undetermined`. */
   async #exchange(socket: Socket, request: Request, deadlineMs: number): Promise<SocketMessage> {
     const { clock } = this
     const sentMs = clock.nowMs()
@@ -142,7 +152,11 @@ export class SocketTransport implements ActorTransport {
     return problem ?? socket
   }
 
-  /** The node may be cut off from the others. If it is, the connections on it fail too, and then the client moves. */
+  /**
+   * Fails over to the next node if the problem suggests that this node is cut off from the others. A socket that
+   * carries connections to actors is kept: if the node really is cut off, those connections fail too, and the client
+   * moves then.
+   */
   #onProblem(socket: Socket, problem: Problem): void {
     const isAboutNode = problem.code === 'unavailable' || problem.code === 'undetermined'
     if (isAboutNode && !socket.hasConnections) socket.fail({ ...problem, code: 'unavailable' })
@@ -182,7 +196,10 @@ function isValidField(value: unknown): boolean {
   return typeof value !== 'string' || (value.length <= MAX_FIELD_LENGTH && value.isWellFormed())
 }
 
-/** A page that is offline cannot reach its identity provider either. */
+/**
+ * Reports a failure of the token function as temporary, because a page that is offline cannot reach its identity
+ * provider either.
+ */
 const noToken = (error: unknown): Problem => ({
   code: 'unavailable',
   text: `the token function has failed: ${error}`,

@@ -20,7 +20,10 @@ export class Lease {
     this.#endpoints = endpoints
   }
 
-  /** Without an id, the cluster chooses one. It may raise a short TTL. */
+  /**
+   * Creates a lease that expires after `ttl` seconds unless it is renewed. Returns its ID and its actual TTL, because
+   * the cluster may raise a short TTL. Without `options.id`, the cluster chooses the ID.
+   */
   async grant(
     ttl: number,
     options: CallOptions & { readonly id?: bigint } = {},

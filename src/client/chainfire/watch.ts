@@ -15,7 +15,7 @@ import { CallFailed, failureOf } from '../failure.ts'
 import { type KeyValue, keyValueOf, type Span, spanOf, type Text } from '../values.ts'
 
 export interface WatchOptions extends Span {
-  /** Inclusive. Default: the next revision. */
+  /** The first revision whose events are delivered. Default: the next revision. */
   readonly startRevision?: number
   readonly prevKv?: boolean
   readonly progressNotify?: boolean

@@ -40,7 +40,10 @@ export class FlareClient {
     this.#sessions = sessions ? new Sessions(() => this.timestamp()) : undefined
   }
 
-  /** Returns a handle without a request. If the namespace does not exist, its operations fail. */
+  /**
+   * Returns a handle on a strong namespace, without contacting the cluster. If the namespace does not exist, the
+   * handle's operations fail.
+   */
   namespace(name = 'default'): Namespace {
     return new Namespace(name, this.#calls, this.#sessions)
   }
@@ -74,5 +77,5 @@ export class FlareClient {
   }
 }
 
-/** Connects lazily, on the first request. */
+/** Creates a FlareDB client, which connects on its first request. */
 export const connect = (options: FlareOptions): FlareClient => new FlareClient(options)

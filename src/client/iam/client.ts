@@ -114,7 +114,10 @@ export class Iam {
     return (await this.#endpoints.read(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
   }
 
-  /** Atomic. Retried only if it certainly was not applied. */
+  /**
+   * Applies the request's operations to the policy atomically. The request is retried only if it certainly was not
+   * applied.
+   */
   async change(request: ChangeRequest): Promise<ChangeResponse> {
     const { fullName, methods } = ADMIN
     return (await this.#endpoints.write(fullName, methods.change, request)).response
@@ -134,18 +137,21 @@ export class Iam {
     return storedRecordOf(await this.get({ kind, id }))
   }
 
-  /** Atomic. */
+  /** Creates the records atomically, and returns them with their revisions. */
   create(...records: readonly PolicyRecord[]): Promise<readonly StoredRecord[]> {
     return this.write(records.map((record) => ({ record })))
   }
 
-  /** Fails if the record changed after the given revision. */
+  /** Replaces a record. Fails if the record has changed since `stored.revision`. */
   async update(stored: StoredRecord): Promise<StoredRecord> {
     const [updated] = await this.write([stored])
     return updated as StoredRecord
   }
 
-  /** Atomic. */
+  /**
+   * Creates and updates records atomically. A change with a `revision` is an update, and the record must still have
+   * that revision.
+   */
   async write(changes: readonly Change[]): Promise<readonly StoredRecord[]> {
     const operations = changes.map(
       ({ record, revision }): Operation => ({

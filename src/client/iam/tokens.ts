@@ -26,7 +26,10 @@ export class Tokens {
     this.#endpoints = endpoints
   }
 
-  /** Safe to retry: for a short time, a refresh token yields the same successor. */
+  /**
+   * Issues an access token. A refresh is safe to retry, because for a short time a refresh token yields the same
+   * successor.
+   */
   issue(request: IssueTokenRequest): Promise<IssueTokenResponse> {
     return this.#endpoints.read(TOKEN.fullName, TOKEN.methods.issueToken, request)
   }

@@ -1,4 +1,8 @@
-/** One of the two clusters of an import. All calls may be repeated, and are until the timeout. */
+/**
+ * The connection to one side of an import: the etcd source or the Plasma target. Every call of an import is safe to
+ * repeat, so calls are retried across the endpoints until the timeout. Failures become errors that tell the operator
+ * what to do.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Endpoints, UnaryMethod } from '../endpoints.ts'

@@ -33,7 +33,10 @@ export class Invites {
     this.#endpoints = endpoints
   }
 
-  /** The ticket cannot be retrieved later. A retry may leave an extra invite, whose ticket nobody has. */
+  /**
+   * Creates an invite, and returns the ticket with which one node can join. The ticket cannot be retrieved later. A
+   * retry may leave an extra invite, whose ticket nobody has.
+   */
   async create(invite: NewInvite = {}): Promise<CreatedInvite> {
     const { role = '', member = '', lifetimeSeconds = 0, addresses = [] } = invite
     const request = { role, member, lifetimeSeconds, addresses }
@@ -43,7 +46,7 @@ export class Invites {
     return response as CreatedInvite
   }
 
-  /** Oldest first. */
+  /** Returns the invites, oldest first. */
   async list(): Promise<readonly Invite[]> {
     return (await this.#endpoints.read(fullName, methods.listInvites, {})).invites
   }

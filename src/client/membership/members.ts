@@ -39,25 +39,25 @@ export class Members {
     this.#endpoints = endpoints
   }
 
-  /** Without a quorum, returns the endpoint's last known list with `stale` set. */
+  /** Lists the cluster's members. Without a quorum, returns the endpoint's last known list with `stale` set. */
   list(options: CallOptions = {}): Promise<MemberList> {
     return this.#endpoints.read(fullName, methods.listMembers, {}, options)
   }
 
-  /** Reserves a place, which a node takes with a ticket for it. */
+  /** Adds a member that has yet to join. A node becomes that member with a ticket from `invites.create({ member })`. */
   add(member: NewMember = {}, options: CallOptions = {}): Promise<MemberChange> {
     const { name = '', role = '', replaces = '' } = member
     return this.#change(methods.addMember, { name, role, replaces }, options)
   }
 
-  /** Resolves once the member votes. It waits like `remove`. */
+  /** Makes a member a voter, and resolves once it votes. The wait is limited as for `remove`. */
   promote(member: string, { wait = true, ...options }: ChangeOptions = {}): Promise<MemberChange> {
     return this.#change(methods.promoteMember, { member, noWait: !wait }, options)
   }
 
   /**
-   * Resolves once the node may be stopped. If that takes longer than the timeout or a minute, rejects
-   * with `membership: in-progress`; the removal continues, and another call waits again.
+   * Removes a member, and resolves once its node may be stopped. If that takes longer than the timeout or a minute,
+   * rejects with `membership: in-progress`; the removal continues, and another call waits again.
    */
   remove(member: string, { wait = true, ...options }: ChangeOptions = {}): Promise<MemberChange> {
     return this.#change(methods.removeMember, { member, noWait: !wait }, options)

@@ -16,7 +16,7 @@ const FIRST_LOSS_PERIOD_MS = 300_000
 
 export class Isolation {
   readonly #clock: ClientClock
-  /** Each resolves when an attempt has finished. */
+  /** A promise for each unfinished attempt of the process, which resolves when the attempt has finished. */
   readonly #attempts = new Set<Promise<void>>()
   #ended: Promise<void> | undefined
   #periodStartMs = -Infinity
@@ -25,7 +25,10 @@ export class Isolation {
     this.#clock = clock
   }
 
-  /** While the process may take no other attempts, this is a promise for the end of that. */
+  /**
+   * While the process is reserved for a suspect, this promise resolves when the reservation ends. Otherwise it is
+   * undefined.
+   */
   get ended(): Promise<void> | undefined {
     return this.#ended
   }
@@ -36,7 +39,10 @@ export class Isolation {
     void finished.then(() => this.#attempts.delete(finished))
   }
 
-  /** Reserves the process for a suspect. Returns a promise for when it may begin, or undefined if it may begin now. */
+  /**
+   * Reserves the process for a suspect whose last `lost` predecessors were lost. Returns a promise that resolves when
+   * the suspect may begin, or undefined if it may begin now.
+   */
   reserve(lost: number, finished: Promise<void>): Promise<void> | undefined {
     const limitMs = lost === 1 ? this.#timeForFirstLoss() : Infinity
     if (limitMs <= 0) return undefined

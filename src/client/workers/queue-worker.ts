@@ -1,4 +1,8 @@
-/** Polls one queue whenever it has room. It has no socket and no thread, so the simulator runs it too. */
+/**
+ * A worker's poll loop for one task queue. It polls whenever it has fewer than `concurrency` attempts, and gives each
+ * new attempt to a `RemoteAttempt` (`remote-attempt.ts`). All I/O goes through the transport, so the simulator runs
+ * this code too.
+ */
 
 import { isTransient } from '../../core/durable/operations.ts'
 import { type Assignment, MAX_POLLED_ATTEMPTS } from '../../core/durable/task-queues.ts'
@@ -8,8 +12,9 @@ import type { Isolation } from './isolation.ts'
 import { RemoteAttempt, type RemoteAttemptOptions } from './remote-attempt.ts'
 
 const MAX_BACKOFF_MS = 1000
+/** The timeout of a poll for zero attempts, which tells the cluster that the worker is leaving. */
 const LEAVE_MS = 1000
-/** Fewer in a row are usually those of one node. */
+/** A warning is logged after this many failed polls in a row. Fewer usually mean that only one node has failed. */
 const LOGGED_FAILURES = 3
 
 export interface QueueWorkerOptions extends RemoteAttemptOptions {
@@ -24,19 +29,28 @@ export class QueueWorker {
   readonly #running = new Set<RemoteAttempt>()
   #wake = (): void => {}
   #isStopping = false
-  /** Until then, a refusal is probably a mistake in its options. */
+  /**
+   * True once a poll has succeeded. An earlier refusal is probably a mistake in the worker's options, and so ends
+   * `run`.
+   */
   #wasAdmitted = false
   #failures = 0
-  /** The most attempts that the next poll takes. It falls to 1 when the worker was too busy to begin one, and then doubles. */
+  /**
+   * The most attempts that the next poll asks for. It falls to 1 when the worker was too busy to begin an attempt, and
+   * doubles with each poll.
+   */
   #window = MAX_POLLED_ATTEMPTS
-  /** While an effect blocks the main thread, this is a promise for the end of that. */
+  /** While an effect blocks the main thread, this promise resolves when the thread is free again. */
   #blocked: Promise<void> | undefined
 
   constructor(options: QueueWorkerOptions) {
     this.#options = options
   }
 
-  /** Resolves once it has stopped and finished its attempts, or with the problem for which its first poll was refused. */
+  /**
+   * Polls until `stop` is called, and resolves once all attempts have finished. If a poll is refused before any has
+   * succeeded, resolves to that problem.
+   */
   async run(): Promise<Problem | undefined> {
     while (!this.#isStopping) {
       const obstacle = this.#blocked ?? this.#options.isolation.ended
@@ -51,14 +65,17 @@ export class QueueWorker {
     return undefined
   }
 
-  /** The cluster ends the open poll. If the worker did, the attempts in its reply might be lost. */
+  /**
+   * Stops polling, and asks the cluster to end the open poll. If the worker cancelled the poll itself, the attempts in
+   * its reply might be lost.
+   */
   stop(): void {
     this.#isStopping = true
     this.#wake()
     void this.#poll(0, LEAVE_MS)
   }
 
-  /** Takes no more attempts until the thread that would begin them is free again. */
+  /** Suspends polling until `freed` resolves, because the thread that would begin the attempts is blocked. */
   onBlocked(freed: Promise<void>): void {
     this.#window = 1
     this.#blocked ??= freed.then(() => (this.#blocked = undefined))
@@ -69,6 +86,7 @@ export class QueueWorker {
     return transport.request('poll', { queue, worker, effects, max }, timeoutMs)
   }
 
+  /** Polls once for up to `room` attempts, and starts them. Returns a problem only if the worker should give up. */
   async #take(room: number): Promise<Problem | undefined> {
     const { transport, queue, log } = this.#options
     const max = Math.min(room, this.#window)
@@ -92,7 +110,7 @@ export class QueueWorker {
     const attempt = new RemoteAttempt(this.#options, assignment)
     const { isolation } = this.#options
     const { lost } = assignment
-    // The poll was already open when another queue got a suspect.
+    // Another attempt has reserved the process (see `isolation.ts`) since this poll was sent.
     if (isolation.ended)
       void attempt.giveBack({ reason: 'busy', message: 'it runs another attempt alone' })
     else attempt.begin(lost ? isolation.reserve(lost, attempt.finished) : undefined)
@@ -104,7 +122,7 @@ export class QueueWorker {
     })
   }
 
-  /** It ends early when an attempt has finished, or the worker stops. */
+  /** Sleeps for `ms`, or until `#wake` is called, as when an attempt has finished or the worker stops. */
   #pause(ms: number): Promise<undefined> {
     return new Promise((resolve) => {
       const cancel =

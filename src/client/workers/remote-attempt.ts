@@ -1,4 +1,10 @@
-/** One attempt in a worker: renews its lease, and takes its chunks, its saved values and its end to any node. */
+/**
+ * Talks to the cluster on behalf of one attempt of an effect, which `queue-worker.ts` has received from a poll.
+ *
+ * The worker holds the attempt under a lease. It sends *reports* to renew the lease, to publish chunks, to save values
+ * and to end the attempt. Any node forwards a report to the actor's host (`actors/durable/effects/worker-reports.ts`).
+ * The answer `withdrawn` means that the attempt is no longer this worker's, and aborts the effect's function.
+ */
 
 import type { Log } from '../../base/ports.ts'
 import { ChunkLog } from '../../core/durable/chunk-log.ts'
@@ -19,13 +25,17 @@ import {
   type TransportOutcome,
 } from '../actors/transport.ts'
 
-/** So that a lease has time for several nodes. */
+/** The timeout of one renewal. It is short, so that the worker can try several nodes before the lease expires. */
 const RENEWAL_MS = 2000
 const RETRY_MS = 250
+/** How long a worker that is stopping retries a report. */
 const LAST_REPORT_MS = 20_000
 /** Chunks that follow each other within this time share a report. */
 const PUBLISH_MS = 20
-/** The host's timeout is earlier by the time of the poll's reply. */
+/**
+ * An abort this close to the deadline counts as a timeout, because the host began to count before the poll's reply
+ * arrived.
+ */
 const TIMEOUT_SLACK_MS = 100
 
 export type WorkerTransport = Pick<ActorTransport, 'clock' | 'request'>
@@ -57,7 +67,7 @@ export class RemoteAttempt {
   #saves = 0
   #stoppedMs: number | undefined
   #cancelRenewal = (): void => {}
-  /** `ended`: its function has, and that is being reported. */
+  /** In the phase `ended`, the last report is being sent. In the phase `over`, nothing is left to do. */
   #phase: 'waiting' | 'running' | 'ended' | 'over' = 'waiting'
 
   constructor(options: RemoteAttemptOptions, assignment: Assignment) {
@@ -66,7 +76,7 @@ export class RemoteAttempt {
     this.#assignment = assignment
   }
 
-  /** Begins the effect's function, at once or when `alone` has resolved. */
+  /** Begins the effect's function. If `alone` is given, first waits for it to resolve (see `isolation.ts`). */
   begin(alone?: Promise<void>): void {
     if (alone === undefined) this.#run(this.#assignment.renewMs)
     else void this.#runWhen(alone)
@@ -81,24 +91,27 @@ export class RemoteAttempt {
     )
   }
 
-  /** Resolves once it takes no place any more. */
+  /** Resolves once the attempt is over, and no longer counts against the worker's concurrency. */
   get finished(): Promise<void> {
     return this.#finished.promise
   }
 
-  /** Its worker no longer waits for ever for a cluster that is away. */
+  /**
+   * Notes that the worker is stopping, which limits the retries of reports. An attempt that has not begun is given
+   * back.
+   */
   onStop(): void {
     this.#stoppedMs ??= this.#nowMs
     if (this.#phase === 'waiting') void this.giveBack({ reason: 'busy', message: 'it is stopping' })
   }
 
-  /** `text` is JSON. */
+  /** Buffers a chunk, given as JSON text, and sends it soon. */
   publish(text: string): void {
     this.#chunks.append(text)
     this.#flushChunks()
   }
 
-  /** Returns why the value was not saved. */
+  /** Has the host commit a saved value. Returns an error message if the value was not saved. */
   async save(name: string, json: string): Promise<string | undefined> {
     const outcome = await this.#send({ type: 'save', name, body: json, number: ++this.#saves })
     return outcome.ok ? undefined : `the value was not saved: ${outcome.problem.text}`
@@ -117,7 +130,10 @@ export class RemoteAttempt {
     this.#abort = this.#options.start(this.#assignment, this)
   }
 
-  /** Keeps the lease meanwhile. The host must know when the attempt begins, since only then can it time out or be blamed for a crash. */
+  /**
+   * Renews the lease until `alone` resolves, and then begins the attempt. A last renewal without `WAITING` tells the
+   * host that the attempt begins, since only then can the attempt time out or be blamed for a crash.
+   */
   async #runWhen(alone: Promise<void>): Promise<void> {
     let body = WAITING
     const ready = alone.then(() => (body = ''))
@@ -151,13 +167,13 @@ export class RemoteAttempt {
   }
 
   async #renew(): Promise<void> {
-    // The host would take it for a timeout.
+    // The function has ended, but the host would treat a renewal after the deadline as a timeout.
     if (this.#phase === 'ended' && this.#nowMs >= this.#deadlineMs) return
     const outcome = await this.#try({ type: 'renew' }, RENEWAL_MS)
     if (this.#phase === 'running' && !outcome.ok && this.#nowMs >= this.#deadlineMs) this.#finish()
     if (this.#phase === 'over') return
     this.#renewAfter(outcome.ok ? outcome.value.renewMs : RETRY_MS)
-    // A new host has no chunks, and says so.
+    // Publish even without new chunks. After a failover the new host has none, and asks for them with `needsEarlier`.
     if (outcome.ok && this.#chunks.end > 0) this.#flushChunks()
   }
 
@@ -165,7 +181,10 @@ export class RemoteAttempt {
     if (this.#phase === 'running') this.#publishing ??= this.#sendChunks()
   }
 
-  /** They may be lost, so it leaves a failure to the next chunk or renewal. */
+  /**
+   * Sends the chunks that the host lacks. Chunks are best effort, so a failure is retried only at the next chunk or
+   * renewal.
+   */
   async #sendChunks(): Promise<void> {
     await new Promise<void>((resolve) => this.#options.transport.clock.after(PUBLISH_MS, resolve))
     do {
@@ -181,6 +200,7 @@ export class RemoteAttempt {
     this.#publishing = undefined
   }
 
+  /** Sends a report with retries. */
   #send(report: Report): Promise<TransportOutcome<ReportReply>> {
     const sentMs = this.#nowMs
     const retriesUntil = (problem: Problem): number | false => {
@@ -195,6 +215,7 @@ export class RemoteAttempt {
     )
   }
 
+  /** Sends a report once, and finishes the attempt if the host has withdrawn it. */
   async #try(given: Report, timeoutMs: number): Promise<TransportOutcome<ReportReply>> {
     const { transport, queue } = this.#options
     const report = {

@@ -1,16 +1,20 @@
-/** The exception with which users' code refuses on purpose. */
+/** The exception that users' code throws to refuse a request on purpose. */
 
 /**
- * A deliberate refusal, such as a declined card. The caller gets its code and data, and it is neither logged nor
- * retried. Thrown by the handler of a message or timer, it makes that a dead letter at once.
+ * A deliberate refusal, such as a declined card. The caller gets the error's code and data, and the error is neither
+ * logged nor retried. If the handler of a message or timer throws it, that message or timer becomes a dead letter at
+ * once.
+ *
+ * @example
+ * throw new ApplicationError('out-of-stock', 'only 2 are left', { available: 2 })
  */
 export class ApplicationError extends Error {
   override readonly name: string = 'ApplicationError'
-  /** An actor file may have its own copy of this class. */
+  /** Identifies the class where `instanceof` cannot, because an actor file may bundle its own copy of it. */
   readonly isApplicationError = true
-  /** 1 to 63 letters, digits, dots, hyphens or underscores, such as `out-of-stock`. */
+  /** The reason for the refusal, such as `out-of-stock`: 1 to 63 letters, digits, dots, hyphens or underscores. */
   readonly code: string
-  /** A JSON value of up to 16 KiB. */
+  /** Details for the caller, as a JSON value of up to 16 KiB. */
   readonly data: unknown
 
   constructor(code: string, message = code, data?: unknown, options?: ErrorOptions) {

@@ -1,4 +1,10 @@
-/** Applies a client's call to an actor's record: once, and in its turn. */
+/**
+ * Applies a client's call to an actor, at most once and in the order in which the client made its calls.
+ *
+ * A client keeps a call's session and sequence number in every retry. The actor stores each result under those numbers
+ * (`sessions.ts`), or under the call's idempotency key, and answers a retry from there. A new call runs its handler
+ * only after the calls that precede it (`order.ts`).
+ */
 
 import { deleteState, endGeneration, nextEvictMs } from './deletion.ts'
 import { denied, durableCallerOf, RESULT_NOT_KEPT } from './end-users.ts'
@@ -51,7 +57,10 @@ const NO_ID: Rejected = {
   text: 'the input must be the ID of a dead letter',
 }
 
-/** Its client has given it up, or has missed a refusal. No further attempt could succeed. */
+/**
+ * Refuses a call that later calls have overtaken, because its client gave it up or missed a refusal. No further attempt
+ * could succeed.
+ */
 const PASSED: Rejected = {
   type: 'rejected',
   code: 'invalid',
@@ -60,13 +69,18 @@ const PASSED: Rejected = {
 
 const NOTHING_TO_DO: CallAnswer = { type: 'returned', reply: 'false' }
 
-/** A query that passes a call is recorded, so that the call has no effect after it. */
+/**
+ * Tells whether a call needs no write. A query that overtakes a given-up call does need one, so that the given-up call
+ * cannot take effect afterwards.
+ */
 export const onlyReads = ({ position, withdraws }: RoutedCall, isQuery: boolean): boolean =>
   isQuery && !position?.passes && withdraws === undefined
 
 /**
- * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
- * after the caller was told that the call had none. A query cannot take effect, and is not recorded.
+ * Runs a call and records its result, or returns the result of an earlier attempt.
+ *
+ * A call that throws or changes nothing is recorded too. Otherwise a delayed attempt could take effect after the caller
+ * was told that the call had none. A query cannot take effect, so its result is not recorded.
  */
 export function applyCall(tx: ActorTransaction, call: RoutedCall, isQuery: boolean): CallOutcome {
   const { id, position, withdraws } = call
@@ -101,7 +115,10 @@ export function applyCall(tx: ActorTransaction, call: RoutedCall, isQuery: boole
   return outcome
 }
 
-/** Runs a call that has come early and discards that, so that its rows are loaded together with those of the calls before it. */
+/**
+ * Makes a dry run of a call that has arrived early, so that its rows are loaded together with those of the calls before
+ * it.
+ */
 export function rehearseCall(tx: ActorTransaction, call: RoutedCall): void {
   if (isRepair(call.handler) || tx.host.usage.checkTime(call) !== undefined) return
   if (checkCaller(tx, call) !== undefined) return
@@ -157,6 +174,7 @@ function withdraw(tx: ActorTransaction, call: RoutedCall, wait: string): CallOut
   return WAIT_WITHDRAWN
 }
 
+/** Tells whether the actor is still the one that a bulk job has selected. See `preconditions.ts`. */
 function meetsPrecondition(tx: ActorTransaction, { actor, onlyIf }: RoutedCall): boolean {
   if (onlyIf === undefined) return true
   const { record, host } = tx
@@ -218,7 +236,10 @@ function lookUpKey(tx: ActorTransaction, call: RoutedCall) {
   return stored.isDropped ? RESULT_NOT_KEPT : stored.result
 }
 
-/** Writes the row of a call that needs one, and returns what its session keeps. */
+/**
+ * Writes a result to a row of its own if the reply is large or the call has an idempotency key. Returns what the
+ * session should keep: the result, the placeholder `IN_ROW`, or undefined if the end user's budget is used up.
+ */
 function storeResult(
   tx: ActorTransaction,
   call: RoutedCall,
@@ -227,7 +248,8 @@ function storeResult(
   const { once, user } = call
   const isKept = mayStore(tx, user?.id, result, once ? RETENTION_MS : LARGE_REPLY_MS)
   const needsRow = isKept && result.type === 'returned' && isLarge(result.reply)
-  // A webhook that has met a bug is sent again, and should work once that is fixed.
+  // An unexpected exception is not stored under the key, so that a webhook which is sent again works once the bug is
+  // fixed.
   const isBug = result.type === 'threw' && result.code === undefined
   if (needsRow || (once !== undefined && !isBug))
     writeResult(tx, keyRowOf(tx, call), storedChecksumOf(tx, call), isKept ? result : undefined)
@@ -246,7 +268,8 @@ function repair(tx: ActorTransaction, { handler, input }: Invocation): CallOutco
     tx.rollBackTo(untouched)
     return ALREADY_REPEATED
   }
-  // An effect has lacked code, not attempts, and their numbers order its saved values and chunks.
+  // An effect becomes a dead letter for lack of code, not of attempts. It keeps its count, because attempt numbers
+  // order its saved values and chunks.
   const attempts = task.type === 'effect' ? task.attempts : 0
   if (handler === DISCARD) forgetLater(tx, task.id)
   else addTask(tx, { ...task, attempts, worker: undefined, dueMs: tx.nowMs })

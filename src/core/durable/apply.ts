@@ -1,4 +1,7 @@
-/** Applies connections, messages and timers to an actor's record. */
+/**
+ * Applies connections, messages from other actors, and wake-ups to an actor. A *wake-up* runs the timers and tasks that
+ * are due. Clients' calls are in `apply-call.ts`, and `run.ts` runs the handlers for both files.
+ */
 
 import { encodeRowKey } from './collection-keys.ts'
 import { CONNECT, connectionRows, DISCONNECT, readConnection } from './connections.ts'
@@ -25,7 +28,10 @@ const NO_COLLECTION: Rejected = {
   text: 'connections take one collection, and this actor has none left',
 }
 
-/** Adds a connection and runs `onConnect`, unless the actor has it already. If that throws, there is no connection. */
+/**
+ * Adds a connection and runs `onConnect`, unless the connection exists already. If `onConnect` throws, the connection
+ * is not added.
+ */
 export function applyConnect(
   tx: ActorTransaction,
   id: string,
@@ -85,7 +91,7 @@ export function applyDelivery(actor: Transactor, delivery: Delivery): number {
   return applied
 }
 
-/** Returns false if the message must be delivered again. */
+/** Applies one message, request, reply or withdrawal. Returns false if it must be delivered again. */
 function applyMessage(
   tx: ActorTransaction,
   { from, to }: Delivery,
@@ -118,7 +124,7 @@ function applyMessage(
   }
   const outcome = consume(tx, invocation)
   if (outcome.type === 'rejected') return false
-  // The exception of a request is its reply.
+  // A request whose handler throws is not retried, because the exception is sent as its reply.
   if (outcome.type !== 'threw' || task !== 0) return true
   if (!hasSpaceForTask(tx)) {
     tx.record = before
@@ -161,7 +167,7 @@ export function applyTimers(actor: Transactor): void {
   }
 }
 
-/** Runs one timer. One that throws stays a timer until its last attempt, so that it can still be cancelled. */
+/** Runs one timer. A timer whose handler throws stays a timer until its last attempt, so that it can still be cancelled. */
 function applyTimer(
   tx: ActorTransaction,
   timer: PendingTimer,

@@ -1,7 +1,12 @@
 /**
- * The changes of one commit. It also maintains the wake-up index: an actor with work to do has an entry
- * there that is due no later than that work. An entry may be early or unnecessary, so most commits leave it alone.
- * It does the same for the presence index, which has the actors with connections or waits, for the backlog, and for the kinds' indexes.
+ * A `Batch` collects the changes of many transactions (`transaction.ts`) into one commit to the region. From the
+ * changed records it also derives the entries of the region's indexes, whose rows `keys.ts` lists:
+ *
+ * - The *wake-up index* has the actors with work to do. Invariant: such an actor has an entry that is due no later than
+ *   its work. An entry may be early or unnecessary, so most commits leave it alone.
+ * - The *presence index* has the actors with connections or waiting clients.
+ * - The *backlog* has the actors whose effects wait for a permit or a worker.
+ * - The indexes that kinds declare serve searches.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
@@ -19,7 +24,10 @@ import type { Broadcast } from './subscriptions.ts'
 import { BLOCKED, backlogEntries, encodeBacklog } from './tasks.ts'
 import { isAttended } from './waits.ts'
 
-/** With the largest changes of one more handler, a commit stays below FlareDB's limit for it. */
+/**
+ * The size at which a batch is full. Even with the largest changes of one more handler, the commit stays below
+ * FlareDB's limit.
+ */
 const BATCH_BYTES = 176 * 1024
 const ROW_BYTES = 48
 const MAX_RETRY_FACTOR = 10
@@ -42,44 +50,44 @@ export interface SideEffect {
 }
 
 export interface ParsedState {
-  /** An upper bound on the size of its JSON text. */
+  /** An upper bound on the size of the state's JSON text. */
   readonly bytes: number
-  /** Returns that text, unless the record has it already. */
+  /** Returns the state's JSON text, or undefined if the record has that text already. */
   takeText(): string | undefined
 }
 
 export class Batch {
-  /** The actors that it has changed, with the space that their records take. */
+  /** The changed actors, with the bytes that each one's record adds to the batch. */
   readonly changed = new Map<LoadedActor, number>()
-  /** The entries of the backlog that it has changed, with their numbers of effects. */
+  /** The changed entries of the backlog, with the number of effects in each. 0 means that the entry is deleted. */
   readonly backlog = new Map<KeyText, number>()
-  /** What it adds to the region's counts. `finish` adds the changes of the records, if there are floors. */
+  /** What the batch adds to the region's counts. `finish` adds the changes of the records, if `gc` is set. */
   readonly counts: Counts = new Map()
-  /** The epoch version in which the region's records have all been counted, once it is committed. */
+  /** The region's epoch version, if all its records have been counted once this batch is committed. */
   countedVersion: number | undefined
-  /** The lowest key that `finish` has added to the index. */
+  /** The lowest key that `finish` has added to the wake-up index. */
   firstWakeRow: KeyText | undefined
   /**
-   * It records a call, runs a handler or starts an effect. Any other batch only finishes earlier work, and is
-   * committed also when storage is short.
+   * True if the batch records a call, runs a handler or starts an effect. Any other batch only finishes earlier work,
+   * and is committed even when storage is short.
    */
   needsSpace = false
-  /** The records that the changed actors had before it. */
+  /** The records that the changed actors had before this batch. */
   readonly before = new Map<LoadedActor, ActorRecord>()
-  /** For the rows whose keys do not tell when they expire. */
+  /** The time to live of each written row whose key does not imply one. */
   readonly ttlsMs = new Map<KeyText, number>()
-  /** The region's, once it is committed. Without them it deletes no record. */
+  /** The region's GC watermarks as they will be after the commit. Without them, the batch deletes no record. */
   gc: GcWatermarks | undefined
-  /** The side effects of its transactions, in order. `end` carries them out. */
+  /** The side effects of the batch's transactions, in order. `end` carries them out. */
   readonly sideEffects: SideEffect[] = []
   readonly #start: KeyText
   readonly #entryRows: EntryRows
   readonly #writes: RowWrites = new Map()
-  /** The actors whose index entry is used up, and whether they have timers that could not run. */
+  /** The actors whose wake-up entry is used up, and for each whether none of its due timers could run. */
   readonly #woken = new Map<LoadedActor, boolean>()
   #bytes = 0
 
-  /** All are those of the region. */
+  /** `start` is the region's start key, and `entryRows` says how the region stores the entries of kinds' indexes. */
   constructor(start: KeyText, entryRows?: EntryRows, gc?: GcWatermarks) {
     this.gc = gc
     this.#entryRows = entryRows ?? { prefix: entriesPrefix(start, 0), storesRemovals: false }
@@ -91,6 +99,7 @@ export class Batch {
     return this.#bytes - (this.changed.get(actor) ?? 0) < BATCH_BYTES
   }
 
+  /** Replaces an actor's record, and updates the presence index, the backlog and the kind's indexes to match. */
   setRecord(actor: LoadedActor, record: ActorRecord): void {
     if (record === actor.record) return
     const stateBytes = actor.state?.bytes ?? 3 * record.state.length
@@ -119,12 +128,12 @@ export class Batch {
     }
   }
 
-  /** For an index that is being built, which may lack the entries that have not changed. */
+  /** Writes all of an actor's index entries. An index that is being built may lack even the unchanged ones. */
   writeAllEntries({ row, record }: Pick<LoadedActor, 'row' | 'record'>): void {
     writeEntries(this.#entryRows, row, [undefined, record.indexed], this.write)
   }
 
-  /** They are not written, but they take memory until the commit. */
+  /** Counts broadcasts towards the batch's size. They are not written, but take memory until the commit. */
   holdBroadcasts(broadcasts: readonly Broadcast[]): void {
     for (const { data } of broadcasts) this.#bytes += ROW_BYTES + data.length
   }
@@ -138,12 +147,12 @@ export class Batch {
     this.#writes.set(row, value)
   }
 
-  /** The value that it writes to a row other than a record. */
+  /** Returns the value that this batch writes to a row other than a record. */
   written(row: KeyText): Bytes | undefined {
     return this.#writes.get(row)
   }
 
-  /** Uses up an actor's index entry. `isStalled`: none of its due timers could run. */
+  /** Uses up an actor's entry in the wake-up index. `isStalled` says that none of its due timers could run. */
   wake(actor: LoadedActor, dueMs: number, isStalled: boolean): void {
     this.write(wakeRow(this.#start, dueMs, actor.row), undefined)
     // A rebuild of the index can restore an entry that the actor has just replaced.
@@ -163,7 +172,7 @@ export class Batch {
       if (state !== undefined) actor.record = { ...actor.record, state }
       if (this.gc !== undefined) this.#count(actor)
       const dueMs = nextWakeMs(actor.record, nowMs, retryMs, this.#woken.get(actor) === true)
-      // An entry in the past would make the host scan again all that were deleted since.
+      // An entry in the past would make the host scan again over all the deleted entries that follow it.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
       if (this.gc !== undefined && isEmpty(actor.record, nowMs, resultsMs))
@@ -207,7 +216,10 @@ export class Batch {
   }
 }
 
-/** Infinite if the actor has nothing to do. Retries slow down as the work that waits gets older. */
+/**
+ * Returns when the actor must next be woken, or infinity if it has nothing to do. Retries slow down as the waiting work
+ * gets older.
+ */
 function nextWakeMs(
   record: ActorRecord,
   nowMs: number,

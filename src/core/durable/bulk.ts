@@ -1,4 +1,8 @@
-/** What clients, the gate and the nodes' built-in kind say about a *job*, which acts on many actors of one kind. */
+/**
+ * The types and checks of bulk jobs, which clients, the gate and the nodes share. A *job* finds many actors of one
+ * kind, and applies an action such as `cancel` to each. The job is itself an actor of a built-in kind
+ * (`src/node/actors/jobs.ts`).
+ */
 
 import type { Conditions } from './indexes.ts'
 import { checkKind } from './keys.ts'
@@ -9,22 +13,26 @@ export type BulkAction = (typeof BULK_ACTIONS)[number]
 /** The most actors that a job finds or acts on at a time. */
 export const MAX_JOB_BATCH = 100
 
-/** A job needs `where`, `keys` or `all`. A selection that is undefined or empty is an error, so that it cannot match everything. */
+/**
+ * Selects the actors of a bulk job, and configures its action. Give `where`, `keys` or `all`. An undefined or empty
+ * selection is an error, so that a mistake cannot match everything.
+ */
 export interface JobOptions {
   /** Selects every run of a workflow, or for `replay`, every actor that has dead letters. */
   readonly all?: boolean | undefined
   /** The conditions that an actor must match, by the names of indexes. The first one is searched. */
   readonly where?: Conditions | undefined
-  /** Instead of a search: up to 1000 keys. With `where`, they must also match that. */
+  /** Up to 1000 keys to act on, instead of a search. If `where` is given too, the actors must also match it. */
   readonly keys?: readonly string[] | undefined
-  /** The name of the signal. */
+  /** The name of the signal that the action `signal` sends. */
   readonly signal?: string | undefined
-  /** Its value, or the options of `cancel` or of a retry. */
+  /** The signal's value, or the options of `cancel` or `retry`. */
   readonly input?: unknown
   /** Actors per second, up to 1000. Default: 100. */
   readonly rate?: number | undefined
 }
 
+/** The progress of a bulk job. The counts are numbers of actors, and times are in Unix milliseconds. */
 export interface JobStatus {
   readonly phase: 'none' | 'finding' | 'acting' | 'done' | 'stopped' | 'failed'
   readonly options?: JobOptions | undefined
@@ -33,14 +41,17 @@ export interface JobStatus {
   readonly endedMs?: number | undefined
   readonly found: number
   readonly applied: number
-  /** Those that no longer matched, or had nothing to do. */
+  /** The number of actors that no longer matched, or on which the action had nothing to do. */
   readonly skipped: number
   readonly failed: number
   /** Why the job itself has failed, or is delayed. */
   readonly error?: string | undefined
 }
 
-/** A key is `TIME/ACTION/KIND`, so that the gate need not parse an input. `TIME` is any word that puts new jobs first. */
+/**
+ * Parses a job's key, `TIME/ACTION/KIND`. The action and the kind are in the key so that the gate need not parse an
+ * input. `TIME` is any word that sorts new jobs first.
+ */
 export function parseJobKey(key: string): { action: BulkAction; kind: string } | undefined {
   const [, name, kind = ''] = /^\w{1,32}\/(\w+)\/(.+)$/.exec(key) ?? []
   const action = BULK_ACTIONS.find((each) => each === name)
@@ -72,7 +83,10 @@ export interface JobCredential {
   readonly ceiling?: readonly object[] | undefined
 }
 
-/** Adds the credential to the JSON text of a job's options, without parsing that. It comes last, so it replaces one that the client has sent. */
+/**
+ * Adds the credential to the JSON text of a job's options, without parsing the text. The new member comes last, so it
+ * overrides any `credential` that the client has sent.
+ */
 export function withCredential(options: string, credential: JobCredential): string {
   const text = options.trim()
   if (!text.endsWith('}') || !text.includes(':')) return options
@@ -108,17 +122,20 @@ export interface Job extends JobOptions {
   readonly author?: string | undefined
 }
 
-/** Whether an action has changed its actor, or why it has failed. */
+/** Whether an action has changed its actor, or the error message if the action failed. */
 type Verdict = boolean | string
 export type Verdicts = [key: string, verdict: Verdict][]
 
 export interface Attempt {
-  /** As for an effect. */
+  /** Runs `run` unless an earlier attempt has saved a result under `name`, like `once` in an effect's context. */
   once<T>(name: string, run: () => Promise<T>): Promise<T>
   readonly isLastAttempt: boolean
 }
 
-/** What a job does in the cluster. An `ApplicationError` ends the job, and after any other it tries again. */
+/**
+ * The operations that a job performs in the cluster. An `ApplicationError` ends the job, and any other error is
+ * retried.
+ */
 export interface Repairs {
   /** Returns why the job cannot work. */
   check(job: Job): string | undefined
@@ -126,6 +143,6 @@ export interface Repairs {
   hasPreconditions(): boolean
   /** Returns a page of the matches. If the job has `keys`, it identifies those instead of searching. */
   find(job: Job, after: string): Promise<{ keys: readonly Target[]; next?: string | undefined }>
-  /** Applies the action to those that still match. A later attempt applies none twice. */
+  /** Applies the action to the targets that still match. A later attempt does not apply it to a target again. */
   act(job: Job, targets: readonly Target[], attempt: Attempt): Promise<Verdicts>
 }

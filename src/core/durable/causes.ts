@@ -3,24 +3,24 @@
 import { propertiesOf } from '../../base/properties.ts'
 import { abbreviate, MAX_NAME_LENGTH, MAX_STACK_BYTES } from './limits.ts'
 
-/** A thrown value, or one that has caused it. */
+/** A plain copy of a thrown value, or of an error that caused it. Long texts are shortened. */
 export interface Cause {
   readonly name: string
   readonly message: string
-  /** Whatever its `code` was, such as `ECONNRESET` or `23505`. */
+  /** The error's `code` property as text, such as `ECONNRESET` or `23505`. */
   readonly code?: string | undefined
   readonly stack?: string | undefined
 }
 
 export interface CauseOptions {
-  /** Gets each text before it is shortened. */
+  /** Transforms each text before it is shortened. */
   readonly edit?: (text: string) => string
-  /** Returns the frames of a stack. Without it, none is kept. */
+  /** Returns the frames of an error's stack. Without this option, no stack is kept. */
   readonly stackOf?: ((error: unknown) => string) | undefined
 }
 
 const MAX_CAUSES = 5
-/** More than their JSON text can have. */
+/** An upper bound on the JSON text of a result of `causesOf`. */
 export const MAX_CAUSES_BYTES = 64 * 1024
 
 /** Returns the thrown value, then its `cause` or `errors`, and so on, up to five in all. Never throws. */
@@ -53,7 +53,7 @@ function copyOf(value: unknown, { edit = (text) => text, stackOf }: CauseOptions
   }
 }
 
-/** Many clients reject with a plain object. */
+/** Returns a message for any thrown value. Many client libraries reject with a plain object instead of an `Error`. */
 export function messageOf(thrown: unknown): string {
   if (typeof thrown !== 'object' || thrown === null) return String(thrown)
   if ('message' in thrown) return String(thrown.message ?? '')
@@ -64,6 +64,6 @@ export function messageOf(thrown: unknown): string {
   }
 }
 
-/** As in `Error 23505: the email is taken`. */
+/** Formats a cause, as in `Error 23505: the email is taken`. */
 export const describeCause = ({ name, code, message }: Cause): string =>
   `${name}${code === undefined ? '' : ` ${code}`}${message && `: ${message}`}`

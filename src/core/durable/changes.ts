@@ -3,26 +3,29 @@
 import { stringifyJson } from '../../base/json.ts'
 
 export interface Change {
-  /** Such as `cart.items[2]`. */
+  /** Where the values differ, such as `cart.items[2]`. */
   readonly path: string
-  /** Of the last member on that path. */
+  /** The name of the last member in `path`. */
   readonly name: string | undefined
-  /** Undefined is an absent value. */
+  /** The old value. Here and in `after`, undefined means that the member is absent. */
   readonly before: unknown
   readonly after: unknown
 }
 
-/** A list that fits in this many characters changes as a whole. */
+/** A list whose JSON text fits in this many characters is reported as one change. */
 const SHORT_LIST = 50
 
 export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !(value instanceof Uint8Array)
 
-/** A key as in JavaScript. */
+/** Formats a key like a JavaScript literal. */
 export const quote = (key: unknown): string =>
   typeof key === 'string' ? `'${JSON.stringify(key).slice(1, -1)}'` : JSON.stringify(key)
 
-/** The members with the names in `whole` change as a whole, so no path has a key from within them. */
+/**
+ * Yields the differences between two values. A member whose name is in `whole` is reported as one change, so that no
+ * path reveals a key from within it.
+ */
 export function* changesOf(
   before: unknown,
   after: unknown,

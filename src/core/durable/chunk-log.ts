@@ -1,11 +1,14 @@
-/** The latest chunks that one attempt of an effect has published, as JSON texts. They are numbered from 0. */
+/**
+ * A bounded buffer of the latest *chunks*, the partial output that one attempt of an effect publishes for clients to
+ * stream. Chunks are JSON texts, numbered from 0.
+ */
 
 import { MAX_STREAM_BYTES, utf8Length } from './limits.ts'
 
-/** What a chunk counts besides its text. */
+/** The overhead that is charged for each chunk, in addition to its text. */
 const CHUNK_BYTES = 16
 export const MAX_CHUNKS = MAX_STREAM_BYTES / CHUNK_BYTES
-/** A full log drops a quarter at once, so that appending stays cheap. */
+/** The size to which a full log shrinks. Dropping a quarter at once keeps appending cheap. */
 const KEPT_BYTES = (3 / 4) * MAX_STREAM_BYTES
 
 /** Consecutive chunks on their way to a host. */
@@ -14,7 +17,7 @@ export interface ChunkRange {
   readonly name: string
   readonly from: number
   readonly texts: readonly string[]
-  /** The sender has no earlier ones. */
+  /** True if the sender has no chunks before `from`. */
   readonly isWhole: boolean
   /** The attempt has ended. */
   readonly isDone: boolean
@@ -26,7 +29,7 @@ export class ChunkLog {
   /** The number of the oldest chunk that is kept. */
   first: number
   bytes = 0
-  /** Nothing was appended after the last call of `since`. */
+  /** True if nothing was appended after the last call of `since`. */
   isRead = true
   readonly #texts: string[] = []
 
@@ -50,7 +53,7 @@ export class ChunkLog {
     this.first += dropped
   }
 
-  /** The chunks from this number on, as far as they are kept. */
+  /** Returns the kept chunks from this number on, and marks the log as read. */
   since(number: number): Pick<ChunkRange, 'from' | 'texts' | 'isWhole'> {
     this.isRead = true
     const from = Math.max(number, this.first)

@@ -1,6 +1,6 @@
 /**
- * The collections in an actor's record. Each gets a new ID with its first row, and the ID is part of its
- * rows' keys. Dropping a collection only forgets the ID, and a sweep deletes the rows later.
+ * Drops an actor's collections. The record gives each collection a new ID with its first row, and the ID is part of the
+ * rows' keys. Dropping a collection therefore only forgets the ID. A *sweep* deletes the rows later, a page at a time.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
@@ -26,7 +26,10 @@ export function dropCollections(
   return { collections, lastCollectionId: table.lastCollectionId, sweepFrom }
 }
 
-/** Deletes up to `limit` dead letters of a former life, or rows of dropped collections. Returns the deleted rows. */
+/**
+ * Deletes up to `limit` rows of dropped collections, or dead letters from before the actor's deletion. Returns the
+ * deleted rows.
+ */
 export function sweep(tx: ActorTransaction, limit: number) {
   const { record, rows } = tx
   const { sweepFrom } = record
@@ -38,7 +41,7 @@ export function sweep(tx: ActorTransaction, limit: number) {
   return page
 }
 
-/** The rows from `from` up to `to` are garbage, and more may be from `next` on. */
+/** Returns `to`, the end of the garbage that begins at `from`, and `next`, where more garbage may begin. */
 function nextGarbage(actor: KeyText, record: ActorRecord, from: KeyText) {
   const { collections, lastCollectionId, previousGeneration } = record
   const first = collectionRange(actor, 0).from

@@ -1,4 +1,8 @@
-/** Checks conditions against the entries that an actor's record lists, and finds a bound of the wrong type. */
+/**
+ * Checks the `where` conditions of a search or a bulk job against the index entries that an actor's record lists
+ * (`indexes.ts`). It also detects a condition that gives a number where the index has strings, or the reverse, which
+ * would otherwise silently select the wrong actors.
+ */
 
 import {
   CONDITION_OPTIONS,
@@ -12,7 +16,10 @@ import {
 } from './indexes.ts'
 import type { RowRange } from './row-cache.ts'
 
-/** A part that an option gives, and those that precede it in a value. */
+/**
+ * A string or number that a condition compares with one part of an index's values. `leading` has the parts before that
+ * one.
+ */
 export interface Bound {
   readonly option: string
   readonly part: string | number
@@ -35,7 +42,7 @@ export function boundsOf(condition: Condition): Bound[] {
 
 export const partAt = ({ leading }: Bound, value: IndexValue) => partsOf(value)[leading.length]
 
-/** Says what to do if `value` has the other type where the bound applies. */
+/** Returns an error message with advice if the bound and the corresponding part of `value` differ in type. */
 export function checkBound(bound: Bound, value: IndexValue): string | undefined {
   const { option, part, leading } = bound
   const found = partAt(bound, value)
@@ -56,7 +63,7 @@ interface Test {
   readonly name: string
   readonly id: string
   readonly range: RowRange
-  /** Those that no entry has fitted yet, with what was wrong. */
+  /** The bounds whose type no entry has had yet, each with the message of its latest mismatch. */
   readonly doubts: Map<Bound, string | undefined>
 }
 
@@ -81,14 +88,14 @@ export class Filter {
     return this.#tests.map(({ id }) => id)
   }
 
-  /** Of a bound that has met only parts of the other type. */
+  /** The error message for a bound that has met only parts of the other type, if there is such a bound. */
   get mistake(): string | undefined {
     for (const { name, doubts } of this.#tests)
       for (const doubt of doubts.values()) if (doubt) return `in ${name}, ${doubt}`
     return undefined
   }
 
-  /** `entries` are those of one record. */
+  /** Tells whether the index entries of one record meet all conditions. */
   matches(entries: readonly string[]): boolean {
     return this.#tests.map((test) => fits(test, entries)).every(Boolean)
   }
@@ -103,7 +110,7 @@ function fits({ id, range, doubts }: Test, entries: readonly string[]): boolean 
       else if (partAt(bound, value) !== undefined) doubts.delete(bound)
     }
   }
-  // A position goes on with a zero byte and a key.
+  // The range is one of positions, in which the value is followed by a zero byte and the actor's key.
   return values.some((value) => `${value}\0` >= range.from && `${value}\0` < range.to)
 }
 

@@ -1,6 +1,7 @@
 /**
- * An actor's connections, which are rows of a hidden collection. The commit that adds a row runs `onConnect`, and the one
- * that removes it leaves a task for `onDisconnect`. So each runs once, and a failure of the second is retried or kept.
+ * An actor's connections, which are rows of a hidden collection. The commit that adds a row runs `onConnect`, and the
+ * commit that removes the row leaves a task for `onDisconnect` (see `apply.ts`). So each hook takes effect once, and an
+ * `onDisconnect` that throws is retried or becomes a dead letter.
  */
 
 import { encodeRowKey } from './collection-keys.ts'
@@ -8,7 +9,7 @@ import { OwnCollection } from './own-collections.ts'
 import type { ActorRecord } from './record.ts'
 import type { TaskRows } from './tasks.ts'
 
-/** The name of that collection. */
+/** The name of the hidden collection. */
 export const CONNECTIONS = '$connections'
 /** The names under which `onConnect` and `onDisconnect` run. */
 export const CONNECT = '$connect'

@@ -13,25 +13,25 @@ import { BLOCKED, parseTaskIndexName } from './tasks.ts'
 
 export const STATUS_INDEX = 'status'
 
-/** The names have the forms `KIND/status/STATUS`, `KIND/dead-letters` and `KIND/backlog/HANDLER`. None is 0. */
+/** Counts by name: `KIND/status/STATUS`, `KIND/dead-letters` or `KIND/backlog/HANDLER`. A count of 0 is left out. */
 export type Counts = Map<string, number>
 
 export interface KindCounts {
   readonly kind: string
-  /** Of a workflow: its runs. */
+  /** The number of runs with each status, if the kind is a workflow. */
   readonly statuses: Readonly<Record<string, number>>
   readonly deadLetters: number
-  /** The attempts that wait for a place, a worker or the end of a pause, by effect. */
+  /** The number of attempts that wait for a concurrency permit, a worker or the end of a pause, by effect. */
   readonly backlog: Readonly<Record<string, number>>
 }
 
 export interface ClusterCounts {
   readonly kinds: readonly KindCounts[]
-  /** False while a region is read through after a split, a merge, a restore or an upgrade. */
+  /** False while a region's records are being counted after a split, a merge, a restore or an upgrade. */
   readonly isExact: boolean
 }
 
-/** With `version`, every record of the region had been counted in that epoch version. */
+/** A region's row of counts. `version` is the epoch version in which all the region's records had been counted, or 0. */
 export const countsRecord = recordCodec(
   struct({ version: count, counts: list(pair(text(256), int), 100_000) }),
 )
@@ -39,11 +39,11 @@ export const countsRecord = recordCodec(
 export const decodeCounts = (stored: Bytes | undefined) =>
   stored ? countsRecord.decode(stored) : { version: 0, counts: [] }
 
-/** Ends the ID of an index. */
+/** The length of the digest that ends an index's ID. */
 const DIGEST_LENGTH = 8
 const VALUES = RUN_STATUSES.map((status) => [status, encodeValue(status)] as const)
 
-/** What an actor adds, once its record `isCounted`. */
+/** Returns what an actor contributes to the counts, once its record `isCounted`. */
 export function countsOf(actor: KeyText, { indexed, deadLetters, taskIndexes }: ActorRecord) {
   const kind = actor.slice(0, actor.indexOf('/') + 1)
   const counts: [name: string, count: number][] = []
@@ -72,7 +72,7 @@ export function addCounts(
   return counts
 }
 
-/** The region's row after a batch. It is the same object if that has changed nothing. */
+/** Returns the region's row of counts after a batch, or `stored` itself if the batch does not change it. */
 export function countsAfter(
   stored: Bytes | undefined,
   batch: { readonly counts: Counts; readonly countedVersion: number | undefined },
@@ -83,7 +83,7 @@ export function countsAfter(
   return countsRecord.encode({ version: batch.countedVersion ?? version, counts: [...sum] })
 }
 
-/** `effects` has the names of the effects by their result handlers. */
+/** Extracts the counts of one kind. `effects` has the names of the kind's effects, by their result handlers. */
 export function countsOfKind(
   counts: Counts,
   kind: string,

@@ -1,6 +1,7 @@
 /**
- * The requests whose replies an actor has deferred. Each is a row until it is answered or withdrawn. After a deletion the
- * sweep finds them, and fails each.
+ * The requests from other actors whose replies an actor has deferred to a later handler. Each is a row of a hidden
+ * collection until it is answered or withdrawn (`withdrawals.ts`). If the actor is deleted, the sweep that deletes
+ * these rows fails each request. Clients' deferred calls are in `waits.ts`.
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
@@ -13,18 +14,18 @@ import { rowRecord } from './record.ts'
 import { failedOutcome } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
-/** The name of their collection. */
+/** The name of the hidden collection. */
 const DEFERRED = '$deferred'
-/** The message by which an actor withdraws the request with this task. */
+/** The message by which an actor withdraws a request. Its input is the ID of the request's task. */
 export const WITHDRAW = '$withdraw'
 /** The name under which `onWithdraw` runs. */
 export const WITHDRAWN = '$withdrawn'
 
 /** An actor or a client that waits for a deferred reply. It is JSON, so you can store it. A client has the kind `$client`. */
 export interface Requester extends ActorId {
-  /** What `request` has returned to that actor. */
+  /** The ID that `request` returned to the requesting actor. */
   readonly id: number
-  /** Unique among the requests to this actor, and increasing. */
+  /** A number that is unique among the requests to this actor, and increases with each. */
   readonly number: number
 }
 
@@ -34,7 +35,10 @@ export const deferredRows = new OwnCollection(DEFERRED)
 export const DELETED_EARLY = { code: 'deleted', message: 'the actor was deleted before it replied' }
 const DELETED = failedOutcome({ reason: 'threw', ...DELETED_EARLY, isUndetermined: true })
 
-/** A sweep no longer knows the names of collections, so the key repeats it. */
+/**
+ * Returns the key of a request's row. The key repeats the collection's name, because a sweep no longer knows the names
+ * of dropped collections.
+ */
 export const deferredKey = ({ kind, key, id }: Omit<Requester, 'number'>): KeyText =>
   encodeLongKey([DEFERRED, id, kind, key])
 
@@ -42,7 +46,10 @@ export const deferredKey = ({ kind, key, id }: Omit<Requester, 'number'>): KeyTe
 export const oldDeferredKey = ({ number }: Requester): KeyText =>
   encodeLongKey(`${DEFERRED} ${number}`)
 
-/** The reply that is owed when a sweep deletes this row, if any. */
+/**
+ * Returns the failure to send to the requester when a sweep deletes this row, or nothing if the row is not a deferred
+ * request.
+ */
 export function lastReply(actor: KeyText, row: KeyText, value: Bytes): Send[] {
   const inCollection = row.slice(collectionRange(actor, 0).from.length)
   const stored = /^t?s\$deferred/.test(inCollection) ? rowRecord.decode(value) : undefined

@@ -1,6 +1,8 @@
 /**
- * The deletion of an actor. Its key can be used again at once, while the effects and messages of its *former life*
- * still take place. Their numbers tell them from those of the new life, so that they never run a handler.
+ * Deletes an actor. A deletion ends a *generation* of the actor: its key can be used again at once, while the effects
+ * and messages of the previous generation still take place. The record keeps the last sequence number of that
+ * generation, so that old tasks are recognized and never run a handler of the new one (`isBeforeDeletion` in
+ * `record.ts`).
  */
 
 import { dropCollections } from './collections.ts'
@@ -9,7 +11,10 @@ import { DELETED } from './record.ts'
 import type { ActorTransaction } from './transaction.ts'
 import { abandonRequests } from './withdrawals.ts'
 
-/** A request that every actor answers without its code: whether the life that made a task still lasts. */
+/**
+ * A request that every actor answers without its code. It asks whether the generation that created a given task is
+ * still alive.
+ */
 export const PROBE = '$probe'
 
 /** Returns when a deleted actor may forget its sessions, if it gets no further call. */
@@ -21,12 +26,15 @@ export function deleteState(tx: ActorTransaction): void {
   tx.update({ ...dropCollections(tx.rows.actor, tx.record), ...DELETED, evictMs: nextEvictMs(tx) })
 }
 
-/** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
+/**
+ * Assigns all tasks, dead letters, messages and events so far to the previous generation. A sweep deletes the dead
+ * letters.
+ */
 export function endGeneration(tx: ActorTransaction): void {
   abandonRequests(tx)
   const { record } = tx
   const { overflowTo, lastEvent, previousGeneration } = record
-  // A job tells the lives of an actor apart by this number, so it grows even if this life has sent nothing.
+  // A bulk job tells an actor's generations apart by this number, so it grows even if this generation has sent nothing.
   const lastSequence = Math.max(record.lastSequence, (previousGeneration?.lastSequence ?? -1) + 1)
   tx.update({
     lastSequence,

@@ -1,4 +1,8 @@
-/** The record of the code that was deployed to a cluster, and the rules for changing it. */
+/**
+ * The record of the code that was deployed to a cluster, and the rules for changing it. The code of a deployment is a
+ * *bundle*, which is stored in chunks. The record also remembers the highest version of each kind, so that it can
+ * refuse code which could not read what is already stored.
+ */
 
 import { added, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { failure, type Outcome, success } from '../iam/outcome.ts'
@@ -16,28 +20,28 @@ export const MAX_FILE_LENGTH = 256
 const MAX_HISTORY = 20
 const MAX_HISTORY_BYTES = 64 * 1024 * 1024
 const MAX_KINDS = 256
-/** Bundles that are not in use, but may be about to be deployed. */
+/** How many unused bundles are kept, because they may be about to be deployed. */
 const MAX_UPLOADS = 4
 
 /** What a thread needs to know of a durable kind if it does not run its code. */
 export interface KindManifest extends KindAccess {
-  /** The lowest version to which its reverse migrations lead. */
+  /** The lowest version to which the kind's reverse migrations lead. */
   readonly oldestVersion: number
   readonly collections: object
-  /** The IDs of its indexes, by name. A kind without indexes has none. */
+  /** The IDs of the kind's indexes, by name. Undefined if it has no indexes. */
   readonly indexIds?: Readonly<Record<string, string>> | undefined
-  /** Its effects that run in workers. */
+  /** The kind's effects that run in workers. */
   readonly queuedEffects?: readonly QueuedEffect[] | undefined
-  /** What was deployed before the upgrade to 0.4 was finalized lacks it. */
+  /** Undefined for code that was deployed before the upgrade to 0.4 was finalized. */
   readonly details?: KindDetails | undefined
-  /** Its part of the OpenAPI document. */
-  /** The JSON schemas of its effects that run in workers, by their names in the OpenAPI document. */
+  /** The JSON schemas of the effects that run in workers, by their names in the OpenAPI document. */
   readonly effectSchemas?: object | undefined
+  /** The kind's part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }
 }
 
 export interface KindDetails {
-  /** The names of its effects, by their result handlers. */
+  /** The names of the kind's effects, by their result handlers. */
   readonly effects: Readonly<Record<string, string>>
   readonly timeIndexes: readonly string[]
   readonly omit: readonly string[]
@@ -75,7 +79,7 @@ export const deploymentsSchema = struct({
   highest: list(highestSchema, MAX_KINDS),
   /** Every bundle that has stored chunks, oldest first. */
   bundles: list(struct({ hash: hashSchema, bytes: count }), MAX_HISTORY + MAX_KINDS + MAX_UPLOADS),
-  /** They are here because every node follows this record. */
+  /** The paused effects and task queues. They are stored here because every node follows this record. */
   pauses: added(pausesSchema),
 })
 export type Deployments = Infer<typeof deploymentsSchema>
@@ -87,10 +91,10 @@ export const NO_DEPLOYMENTS: Deployments = {
   pauses: undefined,
 }
 
-/** 0 before the first deployment. */
+/** Returns the number of the current deployment, or 0 before the first. */
 export const currentNumber = ({ history }: Deployments): number => history.at(-1)?.number ?? 0
 
-/** Whether a bundle is complete, and must stay stored. */
+/** Tells whether a bundle must stay stored, for the history or for its reverse migrations. Such a bundle is complete. */
 export const isInUse = ({ history, highest }: Deployments, hash: string): boolean =>
   history.some((each) => each.hash === hash) ||
   highest.some((each) => each.hash === hash && each.oldestVersion < each.version)
@@ -102,7 +106,10 @@ export function withoutGarbage(record: Deployments, uploads = MAX_UPLOADS): Depl
   return { ...record, bundles: record.bundles.filter((each) => !dropped.includes(each)) }
 }
 
-/** For each kind that is below its highest version: the bundle that has the reverse migrations. */
+/**
+ * Returns, for each kind that is below its highest version, the entry that names the bundle with the reverse
+ * migrations.
+ */
 export const newerBundles = (record: Deployments, kinds: readonly KindAccess[]) =>
   record.highest.filter(({ kind, version, oldestVersion }) =>
     kinds.some(
@@ -163,7 +170,10 @@ function checkReadable(code: KindAccess, highest: Highest): string | undefined {
   return `${kind} was deployed with the iam option, which this code lacks; to remove the option, raise the version above ${highest.iamVersion}`
 }
 
-/** Code of the same version may add reverse migrations. A rollback to code that has fewer keeps them. */
+/**
+ * Returns a kind's `Highest` after a deployment. Code of the same version may add reverse migrations, but a rollback to
+ * code that has fewer does not lose any.
+ */
 function raise(known: Highest | undefined, next: NewDeployment['kinds'][number], hash: string) {
   const { kind, version, oldestVersion, iam } = next
   const iamVersion = iam ? Math.max(version, known?.iamVersion ?? 0) : known?.iamVersion

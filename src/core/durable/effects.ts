@@ -1,4 +1,8 @@
-/** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
+/**
+ * Begins the attempts of effects. An attempt starts only after a commit has stored its *lease*, which is the due time
+ * of its task (`tasks.ts`). If the attempt's process is lost, the task becomes due, and `run-tasks.ts` begins another
+ * attempt.
+ */
 
 import { VERSION_0_5 } from '../../base/versions.ts'
 import type { ActorHost } from './host.ts'
@@ -17,12 +21,15 @@ import {
 import type { ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
 
-/** Leases end at multiples of this part of their duration, so that one commit finds many that have ended. */
+/**
+ * The end of a lease is rounded down to a multiple of `leaseMs / LEASE_STEPS`, so that one commit handles many ended
+ * leases.
+ */
 const LEASE_STEPS = 10
 
 type LeaseClock = Pick<ActorHost, 'nowMs' | 'limits' | 'hasClusterVersion'>
 
-/** The task with its next attempt. If the process is lost, the end of the lease starts another. */
+/** Returns the task with a lease for its next attempt. */
 export function leased(task: Task, host: LeaseClock): Task {
   const { nowMs, limits } = host
   const { attempts } = task
@@ -45,11 +52,17 @@ export function renewed(task: LeasedTask, { nowMs, limits }: LeaseClock): Leased
   return { ...task, dueMs, worker: { ...task.worker, renewedMs: nowMs } }
 }
 
-/** Stops the wake-ups of a queue. The host resumes the queue when a place is free. */
+/**
+ * Stops the wake-ups of a task index, which puts it in the backlog. The host dispatches it when a permit or a worker is
+ * free.
+ */
 export const block = (tx: ActorTransaction, name: string): void =>
   updateTaskIndex(tx, name, { wakeMs: BLOCKED })
 
-/** Reserves the first attempts of the effects that a handler has just created. One that cannot start now becomes due. */
+/**
+ * Reserves the first attempts of the effects that a handler has just created. An effect that cannot start now becomes
+ * due.
+ */
 export function startEffects(
   tx: ActorTransaction,
   { kind, key }: ActorId,

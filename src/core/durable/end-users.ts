@@ -1,4 +1,7 @@
-/** End users, whom a kind's `authorize` function admits instead of IAM. */
+/**
+ * Types and refusals for *end users*: the users of an application, who present a token of its identity provider. A
+ * kind's `authorize` function decides what they may do, whereas IAM decides for *principals*.
+ */
 
 import type { Rejected } from './outcomes.ts'
 import type { ActorId, ClientIdentity, DurableCaller, EndUser, VerifiedUser } from './types.ts'
@@ -15,11 +18,11 @@ export interface AccessRequest {
 export interface Decision {
   /** Undefined if the request is allowed. */
   readonly denial: Rejected | undefined
-  /** The parts of the actor that it has read. It holds until one of those changes. */
+  /** The parts of the actor that `authorize` has read. The decision holds until one of them changes. */
   readonly reads: readonly string[]
 }
 
-/** The names of those parts. */
+/** This constant and the next two functions give the names in `Decision.reads`. */
 export const WHOLE_STATE = 'state'
 export const stateMember = (name: string): string => `state.${name}`
 export const wholeCollection = (name: string): string => `collections.${name}`
@@ -51,6 +54,9 @@ export const durableCallerOf = ({ principal, user }: ClientIdentity): DurableCal
   user: user && endUserOf(user),
 })
 
-/** Tells all callers apart, because no principal's name has a zero byte. Empty without credentials. */
+/**
+ * Returns a name that is unique to the caller, or empty without credentials. An end user's name begins with a zero
+ * byte, which no principal's name has.
+ */
 export const clientNameOf = ({ principal = '', user }: ClientIdentity): string =>
   user === undefined ? principal : `\0${user.id}`

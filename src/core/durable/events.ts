@@ -1,7 +1,10 @@
 /**
- * The numbers of an actor's events. They are consecutive, except that they jump after a restore or a forced recovery.
- * The lost events had numbers too, and a subscriber that has one of those must not continue in another history. For the same
- * reason, the first event of a record is above those of the records that were collected.
+ * Numbers and stores the events that an actor emits. A subscriber resumes from the number of the last event that it
+ * saw, so no number may ever stand for two events.
+ *
+ * Numbers are consecutive, except that they *jump* after a restore or a forced recovery, past any number that a lost
+ * event could have had. For the same reason, a new record numbers its events above those of the records that were
+ * garbage-collected (`gc-watermarks.ts`).
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
@@ -12,10 +15,16 @@ import { MAX_PUSHED_EVENTS } from './subscriptions.ts'
 import type { ActorTransaction } from './transaction.ts'
 import type { ActorOutcome, ActorProblem, EventPage, SubscribeRequest } from './types.ts'
 
-/** No event has this name. Its row follows the last event before a jump, and has the position after the jump. */
+/**
+ * The name that marks a jump, which no event has. The marker's row follows the last event before the jump, and holds
+ * the position after it.
+ */
 const JUMP = ''
 
-/** Every lost event has a number up to this one. `recoveredMs` is that of the region. */
+/**
+ * Returns an upper bound on the numbers of all lost events. `recoveredMs` is the time of the region's last restore or
+ * forced recovery.
+ */
 const eventWatermarkOf = ({ eventWatermark = 0 }: ActorRecord, recoveredMs = 0): number =>
   Math.max(eventWatermark, recoveredMs * SEQUENCES_PER_MS)
 
@@ -44,7 +53,7 @@ export function writeEvents(tx: ActorTransaction, events: readonly Bytes[]): voi
   for (const event of events) {
     const oldest = ++lastEvent - host.limits.keptEvents
     tx.writeBlind(eventRow(actor, lastEvent), event)
-    // Those before a jump only expire.
+    // The events from before a jump are not deleted here, but left to expire.
     if (oldest > watermark) tx.writeBlind(eventRow(actor, oldest), undefined)
   }
   tx.update({ lastEvent })
@@ -62,7 +71,10 @@ export const fellBehind = (reason: string): { ok: false; problem: ActorProblem }
   },
 })
 
-/** Where a subscription begins. It gets no event from before the actor's last deletion. */
+/**
+ * Returns the number after which a subscription begins. A subscriber gets no event from before the actor's last
+ * deletion.
+ */
 export function firstPosition(
   { lastEvent, eventWatermark = 0, previousGeneration }: ActorRecord,
   { after = lastEvent, isResumed }: Pick<SubscribeRequest, 'after' | 'isResumed'>,
@@ -81,7 +93,7 @@ const MAX_PUSHED_BYTES = 256 * 1024
 export const pageBytes = ({ events }: EventPage): number =>
   events.reduce((sum, { name, data }) => sum + EVENT_BYTES + name.length + data.length, 0)
 
-/** The events that a batch has written. Undefined if they are too many for one push, or follow a jump. */
+/** Returns the events that a batch has written, or undefined if they are too many for one push or follow a jump. */
 export function emittedPage(
   actor: KeyText,
   after: number,

@@ -1,4 +1,8 @@
-/** What the check of a deployment passes between the node, which reads the stored rows, and the new code. */
+/**
+ * The messages of the check that tries new code on the stored actors before it is deployed. The node reads pages of
+ * rows (`src/api/deploy/check.ts`), and the new code answers with *findings*, the problems that it has with those rows
+ * (`src/actors/durable/code/check.ts`).
+ */
 
 import {
   added,
@@ -14,7 +18,7 @@ import {
 import { abbreviate, MAX_ACTOR_KEY_BYTES, MAX_ERROR_LENGTH, MAX_RUNS } from './limits.ts'
 import { nameSchema } from './record.ts'
 
-/** Of those that refuse a deployment, and again of those that do not. */
+/** The most findings that refuse a deployment. As many again are kept of the findings that do not. */
 export const MAX_FINDINGS = 10
 const MAX_EXAMPLES = 3
 /** How many of the reads that a kind's `check` has missed are loaded for its next run. */
@@ -28,9 +32,9 @@ const sentence = text(3 * MAX_ERROR_LENGTH)
 export interface Finding extends Infer<typeof findingSchema> {}
 const findingSchema = struct({
   kind: nameSchema,
-  /** Such as `state` or `messages for add`. */
+  /** The affected part of the kind, such as `state` or `messages for add`. */
   subject: sentence,
-  /** That of the first example. */
+  /** What is wrong with the first example. */
   problem: sentence,
   remedy: sentence,
   count,
@@ -55,13 +59,13 @@ export interface CheckOutput extends Infer<typeof checkOutputSchema> {}
 export const checkOutputSchema = struct({
   findings: list(findingSchema, 2 * MAX_FINDINGS),
   actors: count,
-  /** Of collections. */
+  /** The number of collections' rows that were checked. */
   rows: count,
   /** The first row that was not checked, if the page has one. */
   stoppedAt: optional(keySchema),
-  /** What the `check` of the actor at `stoppedAt` needs. */
+  /** The ranges that must be loaded for the `check` of the actor at `stoppedAt`. */
   misses: list(struct({ from: keySchema, to: keySchema, reverse: bool, limit: count }), MAX_MISSES),
-  /** That `check` uses its memory, so it should not need its earlier rows again. */
+  /** True if the stopped `check` has kept something in its memory, and so should not need its earlier rows again. */
   keepsPosition: added(bool),
 })
 

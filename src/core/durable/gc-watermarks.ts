@@ -1,19 +1,21 @@
 /**
- * What a region remembers in place of the rows that it has deleted.
+ * A region's *GC watermarks* are a few counters that it keeps in place of the records and cursors that it has
+ * garbage-collected. `src/actors/durable/host/collector.ts` does the collecting.
  *
- * A *record* with nothing but counters is deleted in the commit that raises the floors to those counters. An absent
- * record starts from the floors, so no number is used twice, and no old call runs again.
+ * A *record* with nothing left but counters is deleted in the commit that raises the watermarks to those counters. An
+ * actor without a record starts from the watermarks, so no number is used twice, and no old call runs again.
  *
- * A *cursor* is needed while its sender could repeat a message. Numbers follow the cluster's clock, so one time serves
- * all senders. The invariant of that *watermark*: every message numbered up to it is applied and acknowledged, and no new
- * one gets such a number. Each region
+ * A *cursor* is the number of the last message that an actor has applied from one sender. It is needed while the sender
+ * could repeat a message. Message numbers follow the cluster's clock, so a single time serves as the watermark for all
+ * senders. Invariant: every message numbered up to that watermark is applied and acknowledged, and no new message gets
+ * such a number. To advance it, each region
  *
- * 1. commits a *promise*, and numbers its messages above that;
+ * 1. commits a *promise*, a time above which it will number all its new messages;
  * 2. then reads all its outboxes, and reports the promise or the time of its oldest message, whichever is lower;
- * 3. learns the minimum of all regions' reports from the placement driver, and commits it as its floor of messages;
- * 4. ignores messages up to that floor, and so can delete the cursors up to it.
+ * 3. learns the minimum of all regions' reports from the placement driver, and commits it as `messagesMs`;
+ * 4. ignores messages up to that watermark, and so can delete the cursors up to it.
  *
- * Clocks decide only how soon that happens.
+ * Clocks decide only how soon rows are collected, and not whether that is safe.
  */
 
 import { assert } from '../../base/assert.ts'
@@ -25,16 +27,17 @@ import { hasOverflow, SEQUENCES_PER_MS, sentMsOf } from './outbox.ts'
 import { type ActorRecord, DELETED, exists, NEW_RECORD } from './record.ts'
 import { evictAll } from './sessions.ts'
 
-/** In the order in which they are stored. Times are in cluster time. */
+/** The names of the counters, in the order in which they are stored. Times are in cluster time. */
 const NAMES = ['promiseMs', 'messagesMs', 'collectedMs', 'sessionMs', 'sequence', 'event'] as const
 
 /**
- * None ever decreases. `collectedMs` is when the last complete pass began. The last three cover the sessions, the
- * numbers and the events of all deleted records.
+ * The values of the watermarks, none of which ever decreases. `collectedMs` is when the last complete pass of the
+ * collector began. `sessionMs`, `sequence` and `event` cover the sessions, sequence numbers and events of all deleted
+ * records.
  */
 export type Counters = Readonly<Record<(typeof NAMES)[number], number>>
 
-/** What a restore or a forced recovery leaves, because it loses the floors or rolls them back. */
+/** The bounds that a restore or a forced recovery leaves, because it loses the watermarks or rolls them back. */
 export interface Recovery {
   readonly recoveredMs?: number | undefined
   readonly evictedSession: Timestamp
@@ -68,19 +71,19 @@ export class GcWatermarks {
     return { low: this.low, floors: NAMES.map((name) => this.counters[name]) }
   }
 
-  /** No message up to this number is applied. */
+  /** The sequence number up to which arriving messages are ignored as duplicates. */
   get lastMessage(): number {
     return this.counters.messagesMs * SEQUENCES_PER_MS
   }
 
-  /** Returns itself if nothing changes. */
+  /** Returns watermarks that are at least as high as `counters`, or this same object if nothing changes. */
   raise(counters: Partial<Counters>, low = this.low): GcWatermarks {
     const floors = NAMES.map((name) => Math.max(this.counters[name], counters[name] ?? 0))
     if (low === this.low && NAMES.every((name, i) => floors[i] === this.counters[name])) return this
     return new GcWatermarks({ low, floors }, this.#recovery)
   }
 
-  /** The floors under which this record may be deleted. */
+  /** Returns the watermarks that must be committed together with the deletion of this record. */
   covering({ evicted, lastSequence, eventWatermark = 0 }: ActorRecord): GcWatermarks {
     const sessionMs = evicted > this.absent.evicted ? physicalMs(evicted) + 1 : 0
     const raised = this.raise({ sessionMs, sequence: lastSequence, event: eventWatermark })
@@ -98,7 +101,10 @@ export const isFinished = (record: ActorRecord): boolean =>
   !hasDroppedEntries(record) &&
   (record.wakeMs ?? record.sweepFrom ?? record.sessionRows) === undefined
 
-/** Whether the floors can take the place of this record. Its counters then apply to other actors, so they must be in the past. */
+/**
+ * Tells whether the watermarks can replace this record. Its counters then apply to other actors too, so they must be in
+ * the past.
+ */
 export const isEmpty = (record: ActorRecord, nowMs: number, resultsMs: number): boolean =>
   isFinished(record) &&
   record.sessions.length + record.failures.length + record.lastEvent === 0 &&
@@ -106,7 +112,7 @@ export const isEmpty = (record: ActorRecord, nowMs: number, resultsMs: number): 
   sentMsOf(record.lastSequence) <= nowMs &&
   (record.evicted === NO_TS || physicalMs(record.evicted) <= nowMs - resultsMs)
 
-/** Gives up what a finished actor has kept for its callers, subscribers and operators. */
+/** Returns a finished actor's record without what it has kept for its callers, subscribers and operators. */
 export const emptied = (record: ActorRecord): ActorRecord => ({
   ...record,
   ...DELETED,

@@ -1,30 +1,37 @@
 /**
- * What a history says of an actor. Times are in Unix milliseconds. A long value is abbreviated with `…`, and
- * one that the kind omits is `(omitted)`.
+ * The public types of an actor's history, which records the runs of its handlers and the attempts of its effects.
+ * `history.ts` stores the entries.
  */
 
 import type { Cause } from './causes.ts'
 import type { ActorId } from './types.ts'
 
+/**
+ * An entry of an actor's history. Times are in Unix milliseconds. A long value is abbreviated with `…`, and a value
+ * that the kind omits is `(omitted)`.
+ */
 export type HistoryEntry = RunEntry | AttemptEntry
 
-/** A run of a handler or a timer. One that has an `error` has changed nothing. */
+/** A run of a handler or a timer. A run that has an `error` has changed nothing. */
 export interface RunEntry {
   readonly type: 'run'
   readonly atMs: number
   readonly durationMs: number
   readonly source: 'call' | 'message' | 'request' | 'timer' | 'result' | 'connect'
   readonly handler: string
-  /** That of a timer is its ID, and that of `$connect` or `$disconnect` has the `id` and the `user` of the connection. */
+  /**
+   * The handler's input. For a timer it is the timer's ID, and for `$connect` or `$disconnect` it has the connection's
+   * `id` and `user`.
+   */
   readonly input?: unknown
-  /** Empty for a timer, and for a client with `access: open`. */
+  /** Who caused the run. Empty for a timer, and for a client with `access: open`. */
   readonly from: {
     readonly actor?: ActorId | undefined
     readonly principal?: string | undefined
     readonly user?: string | undefined
     readonly effect?: string | undefined
   }
-  /** The ID of the effect or the request whose result it takes, or of the requester's task. */
+  /** The ID of the effect or request whose result the handler takes, or of the requester's task. */
   readonly task?: number | undefined
   readonly reply?: unknown
   readonly error?: {
@@ -44,10 +51,10 @@ export interface AttemptEntry {
   readonly durationMs?: number | undefined
   readonly effect: string
   readonly task: number
-  /** From 1. */
+  /** The number of the attempt, counted from 1. */
   readonly attempt: number
   readonly error?: string | undefined
-  /** What it has thrown, and then what has caused that. */
+  /** The error that the attempt threw, followed by its causes. */
   readonly causes?: readonly Cause[] | undefined
 }
 
@@ -60,7 +67,7 @@ export type HistoryAction =
       readonly to: ActorId
       readonly handler: string
       readonly input?: unknown
-      /** Of a request. */
+      /** The ID of the request. Undefined for `send`. */
       readonly task?: number | undefined
     }
   | { readonly type: 'reply' | 'probe'; readonly to: ActorId }
@@ -68,23 +75,29 @@ export type HistoryAction =
   | { readonly type: 'cancel-timer'; readonly name: string; readonly id: string }
   | { readonly type: 'emit'; readonly name: string; readonly data?: unknown }
   | { readonly type: 'broadcast'; name: string; data?: unknown; connection?: string | undefined }
-  /** Of the effect or the request with this result handler. */
+  /** The run has cancelled an effect or a request with this result handler. */
   | { readonly type: 'cancel'; readonly handler: string }
   | { readonly type: 'clear'; readonly collection: string }
   | { readonly type: 'migrate'; readonly from: number; readonly to: number }
   | { readonly type: 'delete' }
-  /** Stands for those that did not fit. */
+  /** Stands for the actions that did not fit in the entry. */
   | { readonly type: 'more' }
 
 /** An entry as clients get it, with the text that `plasma actor history` and the simulator print for it. */
 export type DescribedEntry = HistoryEntry & { readonly heading: string; readonly notes: string[] }
 
 export interface HistoryOptions {
-  /** How long an entry is kept. Default: 7 days. */
+  /** How long an entry is kept, in milliseconds. Default: 7 days. */
   readonly keepMs?: number
-  /** For each actor. Beyond it, the older half of the entries is deleted. Default: 256 KiB; at most 64 MiB. */
+  /**
+   * The size of each actor's history, beyond which the older half of its entries is deleted. Default: 256 KiB; at most
+   * 64 MiB.
+   */
   readonly keepBytes?: number
-  /** The names of members, at any depth, and of handlers, timers, effects, events and collections, whose values are not kept. */
+  /**
+   * The names whose values are not kept, such as `['password']`. They can name members at any depth, handlers, timers,
+   * effects, events and collections.
+   */
   readonly omit?: readonly string[]
   /** `problems` keeps only the attempts of effects that have failed, were repeated, or took a second or more. Default: `all`. */
   readonly only?: 'all' | 'problems'

@@ -1,6 +1,7 @@
 /**
- * An actor's history: numbered rows, each written in the commit of what it describes. FlareDB deletes a row when it is
- * old. For the bound in bytes, the rows form two halves, and the older is dropped when the newer is full, so no row is read.
+ * Stores an actor's history (`history-entry.ts`) as numbered rows, each written in the same commit as what it
+ * describes. FlareDB deletes a row after `keepMs`. To enforce `keepBytes` without reading any row, the entries form two
+ * halves, and the older half is dropped when the newer is full. `sweepHistory` deletes the dropped rows later.
  */
 
 import { stringifyJson } from '../../base/json.ts'

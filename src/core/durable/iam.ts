@@ -1,4 +1,11 @@
-/** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
+/**
+ * The rules of a kind's `iam` option, which makes its actors resources of IAM projects, with keys of the form
+ * `ORG/PROJECT/NAME` and an action for each handler.
+ *
+ * The node that receives a call authorizes it, but another node, perhaps with other code, may run it. So the call
+ * carries the permission that was checked, and the second node refuses the call if its own definition requires a
+ * different one.
+ */
 
 import type { CallPosition } from './order.ts'
 import type { Precondition } from './preconditions.ts'
@@ -30,29 +37,33 @@ export interface ProjectKey {
 
 /** How the node that received a call has authorized it. */
 export interface CallAccess {
-  /** The result of `permissionOf` on that node. */
+  /** The result of `permissionOf` on the receiving node. */
   readonly permission: string
   /** The key's project does not exist, so the call may not create the actor. */
   readonly lacksProject: boolean
 }
 
+/** A call on its way from the node that received it to its actor's host. */
 export interface RoutedCall
   extends Omit<ActorCall, 'idempotencyKey' | 'traceparent' | 'order'>,
     ClientIdentity {
-  /** `hash` covers the principal and its idempotency key. `checksum` is always empty, and only keeps its slot in the encoding. */
+  /**
+   * Set if the call has an idempotency key. `hash` covers the principal and the key. `checksum` is always empty, and
+   * only keeps its slot in the encoding.
+   */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
-  /** Undefined if that node has no `iam` option for the kind. */
+  /** Undefined if the receiving node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined
   /** Only a node that runs this deployment, or a later one, may run the call. */
   readonly deployment?: number | undefined
   /** The trace context of a sampled call. */
   readonly trace?: string | undefined
   readonly position?: CallPosition | undefined
-  /** Only a job sets this. If it does not hold, the call changes nothing and returns false. */
+  /** The precondition of a bulk job's call. If it does not hold, the call changes nothing and returns false. */
   readonly onlyIf?: Precondition | undefined
 }
 
-/** An action, a space and a kind of resource. */
+/** The longest result of `permissionOf`, which consists of an action, a space and a kind of resource. */
 export const MAX_PERMISSION_LENGTH = 256
 
 const DEPLOY = 'give every node the same code'
@@ -72,11 +83,14 @@ export function checkProjectKey(definition: KindAccess | undefined, key: string)
   return `a key of ${definition.kind} has the form ORG/PROJECT/NAME, such as acme/shop/web`
 }
 
-/** Returns undefined unless clients can call the handler. */
+/** Returns the IAM action that a handler requires, or undefined if clients cannot call the handler. */
 export const actionOf = ({ actions }: ActorIam, handler: string): string | undefined =>
   Object.hasOwn(actions, handler) ? actions[handler] : undefined
 
-/** Returns undefined without the `iam` option, and for a handler that clients cannot call. */
+/**
+ * Returns the permission that a call requires, as `ACTION RESOURCE`. Returns undefined without the `iam` option, and
+ * for a handler that clients cannot call.
+ */
 export function permissionOf({ kind, iam }: KindAccess, handler: string): string | undefined {
   const action = iam && actionOf(iam, handler)
   return action && `${action} ${iam?.resource ?? kind}`
@@ -91,10 +105,11 @@ export function permissionOfSubscription(
   return iam && `${iam.read} ${iam.resource ?? kind}`
 }
 
+/** Tells whether a handler is one of the built-in ones that every actor has for operators. */
 export const isRepair = (handler: string): boolean =>
   handler === REPLAY || handler === DISCARD || handler === DELETE
 
-/** Runs a workflow's query `steps` with the permission to inspect, which already shows the journal. */
+/** An alias of a workflow's query `steps` that needs only the permission to inspect, which already shows the journal. */
 export const STEPS = '$steps'
 
 export const roleOf = (definition: KindAccess | undefined, handler: string) =>
@@ -134,7 +149,7 @@ export function checkCallable(
   return { code: 'not-found', text }
 }
 
-/** On the node that runs a call: returns why its own definition does not allow it. */
+/** Returns why the definition on the node that runs a call does not allow the call, or undefined if it does. */
 export function checkAccess(
   definition: KindAccess,
   call: Omit<RoutedCall, 'id' | 'input'>,

@@ -1,10 +1,13 @@
 /**
- * What a region knows about its indexes. Its *built* row names those that are complete, and the *generation* that has their entries.
+ * Tracks which of a region's indexes (`indexes.ts`) a search can rely on, across splits, merges and deployments. The
+ * region's *built* row names the complete indexes, and the *build version* under which their entries are stored.
  *
- * After a split in two, the left part keeps the generation. The right part begins an empty one, and until that is built, a search
- * takes its actors' entries from the left part, as they were at the split. Meanwhile the right part stores each removal of an
- * entry. The *split* rows of both tell which indexes can be read in this way. After any other change of its range, a region
- * begins a generation, and a search waits for it.
+ * After a split in two, the left part keeps the build version and all entries. The right part begins an empty build.
+ * Until that build is complete, a search takes the right part's entries from the left part, as they were at the split,
+ * and overlays the right part's changes. For this purpose the right part stores a marker for each entry that it
+ * removes. The *split* rows of both parts tell which indexes can be read in this way.
+ *
+ * After any other change of its range, a region begins a new build, and a search waits for it.
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
@@ -27,16 +30,16 @@ export function decodeIndexState(
   return { built: built && builtRecord.decode(built), split: split && splitRecord.decode(split) }
 }
 
-/** An empty `to` is unbounded. */
+/** A region's epoch version and end key. An empty `to` is unbounded. */
 export interface RegionEnd {
   readonly version: number
   readonly to: KeyText
 }
 
 export interface HostIndexes {
-  /** Those that the host will build and maintain. */
+  /** The IDs of the indexes that the host will build and maintain. */
   readonly wanted: readonly string[]
-  /** Whether the host's commits leave this index right. */
+  /** Tells whether this index stays correct under the host's commits. */
   isKept(id: string): boolean
   /** No other host has committed since the region began at its start key. */
   readonly isFirst: boolean
@@ -44,7 +47,10 @@ export interface HostIndexes {
 
 const isBelow = (a: KeyText, b: KeyText): boolean => a !== '' && (b === '' || a < b)
 
-/** The rows that a new host must store with its first commit. Those that need no change are returned as they are. */
+/**
+ * Returns the rows that a new host must store with its first commit. A row that needs no change is returned as the same
+ * object.
+ */
 export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIndexes): IndexState {
   const { built, split } = stored
   const { version, to } = region
@@ -60,7 +66,7 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
       split: isSplitKept ? split : undefined,
     }
   }
-  // With only one change of the epoch, no other region can have had any of its actors.
+  // With only one change of the epoch, no other region can have had any of this region's actors.
   if (built?.version === version - 1 && !isBelow(built.to, to)) {
     const hasSplit = built.to !== to
     return {
@@ -75,7 +81,10 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
   }
 }
 
-/** How a search can read an index in a region with this epoch version. */
+/**
+ * Returns how a search can read an index in a region with this epoch version. `built` and `left` are complete, `right`
+ * needs the entries of its `left` neighbour, and `building` cannot be read yet.
+ */
 export function roleOfRegion({ built, split }: IndexState, version: number, id: string) {
   const isShared = split?.version === version && split.ids.includes(id)
   if (built?.version !== version) return 'building'

@@ -1,8 +1,9 @@
 /**
- * The indexes that kinds declare. Each region has the entries of its own actors, written in their commits, and a
- * search asks all regions. An actor's record lists its entries, so the old ones are known without running code.
+ * The secondary indexes that kinds declare, and the options of a search in them (`search.ts`). Each region has the
+ * entries of its own actors, written in their commits, and a search asks all regions. An actor's record lists its
+ * entries, so that the old entries can be deleted without running code.
  *
- * An index's *ID* changes with its function. `index-state.ts` tells which entries a search may use.
+ * An index's *ID* changes whenever its function does. `index-state.ts` tells which entries a search may use.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
@@ -14,34 +15,41 @@ import type { RowRange } from './row-cache.ts'
 
 type Part = string | number
 
-/** Values sort like the keys of a collection. An array of one part is the same as that part. */
+/**
+ * A value in an index: a string, a number, or an array of such *parts*. Values sort like the keys of a collection. An
+ * array of one part is the same as that part.
+ */
 export type IndexValue = Part | readonly Part[]
 
 export interface IndexEntry {
   /** The actor's key. */
   readonly key: string
   readonly value: IndexValue
-  /** With `withValues`: those of the actor in all indexes, by name. */
+  /** The actor's values in all indexes, by the index's name. Present only with the option `withValues`. */
   readonly values?: Readonly<Record<string, readonly IndexValue[]>>
 }
 
-/** Selects entries. `equals` names the leading parts of their values, and the others apply to the parts after those. */
+/**
+ * Selects entries of an index. `equals` gives the leading parts of their values, and the other options apply to the
+ * remaining parts. For example, `{ equals: 'failed', from: 100 }` selects the value `['failed', 250]`.
+ */
 export interface Condition {
   readonly equals?: IndexValue | undefined
-  /** Of a string. */
+  /** Selects the strings that begin with this text. */
   readonly prefix?: string | undefined
+  /** The lower bound, which is inclusive. */
   readonly from?: IndexValue | undefined
-  /** Exclusive. */
+  /** The upper bound, which is exclusive. */
   readonly to?: IndexValue | undefined
 }
 
-/** By the names of indexes. An actor must have an entry that fits each. */
+/** Conditions by the names of indexes. For each condition, an actor must have an entry that meets it. */
 export type Conditions = Readonly<Record<string, Condition>>
 
 export interface SearchOptions extends Condition {
-  /** For other indexes. They cost a read of each actor, so search by the index that leaves the fewest. */
+  /** Conditions on other indexes. They cost a read of each actor, so search by the most selective index. */
   readonly where?: Conditions | undefined
-  /** The entries get `values`, at the same cost. */
+  /** Adds `values` to each entry, which costs a read of each actor. */
   readonly withValues?: boolean | undefined
   readonly reverse?: boolean | undefined
   /** Only entries that follow this one. */
@@ -61,7 +69,7 @@ export interface SearchRequest {
   readonly options: string
   /** The most entries of the page, or 0 for the default. */
   readonly limit: number
-  /** The page has only its last entry, and is much longer. */
+  /** If true, the page counts many more entries, but returns only the last. */
   readonly countOnly: boolean
 }
 
@@ -70,9 +78,9 @@ export interface SearchPage {
   readonly entries: string
   readonly count: number
   readonly more: boolean
-  /** As JSON: the entry to go on after, which need not be among them. */
+  /** The `after` of the next page, as JSON. It need not be among `entries`. */
   readonly next?: string | undefined
-  /** Of a count: a list of `EntryGroup` as JSON, if the options have `isGrouped`. */
+  /** A list of `EntryGroup` as JSON, if the options of a count have `isGrouped`. */
   readonly groups?: string | undefined
 }
 
@@ -82,14 +90,14 @@ export const INDEX_DIGEST_LENGTH = 8
 /** The IDs of a kind's indexes, by name. */
 export type IndexIds = Readonly<Record<string, string>>
 
-/** Begins the rows of a region's entries. */
+/** Returns the prefix of the rows of a region's entries in one build version. */
 export const entriesPrefix = (start: KeyText, buildVersion: number): KeyText =>
   `${entriesRange(start).from}${buildVersion}/`
 
 /** How a region writes its entries. */
 export interface EntryRows {
   readonly prefix: KeyText
-  /** An entry is not deleted, but gets a value that marks it as removed. */
+  /** If true, an entry is not deleted, but gets a value that marks it as removed. See `index-state.ts`. */
   readonly storesRemovals: boolean
   /** As in `DurableLimits`. */
   readonly retentionMs?: number | undefined
@@ -100,10 +108,13 @@ const REMOVED = Uint8Array.of(1)
 export const partsOf = (value: IndexValue | undefined): readonly Part[] =>
   value === undefined ? [] : Array.isArray(value) ? value : [value as Part]
 
-/** Throws a `TypeError` or a `RangeError`. */
+/**
+ * Encodes a value so that it sorts as bytes. Throws a `TypeError` if it is invalid, and a `RangeError` if it is too
+ * long.
+ */
 export const encodeValue = (value: IndexValue): KeyText => encodeRowKey(partsOf(value))
 
-/** Throws what an index that returned this value would fail with. */
+/** Throws a `TypeError` if an index cannot hold this value. */
 export function checkIndexValue(value: IndexValue): void {
   try {
     encodeValue(value)
@@ -124,18 +135,21 @@ export function writeEntries(
   const rowOf = (entry: string): KeyText => `${prefix}${entry}\0${key}`
   for (const entry of old) {
     if (entries.includes(entry)) continue
-    // The mark outlives the split row, without which no search needs it.
+    // A search needs the marker only while the split row exists, so the marker may expire after that row.
     if (storesRemovals) write(rowOf(entry), REMOVED, 2 * splitRowMsOf(retentionMs))
     else write(rowOf(entry), undefined)
   }
   for (const entry of entries) if (!old.includes(entry)) write(rowOf(entry), EMPTY)
 }
 
-/** The row of an entry's actor. `entry` is what follows the prefix. */
+/** Returns the row of an entry's actor. `entry` is the entry's row without `entriesPrefix`. */
 export const actorOfEntry = (entry: KeyText): KeyText =>
   entry.slice(0, entry.indexOf('/') + 1) + entry.slice(entry.lastIndexOf('\0') + 1)
 
-/** A *position* is what follows the index's ID in the row of an entry. */
+/**
+ * Decodes a *position*, which is what follows the index's ID in an entry's row: the value, a zero byte and the actor's
+ * key.
+ */
 export function entryAt(position: KeyText): IndexEntry {
   const end = position.lastIndexOf('\0')
   return { key: fromUtf8(position.slice(end + 1)), value: decodeValue(position.slice(0, end)) }

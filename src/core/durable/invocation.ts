@@ -16,54 +16,61 @@ export interface Invocation extends UserCodeLabel {
   /** Is called if the handler looks at its caller. */
   readonly onCallerRead?: (() => void) | undefined
   readonly access?: CallAccess | undefined
-  /** Of a call. */
+  /** The session and sequence number, if the source is a call. */
   readonly id?: ActorCall['id'] | undefined
-  /** Of a call that may be deferred. */
+  /** Describes the waiting client, in case the handler defers its reply to a call. */
   readonly waiterOf?: (() => Waiter & { readonly hasKey: boolean }) | undefined
-  /** Of a call with an idempotency key. */
+  /** Returns a digest of the call's idempotency key, handler and input. Undefined without a key, and for an end user. */
   readonly digestOf?: (() => string) | undefined
-  /** Of a timer. */
+  /** When the timer was due, if the source is a timer. */
   readonly dueMs?: number | undefined
   /** Since when a message, a request or a task has been waiting. */
   readonly sinceMs?: number | undefined
   /** The ID of the task that runs, or of the requester's task. */
   readonly task?: number | undefined
-  /** The trace context of its cause, if that was sampled. */
+  /** The trace context of the run's cause, if the cause was sampled. */
   readonly trace?: string | undefined
-  /** Of a timer. */
+  /** True if the source is a repeating timer. */
   readonly isRepeating?: boolean | undefined
 }
 
-/** `dead`: it has become a dead letter. `dropped`: it did not run, because its actor was deleted. */
+/**
+ * What became of work for which no client waits. `dead` work has become a dead letter, and `dropped` work did not run
+ * because its actor was deleted.
+ */
 export type Observed = CallOutcome | { readonly type: 'dead' } | { readonly type: 'dropped' }
 
+/** How a handler has ended. `returned` has changes to keep, whereas `answered` is the reply of a query or a probe. */
 export type InvocationResult =
   | {
       readonly type: 'returned'
       readonly reply: string
-      /** With the handler's timers, collections and tasks. Its version is 0 if the handler has deleted its actor. */
+      /**
+       * The record with the handler's timers, collections and tasks. Its `stateVersion` is 0 if the handler has deleted
+       * its actor.
+       */
       readonly record: ActorRecord
       readonly sends: readonly Send[]
       readonly events: readonly Bytes[]
       readonly broadcasts: readonly Broadcast[]
-      /** The IDs of its new effects, which are in no queue yet. */
+      /** The IDs of the handler's new effects, which are in no task index yet. */
       readonly effects: readonly number[]
-      /** A later handler replies to the request or the call. */
+      /** Set if the handler has left the reply to a later handler. */
       readonly deferred?: Requester | undefined
       readonly waits?: readonly WaitChange[]
-      /** Its effect's saved values stay. */
+      /** True if a result handler keeps the values that its effect has saved. */
       readonly keepsSaved?: boolean
-      /** Although it has deleted its actor. */
+      /** True if the history stays although the handler has deleted its actor. */
       readonly keepsHistory?: boolean
-      /** An unexpected exception that it has caught. */
+      /** An unexpected exception that the handler has caught. */
       readonly reported?: (Exception & { readonly stack: string }) | undefined
     }
   | { readonly type: 'answered'; readonly reply: string }
   | ((Threw | Rejected) & {
       readonly stack?: string
-      /** The caller gets only this. */
+      /** If set, the caller gets only this ID instead of the error's details. */
       readonly errorId?: string
-      /** For a request, as JSON. */
+      /** The error's causes as JSON, for the reply to a request. */
       readonly causes?: string
     })
   | Missed

@@ -1,8 +1,9 @@
 /**
- * The rows of durable actors in FlareDB.
+ * Builds and parses the keys of durable actors' rows in FlareDB. `record.ts` has the values. A row belongs either to
+ * the actor `kind/key`, or to the region whose start key is `start`.
  *
  *     kind/key                       an actor's record
- *     kind/key \0 c sender           the last message from that sender that the actor has applied
+ *     kind/key \0 c sender           a cursor: the last message from that sender that the actor has applied
  *     kind/key \0 d id               a dead letter
  *     kind/key \0 e number           an event
  *     kind/key \0 k hash             the result of a call with an idempotency key
@@ -11,22 +12,22 @@
  *     kind/key \0 l number           an entry of the actor's history
  *     kind/key \0 m number           the input of a large message
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
- *     kind/key \0 q name \0 due id   an entry of a queue of tasks
+ *     kind/key \0 q name \0 due id   an entry of a task index
  *     kind/key \0 r id key           a row of one of the actor's collections
  *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
- *     start \0 b kind/queue \0 since kind/key   an entry of that region's backlog: an actor whose effects wait for a place
- *     start \0 f                     a copy of its floor of messages, for backups
- *     start \0 h                     the header of the region that begins at `start`
- *     start \0 i                     the kinds' indexes that are complete in that region
- *     start \0 j                     those that it shares with the other part of a recent split
- *     start \0 n                     what its commits have added to the counts
- *     start \0 p kind/key            an entry of that region's presence index: an actor with connections or waits
- *     start \0 w due kind/key        an entry of that region's wake-up index
- *     start \0 x generation/id value \0 key   an entry of one of the kinds' indexes
+ *     start \0 b partition \0 since kind/key   a backlog entry: an actor whose effects wait for a permit or a worker
+ *     start \0 f                     a copy of the region's GC watermark for messages, for backups
+ *     start \0 h                     the region's header
+ *     start \0 i                     the kinds' indexes that are complete in the region
+ *     start \0 j                     the indexes that the region shares with the other part of a recent split
+ *     start \0 n                     what the region's commits have added to the counts
+ *     start \0 p kind/key            an entry of the presence index: an actor with connections or waits
+ *     start \0 w due kind/key        an entry of the wake-up index
+ *     start \0 x buildVersion/id value \0 key   an entry of one of the kinds' indexes
  *
- * Actor keys and region bounds contain no zero byte. A row is therefore always in the same region as
- * the part of its key before the first one.
+ * Actor keys and region bounds contain no zero byte. A row is therefore always in the same region as the part of its
+ * key before the first zero byte.
  */
 
 import { type Bytes, type KeyText, keyText } from '../../base/bytes.ts'
@@ -113,7 +114,7 @@ export const numberOf = (row: KeyText): number => Number.parseInt(row.slice(-NUM
 
 export const keyRow = (actor: KeyText, hash: string): KeyText => `${actor}\0k${hash}`
 
-/** Takes the place of the hash for a call without an idempotency key. */
+/** Returns the `hash` to pass to `keyRow` for a call without an idempotency key. */
 export const hashOfCall = ({ session, sequence }: ActorCall['id']): string =>
   `$${session.toString(16)}-${sequence}`
 
@@ -130,7 +131,7 @@ export const parseTaskIndexRow = (row: KeyText) => ({
   id: numberOf(row),
 })
 
-/** When FlareDB deletes an event, the result of a call or a split row. 0 for the other rows. */
+/** Returns the time to live of an event, a call's result or a split row, and 0 for any other row. */
 export function ttlMsOf(row: KeyText, retentionMs = RETENTION_MS): number {
   const end = row.indexOf('\0')
   if (end < 0) return 0
@@ -139,16 +140,16 @@ export function ttlMsOf(row: KeyText, retentionMs = RETENTION_MS): number {
   return row[end + 1] === 'e' || row[end + 1] === 'k' ? retentionMs : 0
 }
 
-/** The rows of one collection. Their keys continue `from`. */
+/** Returns the range of one collection. A row's key is `from` followed by its encoded key in the collection. */
 export function collectionRange(actor: KeyText, id: number) {
   const from = `${actor}\0r${hex(id)}`
   return { from, to: `${from}\xff` }
 }
 
-/** An actor's queues, collections, sessions and tasks. */
+/** Returns the range of an actor's task indexes, collections, sessions and tasks. */
 export const workRange = (actor: KeyText) => ({ from: `${actor}\0q`, to: `${actor}\0u` })
 
-/** The lowest key above an actor's rows of the same type as this one, which is not its record. */
+/** Returns the lowest key above all of an actor's rows of the same type as `row`, which must not be a record. */
 export function afterType(row: KeyText): KeyText {
   const tag = row.indexOf('\0') + 1
   return row.slice(0, tag) + String.fromCharCode(row.charCodeAt(tag) + 1)
@@ -178,7 +179,7 @@ export const presenceRow = (start: KeyText, actor: KeyText): KeyText => `${start
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
   `${start}\0w${hex(dueMs)}${actor}`
 
-/** A *line* is the kind and the name of a queue of effects. */
+/** Returns the backlog's *partition* for an actor's task index. The actors of one kind share it: `KIND/TASK_INDEX`. */
 export const partitionOf = (actor: KeyText, taskIndex: string): string =>
   actor.slice(0, actor.indexOf('/') + 1) + taskIndex
 

@@ -1,4 +1,7 @@
-/** The input of a large message waits in a row of its sender, until the receiver has acknowledged it. */
+/**
+ * Keeps the inputs of large messages out of the outbox (`outbox.ts`), which every commit of the sender rewrites. Such
+ * an input waits in a row of the sender until the receiver has acknowledged the message.
+ */
 
 import { storedBytesOf } from './inline.ts'
 import { messageRow } from './keys.ts'
@@ -7,10 +10,10 @@ import { messageRecord } from './record.ts'
 import type { TaskRows } from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
 
-/** What the ID and the size of that row take in the record. */
+/** The space that the ID and the size of an input's row take in the record. */
 const REFERENCE_BYTES = 24
 
-/** Returns the message as a record has it. `id` is for its row, if it needs one. */
+/** Returns the message as a record stores it. A large input is replaced with a reference to the row `id`. */
 export function withoutInput(send: Send, id: number): Send {
   const bytes = storedBytesOf(send.input)
   if (bytes === undefined) return send

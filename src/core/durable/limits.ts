@@ -3,37 +3,37 @@
 const KIB = 1024
 const MIB = 1024 * KIB
 
-/** Kinds, handlers and timers. */
+/** The longest name of a kind, a handler or a timer. */
 export const MAX_NAME_LENGTH = 63
-/** The name of a queue of workers. */
+/** The longest name of a task queue. */
 export const MAX_QUEUE_LENGTH = 128
 export const MAX_WORKER_BYTES = 128
 export const MAX_ACTOR_KEY_BYTES = 512
-/** Of calls, messages and effects, as JSON text. */
+/** The largest input of a call, a message or an effect, as JSON text. */
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
-/** A larger value never enters a record. */
+/** The size above which a call's input or reply counts as large. A large value never enters a record. */
 export const SMALL_VALUE_BYTES = 64 * KIB
 /** The input of a larger message has a row of its own, because every commit rewrites its sender's record. */
 export const INLINE_MESSAGE_BYTES = 4 * KIB
-/** Those rows, for the messages in half of an outbox. */
+/** The total size of the inputs that have their own rows, for the messages in half of an outbox. */
 export const MAX_STORED_MESSAGE_BYTES = 16 * MIB
-/** What a handler attaches to an effect or a request, and the data of an `ApplicationError`. */
+/** The largest `data` that a handler attaches to an effect or a request, or that an `ApplicationError` has. */
 export const MAX_DATA_BYTES = 16 * KIB
-/** What a result adds to its value: that data, and its other fields. */
+/** The room that a result needs besides its value, for its `data` and its other fields. */
 export const RESULT_EXTRA_BYTES = 32 * KIB
 export const MAX_EVENT_BYTES = 64 * KIB
 export const MAX_IDEMPOTENCY_KEY_BYTES = 256
-/** What a handler calls the work of an effect. */
+/** The largest key that a handler can give an effect, from which the effect's idempotency key is derived. */
 export const MAX_EFFECT_KEY_BYTES = 2 * KIB
 export const MAX_PRINCIPAL_BYTES = 2048
 /** An end user's claims as JSON text. */
 export const MAX_CLAIMS_BYTES = 12 * KIB
-/** A broadcast, or a chunk of an effect. */
+/** The largest broadcast, and the largest chunk of an effect. */
 export const MAX_BROADCAST_BYTES = 64 * KIB
-/** The broadcasts of one handler. */
+/** The total size of one handler's broadcasts. */
 export const MAX_HANDLER_BROADCAST_BYTES = MIB
-/** The latest chunks of one attempt. */
+/** The total size of the latest chunks that are kept for one attempt. */
 export const MAX_STREAM_BYTES = 512 * KIB
 /** What one effect may save. The bytes are those of the names, and of the values as JSON text. */
 export const MAX_SAVED_VALUES = 1000
@@ -43,25 +43,29 @@ export const MAX_STATE_BYTES = 256 * KIB
 /** Pending timers per actor. */
 export const MAX_TIMERS = 256
 export const MAX_TIMER_ID_BYTES = 256
-/** A time zone and a cron expression. */
+/** The largest schedule of a repeating timer: a time zone and a cron expression. */
 export const MAX_REPEAT_BYTES = 128
 /** 100 years. */
 export const MAX_TIMER_DELAY_MS = 100 * 365 * 24 * 60 * 60 * 1000
 /** The messages that one handler may send, which is half of an outbox. */
 export const MAX_SENDS = 1024
 export const MAX_SEND_BYTES = 192 * KIB
-/** The failures that an actor keeps, and the characters of their inputs and of error messages. */
+/** The number of unexpected exceptions that an actor's record keeps. */
 export const MAX_FAILURES = 8
+/** The characters that are kept of an error message, or of a failed handler's input. */
 export const MAX_ERROR_LENGTH = 500
 export const MAX_STACK_BYTES = 1500
-/** The result handlers of one actor that have effects, once for each queue that it has chosen, and one for its other tasks. */
+/**
+ * The task indexes of one actor. Its pending effects need one for each pair of result handler and chosen task queue,
+ * and all its other tasks share one.
+ */
 export const MAX_TASK_INDEXES = 64
 /** How long events, and the results of calls with an idempotency key, are kept. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000
-/** How long any other large reply is kept for retries. */
+/** How long the large reply of a call without an idempotency key is kept for retries. */
 export const LARGE_REPLY_MS = 20 * 60 * 1000
 
-/** Per actor. */
+/** The most collections of one actor. */
 export const MAX_COLLECTIONS = 32
 export const MAX_ROW_KEY_BYTES = 512
 /** A row's value as JSON text. */
@@ -71,7 +75,7 @@ export const ROW_LIMITS = {
   read: { rows: 10_000, bytes: 4 * MIB },
   write: { rows: 2048, bytes: 2 * MIB + 256 * KIB },
 } as const
-/** What the ID of a wait has at most. */
+/** The longest ID of a wait, which is a client's call with a deferred reply. */
 export const MAX_WAIT_LENGTH = 24
 /** How often a handler is run in order to find out which rows it needs. */
 export const MAX_RUNS = 256
@@ -82,54 +86,54 @@ export const SESSION_MS = 5 * 60 * 1000
 export const MAX_SESSION_RESULTS = 256
 export const MAX_RESULTS = 2048
 
-/** Those that a call names as being before it. */
+/** The most earlier calls that a call can name in its `CallOrder`. */
 export const MAX_EARLIER_CALLS = 256
 export const MAX_CALLS_PER_REQUEST = 48
 /** The replies to one request must fit in a frame, so they end with the one that reaches this size. */
 export const RESPONSE_BYTES = 2 * MIB
 export const MAX_DELIVERIES_PER_REQUEST = 128
 export const MAX_MESSAGES_PER_DELIVERY = 64
-/** A request, or a delivery, ends with the item that reaches this size. */
+/** A request ends with the part that reaches this size, and a delivery with the message that does. */
 export const REQUEST_BYTES = 128 * KIB
 
 /** The limits that tests and the simulator lower. Only those of end users may be raised. */
 export interface DurableLimits {
-  /** The actors in memory, per thread. */
+  /** The memory for cached actors, per thread. */
   readonly cacheBytes: number
-  /** The rows of one actor in memory. */
+  /** The memory for the cached rows of one actor. */
   readonly rowCacheBytes: number
   /** An actor leaves the cache when it has not been used for this long. */
   readonly idleMs: number
-  /** Calls and messages that wait for their turn, per thread and per actor. */
+  /** The size of the calls and messages that wait in mailboxes, per thread and per actor. */
   readonly threadMailboxBytes: number
   readonly actorMailboxBytes: number
-  /** Messages that are being delivered, per region. */
+  /** The size of the messages that are being delivered, per region. */
   readonly deliveryBytes: number
-  /** The handlers that one input runs, however little time they take. */
+  /** The most handlers that run in one time slice, however little time they take. */
   readonly sliceHandlers: number
   /** The rows of one scan. */
   readonly pageRows: number
-  /** The stored replies of one session, and about those of all in an actor's record. */
+  /** The size of one session's stored replies. All sessions in an actor's record together get about as much. */
   readonly sessionBytes: number
-  /** The sessions that an actor keeps in its record, besides the latest. */
+  /** The size of the sessions that an actor keeps in its record, besides the latest session. */
   readonly inlineSessionBytes: number
-  /** Of a kind without the `history` option. */
+  /** Whether a kind without the `history` option keeps a history. */
   readonly keepsHistory: boolean
   /** A session that has left the record, or whose actor is deleted, is kept for at least this long. */
   readonly resultsMs: number
-  /** The interval of a region's collection, and for how long a record must be unchanged before that deletes it. */
+  /** The interval of a region's garbage collection, and how long a record must be unchanged before it is collected. */
   readonly collectMs: number
   /** Replaces `RETENTION_MS` as the lifetime of rows. */
   readonly retentionMs?: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
-  /** The overflow rows of one actor. */
+  /** The total size of one actor's overflow rows, which hold the messages that do not fit in its outbox. */
   readonly overflowBytes: number
   /** While an actor's tasks and dead letters exceed this, its messages and timers that throw must wait. */
   readonly taskBytes: number
-  /** The latest events of one actor. */
+  /** How many of its latest events an actor keeps. */
   readonly keptEvents: number
-  /** Per thread: the connections, watches and streams of clients, and as much again for what is pushed to them. */
+  /** The memory for clients' subscriptions, per thread. What is pushed to them may take as much again. */
   readonly subscriptionBytes: number
   /** An effect is started again, and a connection ends, if its thread has not reported on it for this long. */
   readonly leaseMs: number
@@ -141,9 +145,9 @@ export interface DurableLimits {
   readonly codeWaitMs: number
   /** After a split, the left part keeps the entries of the right part's actors for this long. */
   readonly sharedEntriesMs: number
-  /** Per end user and thread: the milliseconds of each second in which its requests may run. */
+  /** The milliseconds of each second in which one end user's requests may run, per thread. */
   readonly userMsPerSecond: number
-  /** Per end user and thread: the results that may be stored within the time for which they are kept. */
+  /** The size of the results that one end user may store within their retention time, per thread. */
   readonly userStoredBytes: number
 }
 
@@ -153,7 +157,7 @@ export const SPLIT_ROW_MS = 10 * 60 * 1000
 export const splitRowMsOf = (retentionMs = RETENTION_MS): number =>
   Math.min(SPLIT_ROW_MS, retentionMs)
 
-/** For tests: the limits under which all that finished work leaves is gone after a few times `retentionMs`. */
+/** Returns limits for tests, under which all rows that finished work leaves are gone after a few times `retentionMs`. */
 export const withRetention = (retentionMs: number): Partial<DurableLimits> => ({
   retentionMs,
   resultsMs: retentionMs,
@@ -210,12 +214,13 @@ export function checkSize(what: string, text: string, maxBytes: number): string 
   return bytes > maxBytes ? `${what} has ${bytes} bytes; the limit is ${maxBytes}` : undefined
 }
 
-/** Shortens a text to `MAX_ERROR_LENGTH` characters. */
+/** Shortens a text to at most `length` characters, and marks the cut with `…`. */
 export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>
   (text.length > length ? `${text.slice(0, length - 1)}…` : text).toWellFormed()
 
-/** Of one kind, and the entries of one actor in all of them. */
+/** The most indexes of one kind. */
 export const MAX_INDEXES = 16
+/** The most entries that one actor has in all indexes together. */
 export const MAX_INDEX_ENTRIES = 64
 /** The JSON text of the values in one entry of a history. */
 export const HISTORY_VALUE_BYTES = 8 * KIB

@@ -9,7 +9,7 @@ import { RESERVED_NAMESPACE } from '../flaredb/region/reserved-namespace.ts'
 export const ACTORS_NAMESPACE = RESERVED_NAMESPACE.name
 export const ACTORS_NAMESPACE_ID = RESERVED_NAMESPACE.id
 
-/** A region's start key is part of the keys of its index. */
+/** Split keys are limited because a region's start key is part of the key of each entry in its indexes. */
 const MAX_SPLIT_KEY_BYTES = 1024
 
 /** Returns an error message if a region may not begin at `key`. */
@@ -21,7 +21,7 @@ export function checkSplitKey(key: Bytes): string | undefined {
   )
 }
 
-/** The highest key at or below a row's at which a region may begin. */
+/** Returns the highest key at or below `row` at which a region may begin. */
 export function splitKeyOf(row: Bytes): Bytes {
   const end = row.indexOf(0)
   return end < 0 ? row : row.subarray(0, end)

@@ -1,4 +1,7 @@
-/** What clients ask of the service of actors, whatever protocol carries it. Values are JSON text. */
+/**
+ * The requests and replies of the actors' service (`src/api/durable/service.ts`), independent of whether gRPC, HTTP or
+ * a WebSocket carries them. Users' values are JSON text.
+ */
 
 import type { Result } from '../../base/result.ts'
 import type { ClusterCounts } from './counts.ts'
@@ -23,13 +26,19 @@ import type {
 export interface CallRequest extends ActorId {
   readonly handler: string
   readonly input: string
-  /** From `openSession`. Without these three, only an idempotency key makes it safe to repeat the call. */
+  /**
+   * The result of `openSession`. Without `session`, `sequence` and `ackedBelow`, only an idempotency key makes it safe
+   * to repeat the call.
+   */
   readonly session?: string | undefined
   readonly sequence?: number | undefined
   readonly ackedBelow?: number | undefined
   readonly idempotencyKey?: string | undefined
   readonly traceparent?: string | undefined
-  /** As a `CallOrder`. Its session and sequence number are those of the call, unless that is repeated. */
+  /**
+   * The call's `CallOrder`. Its session and sequence number are the call's own, unless the call is repeated at a new
+   * position.
+   */
   readonly order?:
     | {
         readonly earlier: readonly EarlierCall[]
@@ -47,8 +56,9 @@ export interface LoadedKind {
   readonly indexes: readonly string[]
   /** `workflow`, `limiter`, `schedule`, or empty for any other kind. */
   readonly role: string
-  /** The indexes whose values end with a time, the names in its `history.omit`, and the names of its effects. */
+  /** The indexes whose values end with a time. */
   readonly timeIndexes: readonly string[]
+  /** The names in the kind's `history.omit`. */
   readonly omit: readonly string[]
   readonly effects: readonly string[]
 }
@@ -69,7 +79,7 @@ export interface Requests {
 }
 
 export interface Replies {
-  /** In hexadecimal digits. */
+  /** The ID of the new session, in hexadecimal digits. */
   openSession: string
   call: CallAnswer
   /** Undefined if the actor has never committed anything. */
@@ -89,7 +99,7 @@ export interface Replies {
 
 export type RequestName = keyof Requests
 
-/** The fields that its type does not use are empty. */
+/** Opens a subscription. The fields that its `type` does not use are empty. */
 export interface AttachRequest extends SubscribeRequest {
   readonly type: SubscriptionRequest['type']
   readonly name: string
@@ -97,7 +107,7 @@ export interface AttachRequest extends SubscribeRequest {
   readonly wait?: string | undefined
 }
 
-/** The further codes are those of a request that has not reached an actor. */
+/** An error of the service. `unauthenticated` and `disabled` mean that the request has not reached an actor. */
 export interface ServiceProblem {
   readonly code: ActorErrorCode | 'unauthenticated' | 'disabled'
   readonly text: string
@@ -112,6 +122,6 @@ export type ClientPush =
   | { readonly type: 'refused' | 'ended'; readonly problem: ServiceProblem }
   | ({ readonly type: 'threw' } & Exception)
 
-/** Another attempt may succeed. */
+/** Tells whether another attempt may succeed after this error. */
 export const isTransient = ({ code }: { readonly code: string }): boolean =>
   code === 'unavailable' || code === 'undetermined' || code === 'overloaded'

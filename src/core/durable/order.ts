@@ -1,10 +1,13 @@
 /**
- * The order of one client's calls to an actor. A session remembers the place of its last call, and there are two rules:
+ * Keeps one client's calls to an actor in order, although they may arrive in any order. Each call has a *position* in
+ * its session, and names the latest earlier call that is still open. The session remembers the position of its last
+ * applied call, and `apply-call.ts` enforces two rules:
  *
- * 1. A call runs only once the call that it names has had its turn. So no open call is passed.
- * 2. A call never runs after a later one. So one that was given up and passed has no effect, however late it arrives.
+ * 1. A call runs only once the session has reached the call that it names. So no open call is overtaken.
+ * 2. A call never runs after a later one. So a call that was given up and overtaken has no effect, however late it
+ *   arrives.
  *
- * A query follows the first rule. It takes no turn, unless it passes a call.
+ * A query follows the first rule. It advances the session's position only if it overtakes (*passes*) a given-up call.
  */
 
 import type { Timestamp } from '../flaredb/region/types.ts'
@@ -12,13 +15,13 @@ import type { Rejected } from './outcomes.ts'
 import type { SessionTable } from './record.ts'
 import type { CallOrder } from './types.ts'
 
-/** A `CallOrder`, reduced to the earlier calls that take a turn. */
+/** A `CallOrder`, reduced to the earlier calls that are ordered, which queries are not. */
 export interface CallPosition {
   readonly session: Timestamp
   readonly sequence: number
-  /** The latest open one, or 0. */
+  /** The sequence number of the latest earlier call that is still open, or 0. */
   readonly after: number
-  /** One was given up, and may still arrive. */
+  /** True if an earlier call was given up, and may still arrive. */
   readonly passes: boolean
 }
 
@@ -41,7 +44,10 @@ export function positionOf(
   return position
 }
 
-/** `over`: this call or a later one has had its turn. `expired`: the session was evicted. */
+/**
+ * Tells whether a call may run now (`due`), or must wait for an earlier call (`early`). `over` means that the session
+ * has already reached this call or a later one, and `expired` that the session was evicted.
+ */
 export function orderOf(
   { sessions, evicted }: SessionTable,
   position: CallPosition,
@@ -53,7 +59,7 @@ export function orderOf(
   return last < position.sequence ? 'due' : 'over'
 }
 
-/** The session becomes the last of the table. */
+/** Advances a session to a call's position, and makes it the table's most recently used session. */
 export function advanceOrder(
   table: SessionTable,
   { session: id, sequence }: CallPosition,

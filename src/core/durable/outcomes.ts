@@ -10,8 +10,9 @@ export type Missed = { readonly type: 'missed' }
 
 export type CallOutcome = CallAnswer | Rejected
 
+/** A client that waits for the deferred reply to its call. See `waits.ts`. */
 export interface Waiter {
-  /** The result of `ownerOf`. */
+  /** A hash of the caller and the call, from `ownerOf`. */
   readonly owner: string
   /** The ID of the end user, who pays for the stored reply. */
   readonly user?: string | undefined

@@ -1,4 +1,7 @@
-/** The collections that the runtime keeps in an actor. A deletion drops them like those of its code. */
+/**
+ * The hidden collections in which Plasma keeps an actor's connections, waits, deferred requests and saved values. They
+ * are stored like users' collections (`collections.ts`), so deleting the actor drops them too.
+ */
 
 import type { KeyText } from '../../base/bytes.ts'
 import type { CollectionTable } from './collections.ts'
@@ -8,12 +11,12 @@ import { rowRecord } from './record.ts'
 import type { RowRange } from './row-cache.ts'
 import type { TaskRows } from './tasks.ts'
 
-/** No definition has it, so no row of a user does. */
+/** The version in the rows of hidden collections. Definitions begin at version 1, so no user's row has it. */
 export const OWN_VERSION = 0
 
-/** Its keys are encoded, and its values JSON text. */
+/** Reads and writes one hidden collection of any actor. Keys must already be encoded, and values are JSON text. */
 export class OwnCollection {
-  /** It begins with `$`. */
+  /** The name begins with `$`, which a user's collection cannot. */
   readonly name: string
 
   constructor(name: string) {
@@ -28,7 +31,10 @@ export class OwnCollection {
     return this.#find(table) !== undefined || table.collections.length < MAX_COLLECTIONS
   }
 
-  /** No collection has the ID 0. */
+  /**
+   * Returns the range of the collection's rows. If the actor lacks the collection, the range has no rows, because the
+   * ID 0 is never issued.
+   */
   range(actor: KeyText, table: CollectionTable): RowRange {
     return collectionRange(actor, this.#find(table)?.id ?? 0)
   }
@@ -39,7 +45,7 @@ export class OwnCollection {
     return value && rowRecord.decode(value).json
   }
 
-  /** The key must have no row. */
+  /** Adds a row, and returns the table with the new count. The key must not have a row yet. */
   add<T extends CollectionTable>(before: T, rows: TaskRows, key: KeyText, json: string): T {
     const table = this.#find(before) === undefined ? this.#create(before) : before
     const value = rowRecord.encode({ version: OWN_VERSION, json })
@@ -47,7 +53,7 @@ export class OwnCollection {
     return this.#count(table, 1)
   }
 
-  /** The key must have a row. */
+  /** Deletes a row, and returns the table with the new count. The row must exist. */
   remove<T extends CollectionTable>(table: T, rows: TaskRows, key: KeyText): T {
     rows.set(this.range(rows.actor, table).from + key, undefined)
     return this.#count(table, -1)

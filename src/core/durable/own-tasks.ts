@@ -1,4 +1,7 @@
-/** Adds the tasks that the runtime leaves for itself. */
+/**
+ * Adds the tasks (`tasks.ts`) that Plasma itself schedules in an actor, such as running `onDisconnect` or deleting
+ * saved values.
+ */
 
 import { nextSequence } from './outbox.ts'
 import type { Task } from './record.ts'

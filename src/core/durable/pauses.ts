@@ -1,4 +1,7 @@
-/** The effects that an operator has paused. No attempt of them begins, so their work waits in the backlog. */
+/**
+ * The pauses with which an operator stops one effect, one task queue or all effects. No attempt of a paused effect
+ * begins, so its tasks wait in the backlog. Pauses are stored in the record of `deployments.ts`.
+ */
 
 import { count, type Infer, list, oneOf, struct, text } from '../../base/schema.ts'
 import { failure, type Outcome, success } from '../iam/outcome.ts'
@@ -9,25 +12,26 @@ const MAX_PAUSES = 256
 
 export const PAUSE_SCOPES = ['all', 'effect', 'queue'] as const
 
-/** `name` is empty for all. */
+/** What a pause applies to. `name` is the name of the effect or the task queue, and is empty for the scope `all`. */
 export interface PauseTarget {
   readonly scope: (typeof PAUSE_SCOPES)[number]
   readonly name: string
 }
 
 export interface Pause extends PauseTarget {
-  /** The principal that has made it, and when, in Unix milliseconds. */
+  /** The principal that made the pause. */
   readonly author: string
+  /** When the pause began, in Unix milliseconds. */
   readonly atMs: number
 }
 
 export interface PauseRequest extends PauseTarget {
-  /** Otherwise it ends that pause. */
+  /** True begins the pause, and false ends it. */
   readonly isPaused: boolean
 }
 
 export interface PauseReply {
-  /** All that are now in force. */
+  /** All pauses that are now in force. */
   readonly pauses: readonly Pause[]
   /** The nodes that have not confirmed the change. They follow it once they reach a majority. */
   readonly unconfirmed: readonly string[]
@@ -46,10 +50,13 @@ export type Pauses = Infer<typeof pausesSchema>
 
 export const NO_PAUSES: Pauses = { number: 0, all: [] }
 
-/** What a node assumes until it has read them. */
+/** Until a node has read the pauses, it assumes that everything is paused. */
 export const UNKNOWN_PAUSES: readonly PauseTarget[] = [{ scope: 'all', name: '' }]
 
-/** A pause is for repairs, so it does not stop the jobs that make them. */
+/**
+ * Tells whether an effect is paused. The scope `all` spares the effects of bulk jobs, because a pause is for the
+ * repairs that those jobs make.
+ */
 export const isPaused = (
   pauses: readonly PauseTarget[] | undefined,
   effect: string,

@@ -1,6 +1,7 @@
 /**
- * Lets a job act only on the run that it has found, and only while that still matches. The job attaches a precondition to its
- * call, and the actor's host checks it in the same step that applies the call, so that nothing can change in between.
+ * Lets a bulk job act only on the run or actor that it has found, and only while that run or actor still matches the
+ * job's conditions. The job attaches a precondition to its call, and `apply-call.ts` checks it in the transaction that
+ * applies the call, so that nothing can change in between.
  */
 
 import { Filter } from './conditions.ts'

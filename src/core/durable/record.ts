@@ -1,4 +1,8 @@
-/** The values that durable actors store. Records are immutable. */
+/**
+ * The stored formats of durable actors. The main one is the actor's *record*: a single row with its state, timers,
+ * outbox, latest sessions and the bookkeeping for its other rows. `keys.ts` lists all rows. Records are immutable in
+ * memory, so a change makes a new object.
+ */
 
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
@@ -64,7 +68,7 @@ export type PendingTimer = ActorSnapshot['timers'][number] & Traced
 
 export const nameSchema = text(MAX_NAME_LENGTH)
 export const queueSchema = text(MAX_QUEUE_LENGTH)
-/** The name of a result handler, and perhaps that of a queue of workers. */
+/** The name of a task index: a result handler, and perhaps `@` and a task queue. */
 const taskIndexNameSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
 export const errorSchema = text(MAX_ERROR_LENGTH)
@@ -94,16 +98,17 @@ export const messageFields = {
 }
 
 const send = { to: actorIdSchema, ...messageFields, bytes: count }
+/** A message, a request or a reply that has no sequence number yet. */
 export interface Send extends Traced {
   readonly to: ActorId
   /** Empty for a reply. Its input is then the outcome of the request. */
   readonly handler: string
   readonly input: string
-  /** Of a request and its reply: the ID of the requester's task. Otherwise 0. */
+  /** The ID of the requester's task in a request or a reply, and 0 in a plain message. */
   readonly task: number
-  /** An upper bound on its size in the record. */
+  /** An upper bound on the message's size in the record. */
   readonly bytes: number
-  /** The row that has its input instead. See `large-messages.ts`. */
+  /** The row that holds a large input, in which case `input` is empty. See `large-messages.ts`. */
   readonly stored?: { readonly id: number; readonly bytes: number } | undefined
 }
 
@@ -135,11 +140,11 @@ const session = struct({
   /** Calls below this sequence number are no longer run. */
   ackedBelow: count,
   results: list(storedResult, MAX_SESSION_RESULTS),
-  /** The place of the latest call that has had its turn. See `order.ts`. */
+  /** The position of the session's latest applied call. See `order.ts`. */
   last: added(count),
 })
 
-/** A session that has left its actor's record, and the round in which it did. */
+/** A session that has left its actor's record, and the round in which it did. See `session-rows.ts`. */
 export const sessionRecord = recordCodec(struct({ session, round: count }))
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
@@ -149,9 +154,9 @@ const task = traced(
     id: count,
     /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
     type: oneOf('effect', 'request', 'result', 'message', 'timer'),
-    /** The handler that will run. That of an effect also names the effect. */
+    /** The handler that will run. For an effect this is the result handler, which also identifies the effect. */
     handler: nameSchema,
-    /** Of the effect, or else of the handler. */
+    /** The input of the effect, or else of the handler. */
     input: resultSchema,
     /** What the result handler gets besides the outcome. */
     data: text(MAX_DATA_BYTES),
@@ -162,15 +167,15 @@ const task = traced(
     /** Why the last attempt failed. */
     error: errorSchema,
     createdMs: count,
-    /** The next attempt, or the timeout. */
+    /** When the next attempt is due, or when the request times out. */
     dueMs: optional(count),
     /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
     failed: added(struct({ count, last: count })),
   },
   {
-    /** The queue of workers that its caller has chosen instead of the effect's own. */
+    /** The task queue that the handler has chosen instead of the effect's own. */
     queue: added(queueSchema),
-    /** The lease of the attempt that a worker has taken, until that has ended. */
+    /** The lease of the attempt that a worker holds, until the attempt has ended. */
     worker: added(
       struct({
         name: text(MAX_WORKER_BYTES),
@@ -182,7 +187,7 @@ const task = traced(
         isWaiting: added(bool),
       }),
     ),
-    /** What its idempotency key follows from, instead of its ID. */
+    /** If set, the effect's idempotency key is derived from this text instead of the task's ID. */
     key: added(text(MAX_EFFECT_KEY_BYTES)),
     /** How many attempts in a row, before the latest, were lost with their workers. See `lost-attempts.ts`. */
     lost: added(count),
@@ -212,7 +217,7 @@ export const actorRecord = recordCodec(
     /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
     overflowFrom: count,
     overflowTo: count,
-    /** An upper bound on the size of those rows. */
+    /** An upper bound on the size of the overflow rows. */
     overflowBytes: count,
     failures: list(
       struct({
@@ -239,8 +244,8 @@ export const actorRecord = recordCodec(
     /** No row that a sweep must delete is below this key. Undefined if none is left. */
     sweepFrom: optional(text(4096)),
     /**
-     * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the
-     * task that is due then, or 0 if that takes a scan to find.
+     * The task indexes that have tasks. No task of an index is due before `firstMs`, and the actor next looks at the
+     * index at `wakeMs`. `firstId` is the task that is due at `firstMs`, or 0 if finding the first task takes a scan.
      */
     taskIndexes: list(
       struct({ name: taskIndexNameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
@@ -248,17 +253,20 @@ export const actorRecord = recordCodec(
     ),
     tasks: count,
     deadLetters: count,
-    /** An estimate of the size of both. */
+    /** An estimate of the size of the tasks and dead letters together. */
     taskBytes: count,
     lastEvent: count,
-    /** The counters at the actor's last deletion. What they had numbered by then is not part of its present life. */
+    /**
+     * The counters at the actor's last deletion. Whatever is numbered up to them belongs to a previous generation. See
+     * `deletion.ts`.
+     */
     previousGeneration: added(struct({ lastSequence: count, overflowTo: count, lastEvent: count })),
     /** Present while sessions have rows. See `session-rows.ts`. */
     sessionRows: added(
       struct({
         highest: timestampSchema,
         round: count,
-        /** Whether a row is of this round. */
+        /** Whether a row was written in this round. */
         isUsed: bool,
         /** When the round ends, and the lowest session that its sweep has not seen. */
         endMs: count,
@@ -274,9 +282,9 @@ export const actorRecord = recordCodec(
     indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
     /** An earlier record of this key, which was collected, may have had the events up to this one. See `gc-watermarks.ts`. */
     eventWatermark: added(count),
-    /** A small effect that is alone in its queue. It has no row, and no entry there. */
+    /** A small effect that is alone in its task index. It has neither a row nor an entry in that index. */
     inlineTask: added(task),
-    /** It has a part in the counts. See `counts.ts`. */
+    /** True if the region's counts include this record. See `counts.ts`. */
     isCounted: added(bool),
   }),
 )
@@ -347,7 +355,7 @@ export const builtRecord = recordCodec(
     to: text(4096),
     buildVersion: count,
     ids: indexIds,
-    /** The region has no entries of other generations, of other regions' actors, or of removed indexes. */
+    /** True if the region has no entries of other build versions, of other regions' actors, or of removed indexes. */
     isSwept: bool,
   }),
 )
@@ -356,7 +364,10 @@ export const builtRecord = recordCodec(
 export interface Split extends Infer<typeof splitRecord> {}
 export const splitRecord = recordCodec(struct({ version: count, isLeft: bool, ids: indexIds }))
 
-/** The result of a call, unless that `isDropped`. `checksum` covers its handler and input, and for a deferred one its caller. */
+/**
+ * A call's result in a row of its own. With `isDropped`, the row only tells that the call has run. `checksum` covers
+ * the call's handler and input, and for a deferred call also its caller.
+ */
 export const keyRecord = recordCodec(
   struct({ checksum: nameSchema, result: callResultSchema, atMs: count, isDropped: added(bool) }),
 )
@@ -364,7 +375,7 @@ export const keyRecord = recordCodec(
 /** A row of a collection: its value as JSON text, and the version of the definition that wrote it. */
 export const rowRecord = recordCodec(struct({ version: count, json: text(MAX_ROW_BYTES) }))
 
-/** The messages that one handler has sent. */
+/** An overflow row: the messages of one handler that did not fit in the outbox. */
 export const overflowRecord = recordCodec(list(struct<Send>({ ...send, ...extras }), MAX_SENDS))
 
 /** The input of a large message. */
@@ -373,7 +384,7 @@ export const messageRecord = recordCodec(struct({ input: resultSchema }))
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */
 export const numberRecord: RecordCodec<number> = recordCodec(count)
 
-/** Of the texts in an inline task, which every commit of its actor writes again. */
+/** The total length of the texts in an inline task. It is small, because every commit of the actor writes them again. */
 export const INLINE_TASK_LENGTH = 512
 
 export const textLengthOf = ({
@@ -412,11 +423,17 @@ export function recordBytes(record: ActorRecord): number {
   return bytes
 }
 
-/** False for an actor that is deleted and has no work left, or has only recorded failed calls. */
+/**
+ * Tells whether an actor has a state or unfinished work. A deleted actor, or one whose calls have all failed, can have
+ * a record without existing.
+ */
 export const exists = ({ state, outbox, tasks, deadLetters }: ActorRecord): boolean =>
   state !== '' || outbox.length + tasks + deadLetters > 0
 
-/** Returns undefined unless the actor exists or has an exception to show, or a history that is asked for. */
+/**
+ * Returns what `inspect` shows, or undefined if the actor does not exist and has neither an exception nor a requested
+ * history to show.
+ */
 export function snapshotOf(record: ActorRecord, withHistory = false): ActorSnapshot | undefined {
   const { state, stateVersion, outbox, failures, tasks, deadLetters, lastEvent } = record
   const hasHistory = withHistory && record.history !== undefined

@@ -1,12 +1,15 @@
-/** What clients can name of every actor. The browser's client includes this file, so it imports nothing. */
+/**
+ * The built-in names of handlers, collections and kinds that clients use. The browser's client includes this file, so
+ * it imports nothing.
+ */
 
 /** The handlers that every actor has for operators. */
 export const REPLAY = '$replay'
 export const DISCARD = '$discard'
 export const DELETE = '$delete'
-/** Likewise every workflow. */
+/** The handler that every workflow has for operators to retry a run. */
 export const RETRY = '$retry'
-/** The other handlers that a workflow lists are its signals. */
+/** The built-in handlers of a workflow. Any other handler that a workflow lists is a signal. */
 export const RUN_HANDLERS = [
   'start',
   'startWith',
@@ -19,7 +22,7 @@ export const RUN_HANDLERS = [
 ]
 export const RUN_STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled'] as const
 
-/** The kind of the jobs that act on many actors. The nodes have it built in, and the names of its effects begin with this. */
+/** The built-in kind of bulk jobs. The names of its effects begin with this text too. */
 export const BULK = 'plasma-bulk'
 
 /** What `inspect` takes in place of the name of a collection. */

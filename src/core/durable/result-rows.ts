@@ -1,4 +1,7 @@
-/** The results of calls that have rows of their own: large ones, deferred ones, and those with an idempotency key. */
+/**
+ * Stores the results of calls that need a row of their own instead of a place in their session (`sessions.ts`): large
+ * replies, deferred replies, and results under an idempotency key. These rows expire.
+ */
 
 import type { KeyText } from '../../base/bytes.ts'
 import { ttlMsOf } from './keys.ts'
@@ -8,17 +11,17 @@ import type { TaskRows } from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
 import type { CallAnswer } from './types.ts'
 
-/** What a session has instead of a large reply. It is not JSON. */
+/** The placeholder that a session keeps for a large reply. `$` is not JSON, so no real reply equals it. */
 export const IN_ROW = { type: 'returned', reply: '$' } as const
 
 export function readResult(rows: TaskRows, row: KeyText, nowMs: number) {
   const value = rows.get(row)
   const stored = value && keyRecord.decode(value)
-  // The copy in memory may outlast the row.
+  // The cached copy may outlast the row, so the expiry is checked here too.
   return stored && stored.atMs + ttlMsOf(row) > nowMs ? stored : undefined
 }
 
-/** Without a result, the row only tells that the call has run. */
+/** Writes a result's row. If `result` is undefined, the row only tells that the call has run. */
 export function writeResult(
   { rows, nowMs }: ActorTransaction,
   row: KeyText,

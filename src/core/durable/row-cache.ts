@@ -1,6 +1,9 @@
 /**
- * What a host knows of one actor's rows, besides its record. A read of anything else is a *miss*: it finds
- * nothing, and is noted. The host then discards the work that made it, loads the rows, and repeats the work.
+ * Caches one actor's rows, other than its record, so that handlers can read them synchronously. A read of a row that is
+ * not cached is a *miss*: it finds nothing, and is noted. The transaction (`transaction.ts`) is then discarded, and the
+ * host loads the rows and repeats the work.
+ *
+ * Writes change the cache in place. There are two undo logs, because both a transaction and its whole batch can fail.
  */
 
 import { binarySearch } from '../../base/binary-search.ts'
@@ -37,7 +40,7 @@ export class RowCache {
   readonly #complete: RowRange[] = []
   /** The entries that `set` has replaced since the last `commit` or `rollback`. */
   readonly #undo: { readonly key: KeyText; readonly old: Entry | undefined }[] = []
-  /** The same since the last `endBatch`. */
+  /** What each committed row was at the last `endBatch`. */
   readonly #batchUndo = new Map<KeyText, Entry | undefined>()
   #misses: Misses | undefined
 
@@ -56,18 +59,18 @@ export class RowCache {
     return misses && misses.rows.size + misses.scans.length > 0 ? misses : undefined
   }
 
-  /** Has the work that follows discarded, even if it finds all its rows. */
+  /** Sets `hasMissed`, so that the work that follows is discarded even if it finds all its rows. */
   forceMiss(): void {
     this.#miss()
   }
 
-  /** Takes back what `takeMisses` has returned. */
+  /** Restores misses that `takeMisses` has returned. */
   addMisses({ rows, scans }: Misses): void {
     for (const row of rows) this.#miss().rows.add(row)
     this.#miss().scans.push(...scans)
   }
 
-  /** What is left of earlier misses. Call it between jobs. */
+  /** Returns the earlier misses that are still not loaded. Call it between work items. */
   stillMissing({ rows, scans }: Misses): Misses | undefined {
     for (const row of rows) this.get(row)
     for (const scan of scans) this.scan(scan, () => {})
@@ -128,7 +131,7 @@ export class RowCache {
     this.#undo.length = 0
   }
 
-  /** By how many bytes the values that `commit` has passed on have grown, among the rows that `counts` selects. */
+  /** Returns by how many bytes the current batch has grown the values of the rows that `counts` selects. */
   growth(counts: (key: KeyText) => boolean): number {
     let bytes = 0
     for (const [key, old] of this.#batchUndo) {
@@ -137,7 +140,7 @@ export class RowCache {
     return bytes
   }
 
-  /** Takes back what `commit` has passed on, unless it was stored. */
+  /** Ends a batch. If the region has not stored it, all changes that were committed into it are undone. */
   endBatch(isStored: boolean): void {
     if (!isStored) for (const [key, entry] of this.#batchUndo) this.#store(key, entry)
     this.#batchUndo.clear()
@@ -182,7 +185,8 @@ export class RowCache {
   #store(key: KeyText, entry: Entry | undefined): void {
     const bytesOf = (each: Entry | undefined): number =>
       each === undefined ? 0 : ENTRY_BYTES + key.length + (each?.length ?? 0)
-    // Without this, a scan would pass over all rows that were ever deleted.
+    // A complete range needs no entry for an absent row. Keeping one would make a scan pass over all rows that were
+    // ever deleted.
     const kept = entry === null && this.#completeAt(key) !== undefined ? undefined : entry
     this.bytes += bytesOf(kept) - bytesOf(this.#entries.get(key))
     if (kept === undefined) this.#entries.delete(key)

@@ -1,4 +1,8 @@
-/** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
+/**
+ * Advances an actor's tasks (`tasks.ts`): starts the attempts of effects, times out requests, and retries handlers that
+ * threw. When an effect or a request gets its *outcome*, which is its value or error as JSON text, this file runs its
+ * result handler through `run.ts`.
+ */
 
 import { assert } from '../../base/assert.ts'
 import type { ChunkRange } from './chunk-log.ts'
@@ -39,24 +43,27 @@ export interface AttemptReport {
   readonly actor: ActorId
   readonly task: number
   readonly attempt: number
-  /** When the next attempt is due: after the lease, or the backoff. Undefined if `text` is the effect's outcome. */
+  /**
+   * The delay until the next attempt is due, which is the lease or the backoff. Undefined if the effect has its
+   * outcome.
+   */
   readonly afterMs: number | undefined
-  /** Otherwise why the attempt has failed, or empty while it runs. */
+  /** The effect's outcome if `afterMs` is undefined. Otherwise why the attempt has failed, or empty while it runs. */
   readonly text: string
-  /** A report with these says nothing else, and changes no row. */
+  /** Chunks that the attempt has published. A report with chunks says nothing else, and changes no row. */
   readonly chunks?: ChunkRange | undefined
-  /** Of an attempt that has ended, if its kind keeps a history. */
+  /** How long the attempt took. Set only once it has ended, and if its kind keeps a history. */
   readonly durationMs?: number | undefined
   readonly endedMs?: number | undefined
-  /** Likewise what it has thrown, as JSON, unless the outcome has that. */
+  /** What the attempt has thrown, as JSON for the history, unless the outcome includes it. */
   readonly causes?: string | undefined
-  /** A report with this says nothing else. */
+  /** A value that the attempt saves. A report with such a value says nothing else. */
   readonly saved?: SavedValue | undefined
 }
 
 export type ChunkReport = Pick<AttemptReport, 'actor' | 'task' | 'attempt' | 'chunks'>
 
-/** The tasks of one queue that one job handles. */
+/** The most tasks of one task index that one work item handles. */
 const TASKS_PER_ITEM = 16
 
 const REQUEST_TIMEOUT = failedOutcome({
@@ -65,7 +72,10 @@ const REQUEST_TIMEOUT = failedOutcome({
   isUndetermined: true,
 })
 
-/** The workflow library knows the name of this cause, and parks the run. */
+/**
+ * Returns the outcome of an effect whose attempts were lost. The workflow library recognizes the cause's name, and
+ * parks the run.
+ */
 const lostOutcome = (message: string, names = ['AttemptsLost']): string =>
   failedOutcome({
     reason: 'timeout',

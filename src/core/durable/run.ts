@@ -38,7 +38,7 @@ const OUTBOX_FULL: Rejected = {
 
 /** The name of the error for code that is not run again, because it has ended its process. */
 export const HANDLER_STUCK = 'HandlerStuck'
-/** The same for work that the code has long been unable to take. */
+/** The name of the error for work that has waited too long for code that can handle it. */
 export const HANDLER_UNAVAILABLE = 'HandlerUnavailable'
 const CODE_PROBLEMS: readonly ActorProblem['code'][] = ['not-found', 'incompatible', 'unavailable']
 
@@ -46,7 +46,7 @@ const CODE_PROBLEMS: readonly ActorProblem['code'][] = ['not-found', 'incompatib
 export const isFinal = ({ name, code }: Threw): boolean =>
   code !== undefined || name === HANDLER_STUCK || name === HANDLER_UNAVAILABLE
 
-/** Whether work that cannot run since then should become a dead letter. */
+/** Tells whether work that has lacked its code since `sinceMs` has waited long enough to be given up. */
 export const hasWaitedForCode = (sinceMs: number, { nowMs, kinds, limits }: ActorHost): boolean =>
   Math.min(nowMs - sinceMs, kinds.codeAgeMs()) >= limits.codeWaitMs
 
@@ -96,7 +96,10 @@ export function runHandler(
   return outcome
 }
 
-/** Runs the code. Work that has waited long enough for a handler, or for a state that fits, counts as having thrown. */
+/**
+ * Runs the user's code. Work that has waited too long for a missing handler, or for code that can read the state,
+ * counts as having thrown.
+ */
 function invoke(tx: ActorTransaction, invocation: Invocation): HandlerRun {
   const { host, record } = tx
   if (invocation.source === 'request' && invocation.handler === PROBE) {
@@ -185,6 +188,7 @@ function refuse(
 export const concealed = (errorId: string): string =>
   `an unexpected error has occurred (ID ${errorId})`
 
+/** Converts a handler's result to what its caller gets, which has no stack and no concealed details. */
 export function outcomeFor(result: HandlerRun['result'], { source }: Invocation): CallOutcome {
   if (result.type === 'returned' && result.deferred)
     return { type: 'deferred', wait: waitOf(result.deferred) }

@@ -1,6 +1,7 @@
 /**
- * The values that attempts of effects have saved for the next ones. They are rows of a collection, by task and name. Once
- * the effect has its result, a task deletes them, so that they count towards no handler's limits.
+ * Stores the values that an attempt of an effect saves, so that later attempts can resume from them. They are rows of a
+ * hidden collection (`own-collections.ts`), keyed by task and name. Once the effect has its result, a separate task
+ * deletes them, so that the deletions count towards no handler's limits.
  */
 
 import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
@@ -19,7 +20,7 @@ import { type ActorRecord, isBeforeDeletion, rowRecord, type Task } from './reco
 import { readTask, removeTask } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
 
-/** The task that deletes the values of the effect in its input. */
+/** The task that deletes an effect's saved values. Its input is the effect's ID. */
 export const FORGET = '$forget'
 
 /** Each row is `{ attempt, number, value }`. */
@@ -39,7 +40,7 @@ export interface SavedValue {
 
 const ROW = /^\{"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
 
-/** Returns an error message if the value cannot be saved beside those. */
+/** Returns an error message if the value cannot be added to `saved`. */
 export function checkSaved(saved: SavedValues, name: unknown, json: string): string | undefined {
   if (typeof name !== 'string' || !/^[^\0]+$/.test(name) || !name.isWellFormed())
     return 'the name of a saved value must be a non-empty string of valid Unicode'
@@ -70,7 +71,7 @@ function readRows(record: ActorRecord, rows: ActorRows, task: number) {
 const valuesOf = (found: ReturnType<typeof readRows>): SavedValues =>
   new Map(Array.from(found.values(), ({ name, json }) => [name, json]))
 
-/** Whether its next attempt must read rows first. */
+/** Tells whether a task may have saved values, which must be read before its next attempt. */
 export const mayHaveSaved = (record: ActorRecord, task: Task): boolean =>
   task.attempts > 0 && savedRows.count(record) > 0
 
@@ -104,7 +105,7 @@ export function forgetLater(store: TimedTaskStore, effect: number): void {
   if (savedRows.count(store.record) > 0) addOwnTask(store, { handler: FORGET, input: `${effect}` })
 }
 
-/** Runs such a task. It deletes nothing if the actor has started the same effect again meanwhile. */
+/** Runs a `FORGET` task. It deletes nothing if the actor has started the same effect again meanwhile. */
 export function forget(tx: ActorTransaction, task: Task): void {
   const { record } = tx
   const effect = Number(task.input)

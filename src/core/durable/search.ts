@@ -1,4 +1,11 @@
-/** Collects one page of a search from the entries that the regions return. */
+/**
+ * Collects one page of a search by merging the index entries of all regions (`indexes.ts`). The caller reads `range` in
+ * every region and passes the replies to `add`, until `add` returns the page. Entries sort by their *position*, which
+ * is the encoded value followed by the actor's key.
+ *
+ * A first page may be empty only because the search gave a number for a string, or the reverse. So if no entry confirms
+ * the types of the bounds, the search reads on to check them (`conditions.ts`), and reports a mismatch as an error.
+ */
 
 import type { KeyText } from '../../base/bytes.ts'
 import { parsePlainJson } from '../../base/json.ts'
@@ -28,7 +35,7 @@ import type { ActorOutcome } from './types.ts'
 const DEFAULT_ENTRIES = 100
 const MAX_ENTRIES = 1000
 const COUNTED_ENTRIES = 20_000
-/** Of one page: the records that it reads, its groups, and about the size of its `values`. */
+/** The limits of one page: the records that it reads, its groups, and roughly the size of its `values`. */
 const MAX_RECORDS = 3000
 const MAX_GROUPS = 1000
 const MAX_VALUES_LENGTH = 500_000
@@ -36,11 +43,11 @@ const MAX_VALUES_LENGTH = 500_000
 /** The first positions of a region in the search's range and order. */
 export interface RegionEntries {
   readonly positions: readonly KeyText[]
-  /** Where its range continues, if it does: the new `from`, or in reverse the new `to`. */
+  /** Where to continue if the region has more entries: the new `from`, or in reverse the new `to`. */
   readonly readTo: KeyText | undefined
 }
 
-/** What the records of actors list, by their keys. */
+/** The index entries that actors' records list, by the actors' keys. */
 export type ListedEntries = ReadonlyMap<string, readonly string[]>
 
 function invalid(reason: string): ActorOutcome<never> {
@@ -66,12 +73,12 @@ export class Search {
   #last: IndexEntry | undefined
   #records = 0
   #valuesLength = 0
-  /** Those whose types are yet to be checked. */
+  /** The bounds whose types are yet to be checked. */
   readonly #bounds: Bound[]
-  /** The page, while it waits for those checks. */
+  /** The finished page, while the types of the bounds are being checked. */
   #page: SearchPage | undefined
 
-  /** `ids` is undefined if there is no such kind. */
+  /** Validates a request, and begins its search. `ids` is undefined if there is no such kind. */
   static of(request: SearchRequest, ids: IndexIds | undefined): ActorOutcome<Search> {
     const { kind, index } = request
     if (ids === undefined || !Object.hasOwn(ids, index)) {
@@ -101,12 +108,12 @@ export class Search {
     this.#limit = countOnly ? COUNTED_ENTRIES : Math.min(limit || DEFAULT_ENTRIES, MAX_ENTRIES)
   }
 
-  /** The other indexes that must be built. */
+  /** The IDs of the indexes in `where`, which must be built too. */
   get otherIds(): readonly string[] {
     return this.#filter.ids
   }
 
-  /** How many entries a region should read. One more than fit tells that there are more. */
+  /** How many entries a region should read. One extra entry shows whether another page follows. */
   get wanted(): number {
     if (this.#page) return DEFAULT_ENTRIES
     return Math.min(MAX_ENTRIES, Math.max(DEFAULT_ENTRIES, this.#limit - this.#count)) + 1
@@ -119,8 +126,8 @@ export class Search {
   }
 
   /**
-   * Takes a reply of every region. Returns the page, unless they must read on. A page ends only at an entry that the
-   * caller may see, because the client continues from there.
+   * Takes one reply from every region. Returns the page, or undefined if the regions must read the new `range`. A page
+   * ends only at an entry that the caller may see, because the client continues from there.
    */
   add(
     regions: readonly RegionEntries[],
@@ -135,7 +142,7 @@ export class Search {
       if (this.#isFull) return this.#end(true)
       this.#take(entry, listed?.get(entry.key) ?? [])
     }
-    // A check is not worth a scan of all the entries that are hidden.
+    // Checking a bound's type is not worth a scan of all the entries that are hidden from the caller.
     if (this.#page) return { ok: true, value: this.#page }
     if (end === undefined) return this.#end(false)
     this.range = this.reverse ? { ...this.range, to: end } : { ...this.range, from: end }
@@ -176,7 +183,10 @@ export class Search {
     if (part !== undefined) this.#groups.set(part, (this.#groups.get(part) ?? 0) + 1)
   }
 
-  /** A bound of the wrong type selects no entries, or those of another type. Only such pages cost further reads. */
+  /**
+   * Finishes the page. A bound of the wrong type selects no entries, or only entries of another type, so only such a
+   * page needs its bounds checked.
+   */
   #end(more: boolean): ActorOutcome<SearchPage> | undefined {
     const { mistake } = this.#filter
     if (mistake !== undefined && !this.options.after) return invalid(mistake)
@@ -191,7 +201,10 @@ export class Search {
     return this.#entries.some(fits) ? { ok: true, value: page } : this.#beginCheck(page)
   }
 
-  /** Numbers sort before strings, so the entry at one end tells whether any has the bound's type. */
+  /**
+   * Aims the next read at checking a bound, or returns the page if none is left. Numbers sort before strings, so the
+   * entry at one end tells whether any entry has the bound's type.
+   */
   #beginCheck(page: SearchPage): ActorOutcome<SearchPage> | undefined {
     const [bound] = this.#bounds
     if (bound === undefined) return { ok: true, value: page }

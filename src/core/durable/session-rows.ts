@@ -1,9 +1,11 @@
 /**
- * Every commit of an actor rewrites its record, so only its latest sessions stay there, and the others move to rows. A
- * session that calls again returns to the record, which takes precedence over the row that it leaves behind.
+ * Moves sessions (`sessions.ts`) between an actor's record and rows of their own. Every commit of an actor rewrites its
+ * record, so only the latest sessions stay there. A session that calls again returns to the record, which takes
+ * precedence over the row that it leaves behind.
  *
- * Rows expire in *rounds*: at the end of one, a sweep deletes those of earlier rounds, and evicts their sessions in the
- * same commit. Clocks thus decide only when a retry is refused, and never whether it is applied twice.
+ * Rows expire in *rounds* of `resultsMs`. At the end of a round, a sweep deletes the rows of earlier rounds, and evicts
+ * their sessions in the same commit. Clocks thus decide only when a retry is refused, and never whether it is applied
+ * twice.
  */
 
 import { laterTs, NO_TS } from '../flaredb/region/timestamps.ts'
@@ -14,11 +16,14 @@ import { type ActorRecord, type SessionTable, sessionRecord } from './record.ts'
 import { evictAll } from './sessions.ts'
 import type { ActorTransaction } from './transaction.ts'
 
-/** A table of Plasma 0.2.0 moves over several calls. Any other has fewer sessions than this. */
+/**
+ * The most sessions that one call moves to rows. Only a table that Plasma 0.2.0 wrote has more, and it moves over
+ * several calls.
+ */
 const MAX_MOVED = 16
 const SWEEP_ROWS = 64
 
-/** Returns the record's table, with those of these sessions that have a row. */
+/** Returns the record's session table, extended by the sessions among `ids` that have moved to rows. */
 export function tableWith(tx: ActorTransaction, ids: readonly Timestamp[]): SessionTable {
   const { evicted, sessionRows } = tx.record
   let { sessions } = tx.record
@@ -54,7 +59,10 @@ export function storeTable(tx: ActorTransaction, table: SessionTable): void {
   tx.update({ sessions: table.sessions.slice(count), sessionRows })
 }
 
-/** A deleted actor evicts the sessions in its record last, or the rows that they have left would count again. */
+/**
+ * Returns when `expireSessions` is next due. A deleted actor evicts the sessions in its record only after all session
+ * rows are gone, or the stale rows of those sessions would count again.
+ */
 export const expiryMsOf = ({ sessionRows, evictMs }: ActorRecord): number =>
   sessionRows?.endMs ?? evictMs ?? Number.POSITIVE_INFINITY
 

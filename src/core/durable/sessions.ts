@@ -13,7 +13,10 @@ import { type DurableLimits, MAX_SESSION_RESULTS, utf8Length } from './limits.ts
 import { type Session, type SessionTable, sumBytes } from './record.ts'
 import type { CallAnswer } from './types.ts'
 
-/** `new`: the call was never applied. `expired`: it may have been. */
+/**
+ * Returns a call's stored result. Without one, it returns `new` if the call was never applied, and `expired` if it may
+ * have been.
+ */
 export function lookUpResult(
   { sessions, evicted }: SessionTable,
   key: IdempotencyKey,
@@ -25,7 +28,10 @@ export function lookUpResult(
   return key.sequence < session.ackedBelow ? 'expired' : 'new'
 }
 
-/** Adds a `new` call, with its result if that is kept. Its session becomes the last. The replies of others may take `spareBytes` beyond the limit. */
+/**
+ * Records a `new` call, and makes its session the most recently used. `result` is undefined if it is not kept. The
+ * replies of that session may take `sessionBytes`, and those of the whole table `spareBytes` more.
+ */
 export function addResult(
   table: SessionTable,
   key: IdempotencyKey,

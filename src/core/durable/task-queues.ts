@@ -1,6 +1,7 @@
 /**
- * The queues from which workers take attempts of effects. A queue stores nothing: its backlog is the tasks that wait, and
- * an attempt that a worker has taken is a lease in its task.
+ * The protocol of task queues, through which users' worker processes run effects. A worker *polls* a task queue, gets
+ * an *assignment* for each attempt, and sends *reports* on it. A task queue stores nothing: its backlog is the actors'
+ * waiting tasks (`tasks.ts`), and an assigned attempt is a lease in its task.
  */
 
 import { checkActorKey, checkKind, fromUtf8, toUtf8 } from './keys.ts'
@@ -16,7 +17,7 @@ import type { Rejected } from './outcomes.ts'
 import type { Task } from './record.ts'
 import type { ActorId } from './types.ts'
 
-/** Of one poll. */
+/** The most attempts that one poll can ask for, and the most effects that it can list. */
 export const MAX_POLLED_ATTEMPTS = 256
 export const MAX_POLLED_EFFECTS = 256
 export const RENEWALS_PER_LEASE = 3
@@ -26,15 +27,15 @@ const QUEUE_NAME = /^[A-Za-z\d][\w.-]*$/
 
 export interface PollRequest {
   readonly queue: string
-  /** Tells workers apart, for their count. */
+  /** A name for the worker's process, by which workers are told apart and counted. */
   readonly worker: string
-  /** The names of those that it can run. */
+  /** The names of the effects that the worker can run. */
   readonly effects: readonly string[]
-  /** The most attempts that it takes. With 0 it leaves, which ends its other polls. */
+  /** The most attempts that the worker accepts. With 0 the worker leaves, which ends its other polls. */
   readonly max: number
 }
 
-/** What a worker gets. */
+/** One attempt of an effect, as a poll hands it to a worker. */
 export interface Assignment {
   readonly id: string
   readonly effect: string
@@ -57,15 +58,18 @@ export interface WorkerReport {
   readonly type: (typeof REPORT_TYPES)[number]
   /** JSON text, or empty. */
   readonly body: string
-  /** Of a saved value. */
+  /** The name of the value in a `save`. */
   readonly name: string
-  /** Of the first chunk. Or of a save, which then does not replace one of its attempt with a higher number. */
+  /**
+   * For `publish`, the number of the first chunk. For `save`, a number that orders the attempt's saves, so that a
+   * delayed save does not replace a later one.
+   */
   readonly number: number
-  /** The worker has the chunks before these, and would send them again. */
+  /** True if the worker still has the chunks before `number`, and could send them again. */
   readonly hasEarlier: boolean
 }
 
-/** The body of a renewal for a suspect that its worker has not begun yet. */
+/** The body of a renewal for a suspect (see `lost-attempts.ts`) that its worker has not begun yet. */
 export const WAITING = '"waiting"'
 
 /** The body of a `fail` that gives an attempt back. `invalid-input` means that the worker's own schema rejects the input. */
@@ -96,18 +100,18 @@ export interface QueuedEffect {
 
 export interface QueueStatus {
   readonly queue: string
-  /** Those that have polled or renewed within the last lease. */
+  /** The number of workers that have polled or renewed within the duration of one lease. */
   readonly workers: number
-  /** The effects of the actors that wait for it. */
+  /** The number of effects that wait for a worker of this task queue. */
   readonly backlog: number
   readonly oldestWaitMs: number
-  /** The effects that are declared for it or wait in it. */
+  /** The names of the effects that are declared for this task queue or wait in it. */
   readonly effects: readonly string[]
-  /** Those that none of its workers runs. */
+  /** The names in `effects` that none of the workers runs. */
   readonly unserved: readonly string[]
 }
 
-/** `startedMs` tells it from an attempt with the same number that a restore has undone. */
+/** Identifies an attempt. `startedMs` distinguishes it from an attempt with the same number that a restore has undone. */
 export interface AttemptId {
   readonly actor: ActorId
   readonly task: number
@@ -146,7 +150,7 @@ export function checkReport({ queue, type, body, name, number }: WorkerReport): 
   )
 }
 
-/** It needs no escapes in a URL. */
+/** Formats an attempt's ID as text that needs no escapes in a URL. */
 export function formatAttemptId({ actor, task, attempt, startedMs }: AttemptId): string {
   const key = toUtf8(actor.key).replace(/./gs, (byte) =>
     byte.charCodeAt(0).toString(16).padStart(2, '0'),
@@ -154,7 +158,7 @@ export function formatAttemptId({ actor, task, attempt, startedMs }: AttemptId):
   return [actor.kind, key, task, attempt, startedMs].join('.')
 }
 
-/** Returns undefined if it is malformed. */
+/** Parses a result of `formatAttemptId`. Returns undefined if the text is malformed. */
 export function parseAttemptId(text: string): AttemptId | undefined {
   const [, kind = '', hex = '', ...digits] =
     /^([a-z\d-]+)\.((?:[\da-f]{2}){1,512})\.(\d+)\.(\d+)\.(\d+)$/.exec(text) ?? []
@@ -171,7 +175,7 @@ export function parseAttemptId(text: string): AttemptId | undefined {
 
 export type LeasedTask = Task & { readonly worker: NonNullable<Task['worker']> }
 
-/** Whether a report that has come through this queue is of the attempt that the task waits for. */
+/** Tells whether a report that has come through this task queue belongs to the attempt that holds the task's lease. */
 export const isCurrent = (
   task: Task | undefined,
   id: AttemptId,

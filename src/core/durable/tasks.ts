@@ -1,12 +1,16 @@
 /**
- * An actor's tasks: its effects and requests that have no result yet, and the handlers that wait for a retry. Each
- * is a row, so their number has no limit. One that is due at some time also has an entry in a queue, sorted by that
- * time. The effects of each result handler have their own queue, so that one API's backlog delays nothing else.
+ * Stores an actor's *tasks*: its effects and requests that have no result yet, and the handlers that wait for a retry.
+ * `run-tasks.ts` runs them. A task that is given up becomes a *dead letter*, which an operator can replay or discard.
  *
- * Most actors run one small effect at a time, so the record has space for one, which saves four rows in each step.
+ * Each task is a row, so their number has no limit. A task with a due time also has an entry in a *task index*, sorted
+ * by that time. The effects of each result handler have their own task index, so that one API's backlog delays nothing
+ * else.
  *
- * Invariants: a task is either inline or a row; one that has a due time is counted in exactly one task index; and a task
- * keeps its ID for its whole life, because its outcome and its idempotency key refer to that ID.
+ * Most actors run one small effect at a time, so the record has space for one *inline* task, which saves four rows in
+ * each step.
+ *
+ * Invariants: a task is either inline or a row; a task that has a due time is counted in exactly one task index; and a
+ * task always keeps its ID, because its outcome and its idempotency key refer to that ID.
  */
 
 import { assert } from '../../base/assert.ts'
@@ -38,10 +42,13 @@ export interface TaskStore {
   readonly rows: TaskRows
 }
 
-/** The queue of all tasks other than effects. */
+/** The name of the task index for all tasks other than effects. */
 export const HANDLER_INDEX = ''
 
-/** The `wakeMs` of a queue whose first effect waits for a place. It is in its region's backlog instead of the wake-up index. */
+/**
+ * The `wakeMs` of a task index whose first effect waits for a permit or a worker. Such an index is in its region's
+ * backlog instead of the wake-up index.
+ */
 export const BLOCKED = Number.MAX_SAFE_INTEGER
 
 const TASK_BYTES = 256
@@ -55,7 +62,10 @@ export const NEW_TASK = {
   failed: undefined,
 } as const
 
-/** Effects for different workers must not wait for each other. */
+/**
+ * Returns the name of a task's index. It includes a chosen task queue, so that effects for different workers do not
+ * wait for each other.
+ */
 export function taskIndexOf({
   type,
   handler,
@@ -90,6 +100,7 @@ export function addTask(store: TaskStore, task: Task, mayInline = false): void {
   if (mayInline && inlineTask === undefined && old === undefined && fitsInline(task))
     inlineTask = task
   else writeRows(rows, task, true)
+  // The inline task must be alone in its index, so it moves to rows when another task joins it.
   if (old !== undefined && inlineTask?.id === old.firstId) {
     writeRows(rows, inlineTask, true)
     inlineTask = undefined
@@ -128,7 +139,7 @@ export function removeTask(store: TaskStore, task: Task): void {
   store.record = { ...record, ...countTask(record, task, -1), taskIndexes, inlineTask }
 }
 
-/** The tasks of a former life are not counted. */
+/** Returns the record's counters after adding or removing a task. The tasks of a previous generation are not counted. */
 function countTask(record: ActorRecord, task: Task, sign: 1 | -1) {
   if (isBeforeDeletion(record, task.id)) return {}
   return { tasks: record.tasks + sign, taskBytes: record.taskBytes + sign * bytesOf(task) }
@@ -152,7 +163,7 @@ export const backlogEntries = (start: KeyText, actor: KeyText, { taskIndexes }: 
       .map(({ name, firstMs, count }) => [backlogRow(start, actor, name, firstMs), count]),
   )
 
-/** The value of such an entry. Most stand for one effect. */
+/** Encodes the number of effects in a backlog entry. Most entries stand for one effect, so 1 takes no bytes. */
 export const encodeBacklog = (count: number): Bytes =>
   count === 1 ? EMPTY : numberRecord.encode(count)
 
@@ -182,7 +193,7 @@ export function addDeadLetter(store: TaskStore, task: Task): void {
   }
 }
 
-/** Returns undefined if there is no such dead letter. */
+/** Removes a dead letter and returns it, or returns undefined if there is no such dead letter. */
 export function takeDeadLetter(store: TaskStore, id: number): Task | undefined {
   const { record, rows } = store
   const row = deadLetterRow(rows.actor, id)
@@ -195,7 +206,7 @@ export function takeDeadLetter(store: TaskStore, id: number): Task | undefined {
   return task
 }
 
-/** The attempts before a claimed one that count towards its effect's limit. */
+/** Returns how many attempts before the one that was just reserved count towards the effect's limit. */
 export const failedAttempts = ({ attempts, failed }: Task): number => failed?.count ?? attempts - 1
 
 export const awaitsOutcome = (task: Task | undefined): task is Task =>
@@ -209,7 +220,10 @@ const hasSucceeded = (outcome: string): boolean => outcome.startsWith('{"ok":tru
 export const errorOf = (outcome: string): ResultError | undefined =>
   hasSucceeded(outcome) ? undefined : JSON.parse(outcome).error
 
-/** After an unexpected exception, an effect may have done part of its work, and so has a handler that deferred. Any other has done none. */
+/**
+ * Encodes a result as an outcome. An unexpected exception is undetermined for an effect or a deferred request, which
+ * may have done part of their work. The handler of any other request was rolled back.
+ */
 export function outcomeOf(result: AttemptResult, of: 'effect' | 'request' | 'deferred'): string {
   if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
   if (result.type === 'invalid-output')
@@ -220,7 +234,7 @@ export function outcomeOf(result: AttemptResult, of: 'effect' | 'request' | 'def
   return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data)}${member('causes', causes)}}}`
 }
 
-/** Continues the JSON text of an object, unless the value is undefined. */
+/** Returns a further member for the JSON text of an object, or nothing if `json` is empty. */
 export const member = (name: string, json: string): string => json && `,"${name}":${json}`
 
 /** The task that runs the result handler of an effect or a request. */
@@ -233,7 +247,10 @@ export function resultOf(task: Task, outcome: string, nowMs: number): Task {
   return { ...NEW_TASK, type: 'result', id, handler, input, peer, ...times, trace }
 }
 
-/** The delay after so many attempts, or undefined after the last. `random` returns an integer below its bound. */
+/**
+ * Returns the delay after `made` attempts, or undefined after the last attempt. `random` returns an integer below its
+ * bound.
+ */
 export function retryDelayMs(
   { attempts, backoffMs: firstMs, maxBackoffMs }: Required<RetryOptions>,
   made: number,

@@ -1,6 +1,6 @@
 /**
- * Passes a handler's trace context on to the work that it has started. That happens after the handler's limits were
- * checked, so that sampling never makes it fail.
+ * Passes a handler's trace context on to the messages, timers and tasks that it has created. `run.ts` does so after the
+ * handler's limits were checked, so that being sampled never makes a handler fail.
  */
 
 import { isLarge } from './inline.ts'
@@ -10,7 +10,10 @@ import { type ActorRecord, type Send, sumBytes } from './record.ts'
 import type { TaskStore } from './tasks.ts'
 import { readTask, replaceTask, type TaskRows } from './tasks.ts'
 
-/** Of one handler's messages, and of its tasks. It bounds what tracing adds to a commit. */
+/**
+ * The most messages, and the most tasks, of one handler that get a trace context. This bounds what tracing adds to a
+ * commit.
+ */
 export const MAX_TRACED = 128
 /** What the encoding adds to a context. */
 const FIELD_BYTES = 2
@@ -21,7 +24,10 @@ interface Started {
   readonly effects: readonly number[]
 }
 
-/** A reply needs no context, because its requester's task has one. */
+/**
+ * Adds the trace context to as many messages as the limits allow. A reply needs none, because its requester's task has
+ * one.
+ */
 export function tracedSends(sends: readonly Send[], trace: string): Send[] {
   const bytes = trace.length + FIELD_BYTES
   const inline = sends.map((send) => (isLarge(send.input) ? withoutInput(send, 0) : send))
@@ -31,7 +37,10 @@ export function tracedSends(sends: readonly Send[], trace: string): Send[] {
   )
 }
 
-/** Returns the record with the new timers and tasks. Each run of a repeating timer begins its own trace instead. */
+/**
+ * Adds the trace context to the new timers and tasks, and returns the record. A repeating timer gets none, because each
+ * of its runs begins its own trace.
+ */
 export function tracedRecord(
   before: ActorRecord,
   started: Started,

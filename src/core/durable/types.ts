@@ -20,13 +20,19 @@ export interface ActorCall {
   readonly idempotencyKey?: string | undefined
   /** The caller's span, as a W3C header. */
   readonly traceparent?: string | undefined
-  /** Without it, the call may pass the other calls of its client. */
+  /** Without an order, the call may overtake the other calls of its client. */
   readonly order?: CallOrder | undefined
-  /** The ID of this call's wait. The request then only gives that up, and never runs the handler. */
+  /**
+   * The ID of this call's wait for a deferred reply. If set, the request only gives up the wait, and never runs the
+   * handler.
+   */
   readonly withdraws?: string | undefined
 }
 
-/** Where a call stands among its client's calls to the actor. A repeated call has a new place, and its old `id`. */
+/**
+ * Where a call stands among its client's calls to the actor (see `order.ts`). A repeated call has a new position, but
+ * keeps its `id`.
+ */
 export interface CallOrder {
   readonly session: Timestamp
   readonly sequence: number
@@ -34,14 +40,17 @@ export interface CallOrder {
   readonly earlier: readonly EarlierCall[]
 }
 
-/** It names its handler, because a client does not know which are queries, and those hold back nothing. */
+/**
+ * A call that precedes another. It names its handler because queries hold back no later call, and a client does not
+ * know which handlers are queries.
+ */
 export interface EarlierCall {
   readonly handler: string
   readonly sequence: number
   readonly isGivenUp: boolean
 }
 
-/** A user of your application, as the token of its identity provider says. */
+/** A user of your application, as described by a token from your identity provider. */
 export interface EndUser {
   /** The token's `sub`. */
   readonly id: string
@@ -54,7 +63,7 @@ export interface VerifiedUser {
   readonly claims: string
 }
 
-/** Who has sent a request. At most one is set. */
+/** Who has sent a request: an IAM principal or an end user. At most one field is set. */
 export interface ClientIdentity {
   readonly principal?: string | undefined
   readonly user?: VerifiedUser | undefined
@@ -69,14 +78,14 @@ export type Operation =
 
 /** A client that has joined an actor. */
 export interface Connection {
-  /** Unique in the cluster. A client that reconnects gets another. */
+  /** The connection's ID, which is unique in the cluster. A client that reconnects gets a new ID. */
   readonly id: string
-  /** With the claims that it had when it connected. */
+  /** The end user, with the claims that their token had when they connected. */
   readonly user?: EndUser | undefined
   readonly principal?: string | undefined
 }
 
-/** Who has caused a handler to run. All are undefined for a timer, an effect's result and `onDisconnect`. */
+/** Who has caused a handler to run. All fields are undefined for a timer, an effect's result and `onDisconnect`. */
 export interface DurableCaller {
   /** The client that IAM has authenticated, such as `user/ada`. Undefined with `access: open`. */
   readonly principal?: string | undefined
@@ -86,18 +95,23 @@ export interface DurableCaller {
   readonly actor?: ActorId | undefined
 }
 
-/** The delay doubles with each attempt. A random part of it, up to half, is left out. */
+/**
+ * How an effect or a handler that throws is retried. The delay doubles with each attempt, and is shortened at random by
+ * up to half.
+ */
 export interface RetryOptions {
-  /** Including the first. */
+  /** The most attempts, including the first. Default: 8 for an effect, and 5 for a handler. */
   readonly attempts?: number
+  /** The delay after the first attempt, in milliseconds. Default: 500 for an effect, and 1000 for a handler. */
   readonly backoffMs?: number
+  /** The longest delay, in milliseconds. Default: 60,000. */
   readonly maxBackoffMs?: number
 }
 
 export interface Exception {
   readonly name: string
   readonly message: string
-  /** Only of an `ApplicationError`. */
+  /** `code` and `data` are set only for an `ApplicationError`. */
   readonly code?: string | undefined
   readonly data?: string | undefined
 }
@@ -105,17 +119,20 @@ export interface Exception {
 /** Why an effect or a request has no value. */
 export interface ResultError {
   /**
-   * `invalid-output`: the effect has ended, but what it returned cannot be stored. It is not run again.
-   * `withdrawn`: the receiver had deferred the request, and has ended that after `context.withdraw`.
+   * The type of failure. Two of them need explaining:
+   *
+   * - `invalid-output`: the effect has ended, but what it returned cannot be stored. The effect is not run again.
+   * - `withdrawn`: the receiver had deferred its reply, and has dropped the request after `context.withdraw`.
    */
   readonly reason: 'threw' | 'timeout' | 'cancelled' | 'invalid-output' | 'withdrawn'
   readonly message: string
-  /** Only of an `ApplicationError`. */
+  /** The error's code, if an `ApplicationError` was thrown. */
   readonly code?: string
+  /** The error's data, if an `ApplicationError` was thrown. */
   readonly data?: unknown
-  /** The work may have been done, or may still be done. A timeout does not prove otherwise. */
+  /** True if the work may have been done, or may still be done, as after a timeout. */
   readonly isUndetermined: boolean
-  /** What was thrown, and then what has caused that. */
+  /** The error that was thrown, followed by its causes. */
   readonly causes?: readonly Cause[]
 }
 
@@ -126,7 +143,7 @@ export type CallResult =
   /** The handler threw, or left a state that does not match its schema. Nothing has changed. */
   | ({ readonly type: 'threw' } & Exception)
 
-/** The handler has returned, but has deferred its reply. `wait` is the ID by which the client gets that. */
+/** The handler has returned, but has deferred its reply. `wait` is the ID by which the client gets the reply. */
 export type Deferred = { readonly type: 'deferred'; readonly wait: string }
 
 export type CallAnswer = CallResult | Deferred
@@ -142,6 +159,7 @@ export type AttemptResult =
 export type ActorErrorCode =
   /** No node that could serve the call was reached before the deadline. */
   | 'unavailable'
+  /** The call may or may not have been applied. */
   | 'undetermined'
   | 'overloaded'
   /** The disk is full, or the namespace has reached its quota. */
@@ -165,6 +183,7 @@ export type ActorErrorCode =
   /** The handler has deferred its reply, and the wait for that was given up. */
   | 'withdrawn'
 
+/** An error as a value, in the sense of RFC 9457. */
 export interface ActorProblem {
   readonly code: ActorErrorCode
   /** A message for the user. */
@@ -183,12 +202,15 @@ export interface ActorSnapshot {
     readonly dueMs: number
     /** Empty, or an interval in milliseconds, or a time zone and a cron expression. */
     readonly repeat: string
-    /** The runs that have thrown. */
+    /** The number of the timer's runs that have thrown. */
     readonly attempts: number
   }[]
   /** Messages that are not known to have been applied, oldest first. */
   readonly outbox: readonly { readonly to: ActorId; readonly handler: string }[]
-  /** The latest unexpected exception of each handler, oldest first. That of a call has no input. */
+  /**
+   * The latest unexpected exception of each handler, oldest first. A call's input is left out, because it may hold a
+   * secret.
+   */
   readonly failures: readonly {
     readonly handler: string
     readonly input: string
@@ -201,21 +223,21 @@ export interface ActorSnapshot {
   readonly deadLetters: number
   /** The number of the last event, or 0. */
   readonly lastEvent: number
-  /** The collections that have had rows, with their present number. */
+  /** The collections that have had rows, each with its current number of rows. */
   readonly collections: readonly { readonly name: string; readonly count: number }[]
   /** The selected rows, if any. */
   readonly page?: string
 }
 
 export interface InspectRequest extends ActorId {
-  /** `after` is a key as JSON, or empty. */
+  /** Selects a page of a collection's rows. `after` is a key as JSON, or empty for the first page. */
   readonly rows?: { collection: string; after: string; limit: number } | undefined
 }
 
 export interface SubscribeRequest extends ActorId {
-  /** Default: the actor's last event. */
+  /** The number of the event after which to begin. Default: the actor's last event. */
   readonly after?: number | undefined
-  /** `after` is from an earlier stream, so 0 does not stand for the start of the actor's present life. */
+  /** True if `after` comes from an earlier stream. 0 then does not mean "since the actor was last deleted". */
   readonly isResumed?: boolean | undefined
 }
 
@@ -236,11 +258,15 @@ export interface ListOptions {
   readonly prefix?: string | undefined
   /** Only keys above this one. */
   readonly after?: string | undefined
+  /** Only actors that have dead letters. */
   readonly withDeadLetters?: boolean | undefined
 }
 
 export interface PageOptions extends ListOptions {
-  /** Empty for the first page. With it, a page may be empty although there are more. */
+  /**
+   * The previous page's `next`, or empty for the first page. If `from` is given, a page may be empty although more
+   * follow.
+   */
   readonly from?: string | undefined
 }
 
@@ -257,7 +283,7 @@ export interface ActorIam<HandlerName extends string = string> {
 /** Who can run a handler. Actors can send to `call` and `internal`, and clients can call `call` and `query`. */
 export type HandlerRole = 'call' | 'query' | 'internal' | 'result'
 
-/** The library whose handlers a kind has. */
+/** Marks a kind that the workflow library has defined, and says what it is. */
 export type KindRole = 'workflow' | 'limiter' | 'schedule'
 
 export interface ActorPage {
@@ -272,9 +298,9 @@ export interface UserCodeLabel extends ActorId {
   readonly handler: string
   /** The input as JSON, or a timer's ID. It tells the call that got stuck from other calls. */
   readonly input?: string
-  /** The ID of the end user whose request it serves. */
+  /** The ID of the end user whose request the code serves. */
   readonly user?: string | undefined
-  /** `handler` is the name of an effect, and this is its own function. */
+  /** True if the code is an effect's `run` function. `handler` is then the effect's name. */
   readonly isEffect?: boolean
 }
 

@@ -1,10 +1,11 @@
 /**
- * A *wait* is a client's call whose reply an actor has deferred. It is a row until it is answered or withdrawn, and its
- * reply is then kept like that of any large call. The client gets that through an attachment, without which its host
- * withdraws the wait.
+ * A *wait* is a client's call whose reply an actor has deferred. The wait is a row of a hidden collection until it is
+ * answered or withdrawn, and the reply is then kept like any large reply (`result-rows.ts`). The client gets the reply
+ * through a subscription. If no subscription follows a wait, the host withdraws it (`withdrawals.ts`).
  *
- * A client that has an idempotency key may come back for its reply. If its wait is to be kept for that, a withdrawal only
- * makes its waiter *absent*: the waiter moves to the row that the reply will take, which expires by itself.
+ * A client that has an idempotency key may come back for its reply. If its wait is to be kept for that purpose, a
+ * withdrawal only makes the waiter *absent*: the waiter moves to the row that the reply will take, which expires by
+ * itself.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
@@ -38,21 +39,30 @@ export const WAIT_WITHDRAWN: Rejected = {
 }
 const WAIT_DELETED: Threw = { type: 'threw', name: 'ApplicationError', ...DELETED_EARLY }
 
-/** The ID also names the row of the reply, so `ttlMsOf` tells from it how long that is kept. */
+/**
+ * Returns a wait's ID, which also names the row of its reply. Without an idempotency key the ID begins with `$`, for
+ * which `ttlMsOf` keeps the row for a shorter time.
+ */
 export const waitId = (number: number, hasKey: boolean): string => `${hasKey ? '' : '$'}.${number}`
 
 export const isWaitId = (id: string): boolean => /^\$?\.\d{1,16}$/.test(id)
 
 const numberOf = (wait: string): number => Number(wait.slice(wait.indexOf('.') + 1))
 
-/** Other actors may have a wait with the same ID. */
+/**
+ * Returns the `Requester` that stands for a wait. Its key includes the actor, because other actors may have a wait with
+ * the same ID.
+ */
 export function requesterOf(actor: KeyText, wait: string): Requester {
   return { kind: CLIENT, key: `${wait}@${actor}`, id: numberOf(wait), number: numberOf(wait) }
 }
 
 export const waitOf = ({ key }: Requester): string => key.split('@', 1)[0] ?? ''
 
-/** An ID can be guessed, so only the same call by the same caller may follow a wait. */
+/**
+ * Returns a hash of a call and its caller. A wait's ID can be guessed, so only a client with the same hash may follow
+ * the wait.
+ */
 export const ownerOf = (
   call: Pick<ActorCall, 'handler' | 'input'> & ClientIdentity,
   { checksumOf }: Pick<ActorHost, 'checksumOf'>,
@@ -85,7 +95,7 @@ export function readAbsentWaiter(
   return checksum === ABSENT && result?.type === 'returned' ? JSON.parse(result.reply) : undefined
 }
 
-/** Makes an absent waiter wait again, so that its wait does not expire while it is there. */
+/** Makes an absent waiter wait again, so that the wait does not expire while its client is back. */
 export function restoreWaiter(tx: ActorTransaction, id: string): void {
   const { record, nowMs } = tx
   const waiter = tx.readTogether(
@@ -96,7 +106,10 @@ export function restoreWaiter(tx: ActorTransaction, id: string): void {
   changeWait(tx, { id, hasEnded: false })
 }
 
-/** The actors for which a new host must ask who is still there. */
+/**
+ * Tells whether an actor has connections or waits, for which a new host must find out whether the clients are still
+ * there.
+ */
 export const isAttended = (record: ActorRecord): boolean =>
   connectionRows.count(record) + waitRows.count(record) > 0
 

@@ -1,8 +1,9 @@
 /**
- * Ends the waits that were given up. An actor that no longer awaits a reply tells its receiver. The receiver forgets the
- * deferred request, or a client's wait, and leaves a task for `onWithdraw`.
+ * Ends the requests and calls whose senders no longer await a reply. An actor that gives up a request sends its
+ * receiver a `WITHDRAW` message. The receiver forgets the deferred request (`deferred.ts`), and leaves a task for
+ * `onWithdraw`. A client's wait (`waits.ts`) ends in the same way.
  *
- * The requester's side is a task too, so that a full outbox delays no timeout.
+ * The requester sends its message from a separate task, so that a full outbox delays no timeout.
  */
 
 import { must } from '../../base/assert.ts'
@@ -21,7 +22,7 @@ import type { ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
 import { changeWait, readWaiter, requesterOf, waitRows, writeAbsentWaiter } from './waits.ts'
 
-/** The task of a deleted actor that lets its requests time out. Its input is the first ID that it has not seen. */
+/** The task that makes a deleted actor's requests time out. Its input is the task ID at which its scan continues. */
 const ABANDON = '$abandon'
 const ABANDONED_PER_STEP = 64
 /** The task that answers the request in its input with `WITHDRAWN_OUTCOME`. */
@@ -32,7 +33,7 @@ const WITHDRAWN_OUTCOME = failedOutcome({
   isUndetermined: true,
 })
 
-/** Call it for a request that ends without its reply. */
+/** Leaves a task that tells the receiver of a withdrawal. Call this for a request that ends without its reply. */
 export const withdrawRequest = (store: TimedTaskStore, { id, peer }: Task): void =>
   addOwnTask(store, { handler: WITHDRAW, input: `${id}`, peer })
 
@@ -43,7 +44,10 @@ export function abandonRequests(tx: ActorTransaction): void {
   addOwnTask(tx, { handler: ABANDON, input: `${first}` })
 }
 
-/** Answers a requester that still waits. Any earlier reply arrives first, and counts instead. */
+/**
+ * Confirms a withdrawal to a requester that still waits. If a reply was sent earlier, it arrives first and counts
+ * instead.
+ */
 export const confirm = (tx: ActorTransaction, peer: ActorId, id: number): void =>
   addOwnTask(tx, { handler: CONFIRM, input: `${id}`, peer })
 
@@ -54,7 +58,10 @@ const OWN_TASKS = new Map<string, typeof forget>([
   [FORGET, forget],
 ])
 
-/** These run no code, also in a former life. */
+/**
+ * Tells whether Plasma itself handles a task. Such a task runs no user code, so it runs even after its actor was
+ * deleted.
+ */
 export const isOwnTask = ({ type, handler }: Task): boolean =>
   type === 'message' && OWN_TASKS.has(handler)
 

@@ -1,7 +1,9 @@
 /**
- * What a node believes about the roster. One member's word is enough to use a roster, because that
- * member may be the only one that the node still knows. It is not enough to pass the roster on,
- * because the member may have been removed since. See docs/internals/membership.md.
+ * A node's local copy of the roster, which is the list of the cluster's members.
+ *
+ * A roster is *confirmed* if it is certainly committed, and *provisional* if only a single peer has presented it. The
+ * node uses a provisional roster, because that peer may be the only member that it still knows. But it passes on only
+ * confirmed rosters, because the peer may have been removed since. See docs/internals/membership.md.
  */
 
 import type { NodeKey } from './identity.ts'

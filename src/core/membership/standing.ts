@@ -1,4 +1,7 @@
-/** What a roster says about a node with a given name and key. `PeerAdmission` builds on these rules. */
+/**
+ * Decides from a roster whether a node is a member, was removed or may rejoin, and words the reasons for refusing a
+ * node. `PeerAdmission` in `admission.ts` builds on these rules.
+ */
 
 import type { NodeKey, NodeProfile } from './identity.ts'
 import { memberNamed, type Roster } from './roster.ts'

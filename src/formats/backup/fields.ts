@@ -1,4 +1,7 @@
-/** The metadata by which Plasma's client tells a node what a call is for. */
+/**
+ * The gRPC metadata by which Plasma's client marks a call as part of a backup, and says whether the backup needs a
+ * quorum.
+ */
 
 /**
  * On `Snapshot`, `quorum` makes a node without one refuse. Any value lets the `Authenticate` of that call

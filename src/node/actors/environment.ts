@@ -1,9 +1,15 @@
-/** The environment of an actor process. Effects get their secrets from it, but must not find the cluster's there. */
+/**
+ * Builds the environment of an actor process. Effects read their secrets from it, but must not find the cluster's
+ * secrets there.
+ */
 
 import { RESERVED_VARIABLE } from '../../attempts/secrets.ts'
 import type { Environment } from '../config/sources.ts'
 
-/** `sources` are the variables from which the config file builds the cluster's `secrets`. */
+/**
+ * Returns the node's environment without the reserved variables, the variables that contain one of the cluster's
+ * `secrets`, and the `sources`, which are the variables from which the config file builds those secrets.
+ */
 export function actorEnvironment(
   secrets: readonly string[],
   sources: readonly string[],

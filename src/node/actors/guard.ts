@@ -1,4 +1,10 @@
-/** Runs users' code on one thread: it names that code to the node, and skips code that has ended a process. */
+/**
+ * Wraps users' code on one thread, so that the node can tell which code has hung or crashed the actor process.
+ *
+ * A *site* is a handler or an effect together with one actor and one input. Before a site runs, the guard writes it to
+ * the process's *activity file*, which the node reads from outside. When the process dies, `incidents.ts` blames the
+ * site in that file, and issues *verdicts*, which tell the guards what they must no longer run.
+ */
 
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { crc32 } from 'node:zlib'
@@ -10,9 +16,12 @@ import type { ActivityFile } from '../../runtime/threads/activity-file.ts'
 
 /** The code that must not run. Each reason completes a sentence whose subject is that code. */
 export interface Verdicts {
-  /** By *site*, which is a handler or an effect with one actor and one input. */
+  /** The sites that fail instead of running, with the reason for each. */
   readonly stuck: ReadonlyMap<string, string>
-  /** By `handlerOf`, `usersOf` or `userOf`. These say for how long it is suspended, and why. */
+  /**
+   * The suspended handlers and users, keyed by `handlerOf`, `usersOf` or `userOf`. Each value says for how long, and
+   * why.
+   */
   readonly suspended: ReadonlyMap<string, string>
 }
 
@@ -20,15 +29,20 @@ type Handler = Pick<UserCodeLabel, 'kind' | 'handler'>
 
 export const handlerOf = ({ kind, handler }: Handler): string => `${kind}\0${handler}`
 
-/** Stands for a handler where it serves end users. */
+/** Returns the key that suspends a handler for end users only. `handler` is a result of `handlerOf`. */
 export const usersOf = (handler: string): string => `${handler}\0users`
 
+/** Returns the key that suspends one end user. */
 export const userOf = (id: string): string => `\0${id}`
 
 const siteOf = (label: UserCodeLabel): string =>
   `${handlerOf(label)}\0${label.key}\0${label.input ? crc32(label.input) : 0}`
 
-/** Reads an activity that `UserCodeGuard` has written. `effect` tells whether one had returned before in that process. */
+/**
+ * Parses the text that `UserCodeGuard` has written to the activity file, or returns undefined if the text names no
+ * site. For an effect, `effect` is `tried` if one of its attempts had already returned in that process, and otherwise
+ * `untried`.
+ */
 export function parseActivity(activity: string) {
   const [, effect, site = '', kind = '', handler = '', key, user] =
     /^\d+(tried|untried)?\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)(?:\0([^\0]+))?$/.exec(
@@ -44,9 +58,12 @@ export class UserCodeGuard {
   readonly #file: Pick<ActivityFile, 'write'>
   /** The effects of which an attempt has returned, by `handlerOf`. */
   readonly #returned = new Set<string>()
-  /** What the file names. To save writes, it stays there until other code runs or the event loop turns. */
+  /**
+   * The site that the activity file names. To save writes, it stays there until other code runs or the event loop's
+   * iteration ends.
+   */
   #site = ''
-  /** Tells two runs of a site from one long run. */
+  /** A counter in each activity, by which the node tells two runs of a site from one long run. */
   #sequence = 0
   #isClearing = false
 
@@ -55,7 +72,10 @@ export class UserCodeGuard {
     this.#file = file
   }
 
-  /** Throws an error named `HandlerStuck` instead of running a site that is stuck. */
+  /**
+   * Records the site in the activity file, and runs `code`. If the site is stuck, throws an error named `HandlerStuck`
+   * instead.
+   */
   readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
     const { kind, key, handler, user, isEffect = false } = label
     const site = siteOf(label)
@@ -79,7 +99,10 @@ export class UserCodeGuard {
     this.#returned.add(handlerOf(effect))
   }
 
-  /** A site that is stuck need not wait, because `run` refuses it. */
+  /**
+   * Returns why this code is suspended, or undefined if it is not. A stuck site never counts as suspended, so that
+   * `run` fails it without delay.
+   */
   readonly suspensionOf = (code: UserCodeLabel): string | undefined => {
     const { suspended, stuck } = this.#verdicts()
     if (suspended.size === 0 || stuck.has(siteOf(code))) return undefined
@@ -91,7 +114,7 @@ export class UserCodeGuard {
     return reason && `${subject} is suspended ${reason}`
   }
 
-  /** Also names the code that runs later, as after an `await`. */
+  /** Installs an async hook that also records the site when its code continues later, as after an `await`. */
   followCallbacks(): void {
     const before = (): void => {
       const origin = origins.getStore()
@@ -101,6 +124,7 @@ export class UserCodeGuard {
     createHook({ before }).enable()
   }
 
+  /** Writes the running site to the activity file, or clears the file if no users' code is running. */
   #name(running: Running | undefined): void {
     const { site = '' } = running ?? {}
     const effect = running?.isEffect ? this.#recordOf(running) : ''

@@ -1,17 +1,20 @@
-/** Connects an attempt to the host actor of its thread. */
+/**
+ * Implements the `AttemptLink` of `attempts/effects.ts` for an effect that runs on a node. The effect runs outside the
+ * actor runtime, so its result and saved values reach the host actor of its thread as messages.
+ */
 
 import type { StartAttempt } from '../../actors/durable/effects/attempt.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { ATTEMPT_OVER, type AttemptLink } from '../../attempts/effects.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 
-/** Beyond the attempt's timeout, at which the host answers. */
+/** How long a save waits beyond the attempt's timeout, at which the host answers at the latest. */
 const SAVE_MARGIN_MS = 5000
 
 export interface HostThread {
-  /** Undefined once it has ended. */
+  /** Returns the means to send messages to actors, or undefined once the thread has ended. */
   external(): Pick<ExternalCaller, 'send' | 'ask'> | undefined
-  /** The promise of a save has been settled. */
+  /** Is called after the promise of a save has been settled. */
   onSaved?(): void
 }
 

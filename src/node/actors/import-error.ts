@@ -37,7 +37,7 @@ function explainUnresolved(missing: string, importer: string): ConfigProblem {
   return { location, path: '', message: `cannot find ${missing}`, fix }
 }
 
-/** Skips the frames of Node.js, of installed packages and of Plasma. */
+/** Returns `file:line` of the first frame that does not belong to Node.js, an installed package or Plasma. */
 function firstUserFrame(stack: string): string | undefined {
   const own = ['src', 'dist'].map((directory) => `${PACKAGE_ROOT}${sep}${directory}${sep}`)
   for (const [, url = '', line] of stack.matchAll(/(file:\/\/\S+?):(\d+)/g)) {
@@ -48,7 +48,10 @@ function firstUserFrame(stack: string): string | undefined {
   return undefined
 }
 
-/** The `SyntaxError` of a JavaScript module has no position, but `node --check` prints one. */
+/**
+ * Returns `file:line` of a syntax error. The `SyntaxError` of a JavaScript module has no position, but `node --check`
+ * prints one.
+ */
 function locateSyntaxError(file: string): string | undefined {
   const { stderr } = spawnSync(process.execPath, ['--check', file], { encoding: 'utf8' })
   return stderr?.split('\n').find((line) => line.startsWith(`${file}:`))

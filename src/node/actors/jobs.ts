@@ -1,4 +1,7 @@
-/** The built-in kind of jobs, for one user thread. */
+/**
+ * Builds the built-in kind of bulk jobs (`actors/durable/bulk/job.ts`) for one user thread. A job gets a router with
+ * which it searches and calls other actors, and has its actions authorized by the node's job gate.
+ */
 
 import { jobGateActor } from '../../actors/durable/bulk/gate.ts'
 import { defineJob } from '../../actors/durable/bulk/job.ts'

@@ -1,4 +1,8 @@
-/** Imports users' code: the files of the config, and a deployment. Only user threads may call this. */
+/**
+ * Imports users' code, and returns the kinds of actors that it exports. The code comes from the files that the config
+ * lists, and from a deployment's bundle. An import runs the code, so within a node only user threads (`thread.ts`) may
+ * call these functions.
+ */
 
 import { statSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
@@ -16,25 +20,28 @@ import { explainImportError, locateText } from './import-error.ts'
 import { additionsOf, manifestOf } from './manifest.ts'
 
 export interface Code {
-  /** Absolute paths. */
+  /** The absolute paths of the config's actor files. */
   readonly files: readonly string[]
-  /** Where the config lists them. */
+  /** Where the config lists the files, for error messages. */
   readonly location: string
   readonly deployed: DeployedCode | undefined
 }
 
-/** The `KindManifest`s as JSON, or why there are none. */
+/**
+ * The `KindManifest`s of the configured and the deployed kinds as JSON, or the problems that kept the code from
+ * loading.
+ */
 export type Description =
   | { readonly configured: string; readonly deployed: string }
   | { readonly problems: readonly ConfigProblem[] }
 
-/** It has no stack, which would name a wrong line. */
+/** The error for a module without actors. Its stack is empty, because a stack would make the message name a wrong line. */
 const NO_ACTOR = Object.assign(
   new TypeError('the file exports no actor; export the result of defineDurableActor'),
   { stack: '' },
 )
 
-/** Throws a `ConfigError` with a file and a line. */
+/** Imports the configured and the deployed kinds. Throws a `ConfigError` that names the file and line of the cause. */
 export async function loadCode({ files, location, deployed }: Code) {
   if (files.length > 0) preferSources()
   const configured: DurableActor[] = []
@@ -49,7 +56,8 @@ export async function loadCode({ files, location, deployed }: Code) {
 export async function describeCode(code: Code): Promise<Description> {
   try {
     const { configured, deployed } = await loadCode(code)
-    // A promise that the top level has left behind may still end the thread.
+    // Wait before reporting success, because a promise that a module's top level has left behind may still end the
+    // thread.
     await setImmediate()
     const additions = additionsOf(deployed)
     return {
@@ -62,20 +70,25 @@ export async function describeCode(code: Code): Promise<Description> {
   }
 }
 
+/** Imports the kinds of a deployment. A kind that has a bundle in `newer` gets that bundle's reverse migrations. */
 export async function loadDeployed({ bundle, newer }: DeployedCode): Promise<DurableActor[]> {
   const load = async (each: Bundle, onlyKind?: string) =>
     importActors(await addBundle(each), [], explainBundleError, onlyKind)
   const actors: DurableActor[] = []
   for (const actor of await load(bundle)) {
     const other = newer.get(actor.kind)
-    // The other kinds of that bundle never run, so they must not be refused for having an old library.
+    // Load only this kind from the newer bundle. Its other kinds never run, so they must not be refused for having an
+    // old library.
     const [highest] = other ? await load(other, actor.kind) : []
     actors.push(highest ? withReverseMigrations(actor, highest) : actor)
   }
   return actors
 }
 
-/** Returns the kinds that a module exports, which must go with the `earlier` ones. */
+/**
+ * Returns the kinds that a module exports. Throws a `ConfigError` if they are invalid, or conflict with the `earlier`
+ * kinds.
+ */
 async function importActors(
   file: string,
   earlier: readonly DurableActor[],

@@ -1,4 +1,7 @@
-/** What a thread needs of a durable kind if it does not run it. Deployed kinds reach such threads only as this, in JSON. */
+/**
+ * Builds the *manifest* of a kind: a description of its handlers, collections, indexes and effects that contains no
+ * code. The threads that do not run users' code know a deployed kind only by its manifest, which they get as JSON.
+ */
 
 import { indexesOf } from '../../actors/durable/code/index-entries.ts'
 import { oldestVersionOf } from '../../actors/durable/code/state.ts'

@@ -1,4 +1,7 @@
-/** What the main thread tells the other threads about users' code. */
+/**
+ * The messages about users' code that the node's main thread (`processes.ts`) sends to user threads (`thread.ts`) and
+ * to its own shards.
+ */
 
 import type { CodeStatus, NodeActorOptions } from '../../actors/options.ts'
 import type { PauseTarget } from '../../core/durable/pauses.ts'
@@ -13,6 +16,7 @@ export const NEWS = 'news'
 /** The request to the retired processes that delivers a `SaveConfirmation`. */
 export const SAVE_CONFIRMED = 'save-confirmed'
 
+/** The part of the node's state that a user thread needs. It is sent again, as a whole, after each change. */
 export interface News {
   readonly roster: NodeSpec['roster']
   readonly status: CodeStatus
@@ -25,6 +29,7 @@ export interface UserThreadConfig {
   readonly tree: Omit<NodeActorOptions, 'audit'>
   readonly compressLinks: boolean
   readonly code: Code
+  /** The time since the node switched to this code, or since it started. */
   readonly codeAgeMs: number
   readonly news: News
 }

@@ -1,4 +1,11 @@
-/** Starts a node's actor processes, and keeps them informed. They get only what is built here. */
+/**
+ * Starts a node's *actor processes*, the child processes that run users' code, and sends them changes of the node's
+ * state. Each runs one user shard, whose entry point is `thread.ts`. A deployment starts new processes, and the old
+ * ones are *retired*: they only finish their running effects.
+ *
+ * A process gets only the environment and config that are built here, which leave out the node's key and the cluster's
+ * secrets.
+ */
 
 import type { SaveConfirmation } from '../../actors/durable/protocol.ts'
 import type { CodeStatus } from '../../actors/options.ts'
@@ -27,7 +34,7 @@ import type { Code, Description } from './load.ts'
 import { DEPLOYED, NEWS, type News, SAVE_CONFIRMED, type UserThreadConfig } from './messages.ts'
 
 const LOAD_MS = 20_000
-/** What a step of a check gets beyond the time of one handler. */
+/** The time that a step of a deployment's check gets beyond the timeout of one handler. */
 const CHECK_MARGIN_MS = 5000
 
 export interface ActorProcessesDeps {
@@ -39,15 +46,15 @@ export interface ActorProcessesDeps {
 }
 
 export class ActorProcesses implements UserShardDeps {
-  /** What the next process runs besides the config's files. */
+  /** The deployed code that a new process loads besides the config's files. */
   #deployed: DeployedCode | undefined
   #switchedMs = performance.now()
-  /** Undefined until they have been read. */
+  /** The cluster's pauses of effects, or undefined until the node has read them. */
   #pauses: Pauses | undefined
   #informing: Promise<unknown> = Promise.resolve()
   readonly #deps: ActorProcessesDeps
   readonly #incidents: IncidentLog
-  /** It has loaded the config's files. */
+  /** The process in which `loadConfigured` has loaded the config's files. `start` reuses it for a user shard. */
   #first: ActorProcess | undefined
   #node: { readonly spec: NodeSpec; readonly shards: NodeShards } | undefined
 
@@ -78,7 +85,8 @@ export class ActorProcesses implements UserShardDeps {
   async loadConfigured(): Promise<readonly KindManifest[]> {
     const { config, locate } = this.#deps
     if (config.actors.length === 0) return []
-    // With a read-only root, it may be the only place for the process's activity file.
+    // Create the data directory now. With a read-only root file system, it may be the only place for the process's
+    // activity file.
     withDirectoryErrors(config.data, () => makeDirectory(config.data))
     const process = this.createProcess()
     try {
@@ -103,7 +111,7 @@ export class ActorProcesses implements UserShardDeps {
     if (this.#first !== undefined) await shards.replaceUserThreads([this.#first])
   }
 
-  /** Has a process import all code. After a rejection, it must be killed. */
+  /** Has a process import all code, and returns the manifests. If the promise rejects, the caller must kill the process. */
   async load(process: ActorProcess, deployed: DeployedCode | undefined) {
     const description = (await process.call(
       'describe',
@@ -132,7 +140,10 @@ export class ActorProcesses implements UserShardDeps {
     }
   }
 
-  /** Moves the user shards to processes that have loaded this code, or else to new ones. */
+  /**
+   * Switches the user shards to this code. They use the `loaded` processes, which have already imported it, or else new
+   * processes.
+   */
   async switchTo(
     deployed: DeployedCode | undefined,
     loaded: readonly ActorProcess[],
@@ -143,6 +154,7 @@ export class ActorProcesses implements UserShardDeps {
     await this.#node?.shards.replaceUserThreads(loaded)
   }
 
+  /** Tells all shards of the node the status of the deployed code. */
   async announce(status: CodeStatus): Promise<void> {
     if (this.#node === undefined) return
     this.#node.spec.deployed.status = status
@@ -150,7 +162,7 @@ export class ActorProcesses implements UserShardDeps {
     await this.#node.shards.requestServers(DEPLOYED, status)
   }
 
-  /** Ignores older ones. Resolves once the user threads have the latest. */
+  /** Adopts these pauses if they are newer than the known ones. Resolves once the user threads have the latest pauses. */
   async followPauses(pauses = NO_PAUSES): Promise<void> {
     if (pauses.number > (this.#pauses?.number ?? -1)) {
       const { log, meter } = this.#deps
@@ -162,7 +174,7 @@ export class ActorProcesses implements UserShardDeps {
     await this.#informing
   }
 
-  /** Call it when the roster or the log level has changed. */
+  /** Sends the current `News` to all user shards. Call it when the roster or the log level has changed. */
   inform(): void {
     if (this.#node === undefined) return
     const { spec, shards } = this.#node
@@ -190,7 +202,7 @@ export class ActorProcesses implements UserShardDeps {
 
   config(): UserThreadConfig {
     const { spec } = must(this.#node, 'user shards start after the node')
-    // The audit log's options have the node's key.
+    // Leave out the audit log's options, because they contain the node's key.
     const { audit: _, ...tree } = spec.tree
     const { compressLinks } = spec
     const codeAgeMs = Math.floor(performance.now() - this.#switchedMs)

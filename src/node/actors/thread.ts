@@ -1,4 +1,8 @@
-/** The entry point of a user thread, the only place where a node evaluates users' code. */
+/**
+ * The entry point of a *user thread*, which runs in an actor process and is the only place where a node evaluates
+ * users' code. `processes.ts` can ask the thread to describe code or to check a deployment. When the thread becomes a
+ * shard, `createDeps` loads the code, and connects it to the host that runs durable actors.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freezeSharedObjects } from '../../actors/durable/code/prototypes.ts'
@@ -62,7 +66,7 @@ async function createDeps(
   const tracer = await openTracer(config.tree.node, log)
   const userLog = new NodeUserLog(log, config.news.logLevel)
   const { configured, deployed } = await loadCode(config.code)
-  // After the imports, which may install polyfills.
+  // Freeze only after the imports, which may install polyfills.
   freezeSharedObjects()
   const meter = new MetricsRegistry()
   let { news } = config
@@ -134,7 +138,10 @@ async function createDeps(
 
 const hostOf = ({ platform }: ReadyShard) => hostActor.ref(platform.node, `${platform.shard}`)
 
-/** Repeats the request until the host has nothing left. */
+/**
+ * Asks the host to hand over or to retire, and repeats the request until the host has no work left, or the request
+ * fails.
+ */
 async function waitForHost(ready: ReadyShard, kind: 'hand-over' | 'retire') {
   for (let polls = 0; ; polls++) {
     const left = await askAsync(ready.external, hostOf(ready), { kind }, ASK_MS)

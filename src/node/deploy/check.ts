@@ -1,4 +1,8 @@
-/** The steps of a deployment's check that run in the staged code. Only user threads may call this. */
+/**
+ * The part of a deployment's check that runs the new code: it looks for missing secrets, and tries the code on the
+ * stored rows that `api/deploy/check.ts` sends. Only user threads, which run users' code in actor processes, may call
+ * this file.
+ */
 
 import { checkRows, type Memories } from '../../actors/durable/code/check.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'

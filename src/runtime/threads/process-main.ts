@@ -1,6 +1,7 @@
 /**
- * The main thread of an actor process. It runs no users' code, so it can end the process, with all that this has
- * started, when the user thread or the node has ended, or when it uses too much memory.
+ * The main thread of an actor process, which starts the user thread and then acts as its watchdog. It runs no users'
+ * code, so it stays responsive. It kills the process and its children when the user thread ends, when the node ends, or
+ * when the process uses too much memory. `actor-process.ts` is the node's side.
  */
 
 import { writeFileSync, writeSync } from 'node:fs'

@@ -1,9 +1,10 @@
 /**
- * A *shortcut* is a Unix socket between a user thread and a worker, so that the main thread need not wake to relay their
- * messages. Without one, as after a crash of the worker, it relays them.
+ * A *shortcut* is a Unix socket between the user thread of an actor process and a worker thread of the node. Without a
+ * shortcut, as after a crash of the worker, the node's main thread must wake to relay their messages.
  *
- * The user thread offers it, and starts its shard only afterwards. The worker takes it with its last relayed message,
- * before which the user thread does not read. So no message passes an earlier one.
+ * No message on a new shortcut may overtake a relayed one. So the user thread offers its shortcuts before it starts its
+ * shard. The worker connects, and confirms that in its last relayed message. The user thread reads from the socket only
+ * once that confirmation has arrived.
  */
 
 import { once } from 'node:events'

@@ -1,4 +1,8 @@
-/** The caller's side of a response with key-value pairs: it requests the pages, if there are any. */
+/**
+ * Sends a request to a member of a Chainfire group, and collects the key-value pairs of the response. A large response
+ * has a cursor instead of its pairs, and this file then fetches one page after another. `responses.ts` is the member's
+ * side.
+ */
 
 import { withPairs } from '../../../core/chainfire/kv/results.ts'
 import type { KeyValue } from '../../../core/chainfire/kv/types.ts'

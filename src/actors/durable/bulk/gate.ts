@@ -1,4 +1,8 @@
-/** The actor through which a job asks its node's main thread whether its author may make some calls. */
+/**
+ * Lets a bulk job (`job.ts`) check that its author may make a batch of calls. Jobs run on user threads, but the node's
+ * main thread authorizes calls. This actor passes each request to `NodeActorDeps.authorizeJob` with a token, and
+ * replies when a `decided` message brings that token back.
+ */
 
 import { count, list, optional, struct, text } from '../../../base/schema.ts'
 import { MAX_JOB_BATCH } from '../../../core/durable/bulk.ts'
@@ -10,7 +14,10 @@ import type { NodeActorDeps } from '../../options.ts'
 const MAX_WAITING = 64
 
 const call = struct({ kind: nameSchema, key: text(MAX_ACTOR_KEY_BYTES), handler: nameSchema })
-/** As `authorizeJobCalls` returns them. */
+/**
+ * For each call, the reason why it is denied, or an empty text if it is allowed. Undefined if the node cannot decide
+ * now.
+ */
 const denials = optional(list(errorSchema, MAX_JOB_BATCH))
 
 export const jobGateActor = declareActor('plasma-job-gate', {
@@ -33,7 +40,7 @@ export const defineJobGate = (deps: NodeActorDeps) =>
     keys: [''],
     create(context) {
       const callers = new Map<number, Caller<readonly string[] | undefined, never>>()
-      // A decision for this actor's predecessor must not answer another request.
+      // Tokens start at a random number, so that a decision requested before a restart does not answer a new request.
       let lastToken = context.random(2 ** 26) * 2 ** 26
       return {
         handlers: {

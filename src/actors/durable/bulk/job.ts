@@ -1,8 +1,11 @@
 /**
- * The built-in kind of jobs. A job first stores which runs or actors match, so that it acts on no actor that comes later, and on
- * none twice. It then works through them in batches, and keeps each failure.
+ * The built-in durable actor that runs a bulk job, which applies one action to many actors or workflow runs.
  *
- * It is an actor and not a workflow, because those keys and failures need collections.
+ * In the phase `finding`, a job stores all its targets, so that it acts on no actor that appears later, and on none
+ * twice. In the phase `acting`, it works through the targets in batches at a limited rate, and records each failure.
+ * Both phases do their work in effects, through `Repairs` (`core/durable/bulk.ts`).
+ *
+ * A job is an actor and not a workflow, because its targets and failures need collections.
  */
 
 import { z } from 'zod'
@@ -33,9 +36,10 @@ const DEFAULT_RATE = 100
 const BATCHES_PER_SECOND = 4
 const MAX_INPUT_LENGTH = 65_536
 const ROW_KEY_LENGTH = 128
+/** How long a job is kept after it has ended. */
 const KEEP_MS = 7 * 24 * 60 * 60 * 1000
 const RETRY_MS = 5000
-/** After so many, an actor that stays unavailable counts as a failure. */
+/** The number of attempts after which an actor that is still unavailable counts as a failure. */
 const ACT_ATTEMPTS = 20
 
 const keySchema = z.string().refine((key) => !checkActorKey(key), 'it is not the key of an actor')
@@ -72,13 +76,16 @@ const jobState = z.object({
 })
 type State = z.output<typeof jobState>
 
-/** By `rowKeyOf`. A failure has its actor's key, and the reason as its `value`. */
+/** The remaining targets and the failures, both keyed by `rowKeyOf`. A failure's `value` is its reason. */
 const collections = {
   pending: collection(z.custom<Target>()),
   failures: collection(z.object({ key: z.string(), value: z.string() })),
 }
 
-/** The longest keys of actors are too long for rows. */
+/**
+ * Returns the row key for an actor's key. An actor's key can be too long for a row, so a long key is cut and gets a
+ * digest.
+ */
 const rowKeyOf = (key: string): string =>
   key.length <= ROW_KEY_LENGTH ? key : abbreviate(key, ROW_KEY_LENGTH) + shortDigest(key)
 type Context = DurableContext<'proceed' | 'expire', typeof collections>
@@ -106,6 +113,7 @@ export function defineJob(repairs: Repairs) {
       repairs.act(job, keys, { once, isLastAttempt: attempt >= ACT_ATTEMPTS }),
   })
 
+  /** Starts the effect for the next page of the search or the next batch of targets, or ends the job if none is left. */
   function proceed(state: State, context: Context): void {
     const job = jobOf(state, context)
     const { rate = DEFAULT_RATE } = job
@@ -125,7 +133,7 @@ export function defineJob(repairs: Repairs) {
     if (state.phase !== 'none') return false
     const { keys, credential, ...options } = given
     const isIdentifying = keys !== undefined && repairs.hasPreconditions()
-    // Every run has a status.
+    // Every run has a status, so a search of that index without bounds finds all runs.
     if (options.all && jobOf(state, context).action !== 'replay') options.where = { status: {} }
     Object.assign(state, {
       options,
@@ -207,7 +215,7 @@ function addTargets(
 ): void {
   for (const target of targets) {
     const row = rowKeyOf(keyOfTarget(target))
-    // A later page can have the same key again, with a run that has begun since.
+    // A later page can repeat a key, with a run that has begun since. The run that was found first remains the target.
     const isKnown = typeof target === 'object' && typeof pending.get(row) === 'object'
     if (!isKnown) pending.put(row, target)
   }
@@ -222,7 +230,10 @@ function onFound(state: State, result: Result<Found>, context: Context): void {
   context.setTimer('proceed', 0)
 }
 
-/** The batch that was in progress counts, even if the job has been stopped. */
+/**
+ * Records a batch's verdicts, even if the job was stopped meanwhile. `result.data` is the time when the next batch is
+ * due.
+ */
 function onActed(state: State, result: Result<Verdicts, number>, context: Context): void {
   const { pending, failures } = context.collections
   for (const [key, verdict] of result.ok ? result.value : []) {
@@ -234,6 +245,7 @@ function onActed(state: State, result: Result<Verdicts, number>, context: Contex
     context.setTimer('proceed', result.data - context.nowMs)
 }
 
+/** Returns whether an effect has succeeded. Otherwise ends the job after an `ApplicationError`, or schedules a retry. */
 function goesOn<R extends Result<unknown, unknown>>(
   state: State,
   result: R,

@@ -1,4 +1,10 @@
-/** Tries stored rows on code that is about to be deployed, with the functions that a host uses. It changes nothing. */
+/**
+ * Checks that code which is about to be deployed can handle the stored data. It changes nothing.
+ *
+ * `src/node/deploy/check.ts` passes in pages of rows. Each row yields *trials*, such as loading a state or parsing the
+ * input of a pending message, which use the same functions as a host. A trial that fails becomes a *finding*. The
+ * finding is *old* if the code that runs now fails the trial too.
+ */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
 import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
@@ -53,12 +59,15 @@ export type Memories = Map<DurableActor['check'], ActorMemory>
 
 export interface CheckedCode {
   readonly kinds: Kinds
-  /** The code that runs now. Without it, no finding is old. */
+  /** The code that runs now. If it is absent, no finding is marked as old. */
   readonly current?: Kinds
   readonly run?: RunUserCode
-  /** For the `check` of the page's first actor, by code. Pass the same while that misses rows. */
+  /**
+   * The `context.memory` of each `check` function, for the first actor of the page. Pass the same map again for as long
+   * as that actor's check misses rows.
+   */
   readonly memories?: Memories
-  /** Is asked after each row. */
+  /** Is called between rows, and returns false to stop the check early. */
   hasTime(): boolean
 }
 
@@ -82,7 +91,7 @@ const KEEP = 'keep accepting them until none is pending, and change that in a la
 const REINDEX =
   'make the indexes work for these actors; rename one that calls code that has changed, so that it is rebuilt'
 const REVISE = 'change the code so that these actors pass its check'
-/** Stands for any outcome, so that only the result handler and its `data` are tried. */
+/** A placeholder for a pending task's outcome, so that a trial covers only the result handler and its `data`. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'
 const MAX_PROBLEM_LENGTH = 400
 
@@ -134,7 +143,7 @@ function storedActor(row: KeyText, value: Bytes, memories: Memories = new Map())
   return { id: actorOfRow(row), row, record: actorRecord.decode(value), memories }
 }
 
-/** The actor among whose rows a page begins. */
+/** Returns the actor whose rows the page continues, if the page begins after that actor's record. */
 function continuedActor(from: KeyText, cache: RowCache): StoredActor | undefined {
   const [row = '', rest] = from.split('\0', 2)
   const value = rest === undefined ? undefined : cache.get(row)
@@ -149,7 +158,7 @@ function judge({ kinds, current }: CheckedCode, trial: Trial): Finding[] {
   return [{ kind, subject, problem, remedy, count: 1, examples: [key], isOld }]
 }
 
-/** A kind that the code lacks is not its concern. */
+/** Runs a trial, and returns the error message if it fails. A trial passes if the code does not define its kind. */
 function problemOf(definition: DurableActor | undefined, trial: Trial): string | undefined {
   try {
     if (definition !== undefined) trial.run(definition)
@@ -187,7 +196,7 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
   }
   const state = { ...id, subject: 'state', remedy: MIGRATE, run }
   const check = (definition: DurableActor): void => {
-    // A state that cannot be loaded is reported once.
+    // Skip a state that cannot be loaded, because the `state` trial already reports it.
     if (definition.check && !problemOf(definition, state)) runOwnCheck(definition, actor, cache)
   }
   const indexes = (definition: DurableActor): void => {
@@ -201,7 +210,7 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
   ]
 }
 
-/** An index whose ID stays the same is not rebuilt, so its values must stay the same too. */
+/** Throws if an index fails, or if it keeps its ID but yields other values. Such an index would not be rebuilt. */
 function checkIndexes(definition: DurableActor, { row, record }: StoredActor, rows: RowCache) {
   const { entries = [] } =
     entriesOf(definition, record, loadState(definition, record), { row, rows }) ?? {}
@@ -218,7 +227,7 @@ function checkIndexes(definition: DurableActor, { row, record }: StoredActor, ro
   }
 }
 
-/** Like a query, it is run again if it misses rows. */
+/** Runs the kind's `check` function. Like a query, the function is run again if it reads rows that are not loaded. */
 function runOwnCheck(definition: DurableActor, actor: StoredActor, rows: RowCache) {
   const { id, row, record, memories } = actor
   const memory = memories.get(definition.check) ?? emptyMemory()
@@ -285,7 +294,8 @@ function taskTrials({ id, record }: StoredActor, task: Task): Trial[] {
     if (effect === undefined)
       throw new Error(`${id.kind} has no result handler ${handler} for an effect`)
     checkInput(effect.name, effect.input, task.input)
-    // The effects of a former life still run.
+    // An effect from before the actor's deletion still runs, so its input was checked above. Only its result is
+    // dropped.
     if (!isDropped) handlerTrial(id, 'result', handler, input).run(definition)
   }
   return [{ ...id, subject: `effects for ${handler}`, remedy: KEEP, run }]

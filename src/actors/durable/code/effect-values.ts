@@ -16,7 +16,7 @@ import { describeIssues } from './values.ts'
 export const idempotencyKeyOf = ({ kind, key }: ActorId, task: Pick<Task, 'id' | 'key'>): string =>
   uuidOf(task.key === undefined ? `${kind}/${key}/${task.id}` : `${kind}/${key}\0${task.key}`)
 
-/** Returns the JSON text of what the effect's schema makes of it. Throws if that cannot be stored. */
+/** Parses an output with the effect's schema, and returns its JSON text. Throws if the output is invalid or too large. */
 export function encodeOutput(effect: Effect, output: unknown): string {
   const parsed = parseWith(effect.output, output)
   if (!parsed.success) throw new TypeError(describeIssues('output', parsed.error))

@@ -8,7 +8,10 @@ import { boundedJson } from './values.ts'
 
 const CODE = /^[\w.-]{1,63}$/
 
-/** Never throws. An invalid `ApplicationError` becomes an unexpected exception. `edit` gets the whole message. */
+/**
+ * Converts a thrown value to an `Exception`, and never throws. An invalid `ApplicationError` becomes an unexpected
+ * exception. `edit` can rewrite the message before it is shortened.
+ */
 export function exceptionOf(error: unknown, edit = (message: string) => message): Exception {
   try {
     const { name = 'Error', isApplicationError, code, data } = propertiesOf(error)
@@ -28,7 +31,10 @@ export function exceptionOf(error: unknown, edit = (message: string) => message)
   }
 }
 
-/** A getter of the thrown value may have thrown the problem, and so may one of the problem. */
+/**
+ * Describes an error that occurred while a thrown value was read. A user's getter may have thrown that error, so
+ * reading it can throw again.
+ */
 function reasonOf(problem: unknown, edit: (message: string) => string): string {
   try {
     return problem instanceof Error ? edit(String(problem.message)) : 'it is not an Error'

@@ -1,10 +1,13 @@
-/** Copies users' values for one entry of a history: up to a size, and without what the kind omits. */
+/**
+ * Copies users' values for one entry of an actor's history (`run-entry.ts`). The copies share a size limit, and leave
+ * out the names that the kind lists in `history.omit`.
+ */
 
 import { parseJson } from '../../../base/json.ts'
 import { HISTORY_VALUE_BYTES } from '../../../core/durable/limits.ts'
 import { Copier, type CopyOptions, OMITTED } from '../copier.ts'
 
-/** So that one large value leaves space for the others. */
+/** The limits of a single value. They are a fraction of the entry's, so that a large value leaves space for the others. */
 const ONE_VALUE: CopyOptions = {
   length: HISTORY_VALUE_BYTES / 8,
   valueLength: 4,
@@ -26,7 +29,10 @@ export class Excerpts {
     return this.#leftBytes <= 0
   }
 
-  /** `names` are those of what the value belongs to. */
+  /**
+   * Returns a shortened copy. `names` say what the value belongs to, such as its handler. If any is omitted, so is the
+   * value.
+   */
   of(value: unknown, ...names: readonly (string | undefined)[]): unknown {
     if (value === undefined) return value
     if (this.omit.some((name) => names.includes(name))) return OMITTED
@@ -36,7 +42,7 @@ export class Excerpts {
     return copy
   }
 
-  /** Empty text stands for no value. */
+  /** Like `of`, but takes JSON text. Empty text stands for no value. */
   ofJson(json: string, ...names: readonly (string | undefined)[]): unknown {
     return json === '' ? undefined : this.of(parseJson(json), ...names)
   }

@@ -1,13 +1,14 @@
 /**
- * zod collects every issue of a value, which for a long list of invalid items takes seconds and a gigabyte. So a large
- * value gets a copy of its schema, in which each list and record stops at its first invalid member. The copy accepts the
- * same values, and makes the same of them.
+ * Bounds the cost of parsing a large invalid value. zod collects every issue, which for a long list of invalid items
+ * takes seconds and a gigabyte. A large value is therefore parsed with a copy of its schema, in which each list and
+ * record stops at its first invalid member. The copy accepts the same values as the original, and gives the same
+ * output.
  */
 
 import { z } from 'zod'
 import { isPlainObject, parseWith } from './prototypes.ts'
 
-/** A value with at most this many parts is left to its own schema. */
+/** A value that consists of at most this many values is parsed with the original schema. */
 const SMALL_VALUES = 1000
 
 export type Issue = Pick<z.core.$ZodIssue, 'path' | 'message'>
@@ -26,7 +27,7 @@ interface Definition extends z.core.$ZodTypeDef {
 }
 
 const INNER_SCHEMAS = ['innerType', 'in', 'out', 'left', 'right'] as const
-/** By type: where the definition has the schema for any number of members. */
+/** For each type of container, the property of zod's definition that holds the schema of its repeated members. */
 const REPEATED: Readonly<Record<string, string>> = {
   array: 'element',
   tuple: 'rest',
@@ -46,6 +47,7 @@ export function parseBounded(
   return parsed.success ? { value: parsed.data } : { issues: parsed.error.issues }
 }
 
+/** Subtracts the number of values within `value` from `budget`, and stops counting once the result is negative. */
 function valuesLeft(value: unknown, budget: number): number {
   if (!Array.isArray(value) && !isPlainObject(value)) return budget - 1
   let left = budget - 1
@@ -62,7 +64,10 @@ function bounded(schema: z.ZodType): z.ZodType {
   return copy
 }
 
-/** A schema can contain itself only through a getter, a shape or a repeated member, so those are copied on first use. */
+/**
+ * Returns a copy of a schema that stops early. A schema can contain itself only through a getter, a shape or a repeated
+ * member, so those parts are copied on first use.
+ */
 function copyOf(schema: z.ZodType): z.ZodType {
   const def = schema.def as Definition
   const { getter, options, items, shape } = def
@@ -75,7 +80,7 @@ function copyOf(schema: z.ZodType): z.ZodType {
   }
   for (const name of INNER_SCHEMAS) if (name in def) changes[name] = bounded(Reflect.get(def, name))
   if (Object.keys(changes).length === 0) return schema
-  // A default may be a getter, which must stay one.
+  // Copy descriptors and not values, because a default may be a getter and must remain a getter.
   const properties = [def, changes].map((each) => Object.getOwnPropertyDescriptors(each))
   return schema.clone(Object.defineProperties({}, Object.assign({}, ...properties)) as Definition)
 }
@@ -87,7 +92,10 @@ function boundedShape(shape: NonNullable<Definition['shape']>): object {
   return copy
 }
 
-/** The changes after which zod passes the repeated members on as they are, and the first check parses them. */
+/**
+ * Returns the changes that make a container stop at its first invalid member: zod lets the repeated members through
+ * unparsed, and a new first check parses them one by one.
+ */
 function stoppingEarly(def: Definition): Members {
   const name = REPEATED[def.type] ?? ''
   const member: z.ZodType | null | undefined = Reflect.get(def, name)
@@ -119,6 +127,6 @@ function parseMembers(def: Definition, schema: z.ZodType, context: z.RefinementC
 function isRepeated({ items, shape, mode, keyType }: Definition, key: string | number): boolean {
   if (items) return (key as number) >= items.length
   if (shape) return !Object.hasOwn(shape, key)
-  // A record also takes a key as a number.
+  // A loose record parses only the members whose key matches its key schema, as a string or as a number.
   return mode !== 'loose' || [key, Number(key)].some((each) => keyType?.safeParse(each).success)
 }

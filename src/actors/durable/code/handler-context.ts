@@ -1,4 +1,10 @@
-/** The context of one handler. It validates what the handler does, and collects it for the commit. */
+/**
+ * Implements the `context` of one run of a handler. `../handler.ts` documents its public methods.
+ *
+ * Nothing leaves the actor while the handler runs. Each method validates its arguments, enforces the handler's limits,
+ * and records the message, timer, event or *task* (a pending effect or request). `invoke.ts` collects the recorded work
+ * with `close()`, for the commit.
+ */
 
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
@@ -111,11 +117,14 @@ import { RowAccess } from './row-access.ts'
 import { RunNotes } from './run-notes.ts'
 import { boundedJson, checkedJson, observed } from './values.ts'
 
-/** The due time of a repeating timer that has just been set. */
+/**
+ * The placeholder due time of a repeating timer that was just set. `invoke.ts` computes the real time after the
+ * handler.
+ */
 export const UNSCHEDULED = 0
-/** What the row of a reply has besides that. */
+/** The overhead of the row that stores a deferred reply, in addition to the reply itself. */
 const STORED_REPLY_BYTES = 64
-/** What a broadcast counts besides its data. */
+/** The overhead that each broadcast counts towards the handler's limit, in addition to its data. */
 const BROADCAST_BYTES = 256
 
 export interface HandlerServices {
@@ -124,18 +133,18 @@ export interface HandlerServices {
   readonly recoveredMs?: number | undefined
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
-  /** Gets the name of a line of the backlog. */
+  /** Returns whether the named partition of the backlog has waiting effects and no worker. */
   lacksWorker?(partition: string): boolean
   readonly pauses?: readonly PauseTarget[] | undefined
   /** Logs an exception, and returns what an end user may know of it. */
   conceal?(error: string): string
-  /** Without it, the handler's log is discarded. */
+  /** Collects the handler's log, counts and trace steps. If it is absent, they are discarded. */
   readonly notes?: RunNotes
   /** Returns an integer in [0, bound). */
   random(bound: number): number
 }
 
-/** Its methods are bound, so that a handler can destructure it. */
+/** The methods for handlers are arrow functions, so that a handler can destructure its context. */
 export class HandlerContext
   implements DurableContext<string, Record<never, never>, Schemas, Record<string, unknown>, Schemas>
 {
@@ -160,9 +169,12 @@ export class HandlerContext
   readonly #broadcasts: Broadcast[] = []
   #broadcastBytes = 0
   readonly #effects: number[] = []
-  /** The names of the record's queues, and of those that the new effects need. */
+  /** The names of the record's task indexes, including the indexes that this handler's new effects need. */
   #taskIndexes: Set<string> | undefined
-  /** Has the record with the handler's timers and tasks. The transaction takes that record over only if the handler returns. */
+  /**
+   * Holds the record with the handler's timers and tasks. The transaction adopts this record only if the handler
+   * returns.
+   */
   readonly #draft: TimedTaskStore
   #isDeleted = false
   #keepsHistory = false
@@ -252,7 +264,7 @@ export class HandlerContext
     return reply
   }
 
-  /** Returns what the handler has done. From now on, the other methods throw. */
+  /** Returns what the handler has done. Afterwards, the methods that read rows or change anything throw. */
   close() {
     const { table, incompatibility, excess } = this.#rows
     this.#closed = true
@@ -311,7 +323,8 @@ export class HandlerContext
         : { type: 'returned', reply: boundedJson(value, 'reply', MAX_REPLY_BYTES) }
     if (requester.kind === CLIENT) return this.#replyToClient(requester, result)
     const { kind, key, id } = requester
-    // Also without a row, which another actor may have. The requester ignores a second reply.
+    // Send the reply even if this actor has no row for the request, because another actor may have deferred it. The
+    // requester ignores a second reply.
     this.#add(newSend({ kind, key }, '', outcomeOf(result, 'deferred'), id))
     const keys = [deferredKey(requester), oldDeferredKey(requester)]
     return keys.some((each) => this.#rows.takeOwn(deferredRows, each) !== undefined)
@@ -394,7 +407,7 @@ export class HandlerContext
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
     const outcome = failedOutcome({ reason: 'cancelled', message, isUndetermined })
-    // No attempt has had this outcome, so the result has no retries.
+    // The cancellation is not the outcome of an attempt, so the result reports no retries.
     const result = resultOf({ ...task, attempts: 0 }, outcome, this.#services.nowMs)
     replaceTask(this.#draft, task, result)
     if (task.type === 'request') withdrawRequest(this.#draft, task)
@@ -416,7 +429,7 @@ export class HandlerContext
     // Subscribers get only what the schema lets through.
     const data = boundedJson(checked.value, 'data', MAX_EVENT_BYTES)
     const event = eventRecord.encode({ name, data })
-    // It also deletes the oldest event.
+    // An event counts as two rows, because storing it also deletes the oldest event.
     const row = eventRow(this.#rows.tasks.actor, 0)
     this.#rows.charge('write', row + row, event, 2)
     this.#events.push(event)
@@ -481,7 +494,7 @@ export class HandlerContext
     return key
   }
 
-  /** Undefined for the effect's own. */
+  /** Validates and returns the task queue that the handler has chosen. Returns undefined for the effect's default queue. */
   #chosenQueue(effect: Effect, queue: string | undefined): string | undefined {
     if (queue === undefined || queue === effect.queue) return undefined
     const error =
@@ -529,7 +542,10 @@ export class HandlerContext
     return true
   }
 
-  /** The reply replaces that row only after the handler has returned, so a second reply must not find it. */
+  /**
+   * Returns the waiter of a call that was kept (`keepForRepeat`) after its client gave up. A reply replaces the
+   * waiter's row only after the handler has returned, so `#waits` is checked to prevent a second reply.
+   */
   #absentWaiter(id: string): Waiter | undefined {
     if (this.#waits.some((each) => each.id === id)) return undefined
     return readAbsentWaiter(this.#draft.record, id, { rows: this.#rows.tasks, nowMs: this.nowMs })
@@ -580,7 +596,10 @@ export class HandlerContext
     return methods as never
   }
 
-  /** No getter or schema may run between this and `#start`, or it could take the same ID. */
+  /**
+   * Validates the result options, and returns a new task with its ID. No user code, such as a getter or a schema, may
+   * run between this method and `#start`, because that code could start a task with the same ID.
+   */
   #newTask(options: ResultOptions, effect: Effect | undefined) {
     this.#checkWritable()
     const { kind, handlers } = this.#actor
@@ -603,6 +622,10 @@ export class HandlerContext
     return { ...NEW_TASK, id, handler, data, createdMs: nowMs }
   }
 
+  /**
+   * Returns the ID of a repeated result. Throws unless the ID belongs to the actor's current generation and no task has
+   * it.
+   */
   #freeId({ id, retries = 0, failures = 0 }: NonNullable<ResultOptions['repeats']>): number {
     const isOwn =
       id > 0 && id <= this.#draft.record.lastSequence && !isBeforeDeletion(this.#draft.record, id)
@@ -665,7 +688,10 @@ function checkTaskId(user: string, id: number): number {
   throw new TypeError(`${user} needs the ID that run or request has returned`)
 }
 
-/** Returns the counters with which an effect begins. One that has ended its workers stays a suspect, and may end only one more. */
+/**
+ * Returns the attempt counters with which an effect begins. If a repeated effect was given up for losing its workers,
+ * it is given up again after one more loss (see `lost-attempts.ts`).
+ */
 function attemptsAfter(repeats: ResultOptions['repeats']) {
   const attempts = repeats ? (repeats.retries ?? 0) + 1 : 0
   if (repeats?.failures === undefined) return { attempts }
@@ -676,7 +702,7 @@ function attemptsAfter(repeats: ResultOptions['repeats']) {
   }
 }
 
-/** Returns a copy. */
+/** Validates a requester that user code has passed, and returns a copy. */
 function checkRequester(requester: Requester): Requester {
   const { kind, key, id, number } = requester ?? {}
   const isValid =

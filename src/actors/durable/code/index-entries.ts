@@ -1,4 +1,8 @@
-/** Runs the functions of a kind's indexes. */
+/**
+ * Computes an actor's index entries by running the `indexes` functions of its kind. An entry is the ID of an index,
+ * followed by an encoded value (`core/durable/indexes.ts`). The ID contains a digest of the function's source text and
+ * the kind's version, so a change to either makes a new index.
+ */
 
 import { sha256OfText } from '../../../base/crypto.ts'
 import { encodeValue, INDEX_DIGEST_LENGTH, type IndexIds } from '../../../core/durable/indexes.ts'
@@ -13,7 +17,7 @@ import { RowAccess } from './row-access.ts'
 
 interface KindIndexes {
   readonly ids: IndexIds
-  /** Changes with any of them. */
+  /** A digest of all IDs, which changes whenever any index changes. */
   readonly signature: string
 }
 
@@ -34,7 +38,10 @@ export function indexesOf(definition: Indexed): KindIndexes {
   return all
 }
 
-/** Returns the record's own entries if they have not changed. `onError` gets what a function throws. It may miss rows. */
+/**
+ * Returns the actor's entries in all indexes, or `record.indexed` itself if nothing has changed. `onError` gets the
+ * exceptions of index functions. The result is valid only if all rows that the functions read were loaded.
+ */
 export function entriesOf(
   definition: DurableActor,
   record: ActorRecord,
@@ -81,7 +88,7 @@ function encoded(name: string, run: () => unknown, onError: typeof raise): strin
     const values = result instanceof Set ? [...result] : [result]
     return values.filter((value) => value != null).map(encodeValue)
   } catch (error) {
-    // Not an `ApplicationError`, which would tell the caller that its request was wrong.
+    // Always report a `TypeError`. An `ApplicationError` would tell the caller that its request was wrong.
     const message = exceptionOf(error).message.replace("a row's key", 'its value')
     const named = new TypeError(`the index ${name} has failed: ${message}`)
     onError(error instanceof Error ? Object.assign(named, { stack: error.stack }) : named)

@@ -1,6 +1,8 @@
 /**
- * Runs one handler or timer. Everything that user code produces is copied at once, so it cannot reach the
- * host's data.
+ * Runs one handler, timer or hook of a user's actor: checks that the code can take the work, parses the input, loads
+ * the state (`live-state.ts`), calls the function with its context (`handler-context.ts`), and validates the new state.
+ *
+ * Everything that user code produces is copied at once, so that user code keeps no reference into the host's data.
  */
 
 import type { z } from 'zod'
@@ -29,6 +31,7 @@ import type { RunNotes } from './run-notes.ts'
 import { loadValue } from './state.ts'
 import { applySchema, decodeFromClient, parseInput, rejectPromise } from './values.ts'
 
+/** The kinds that a thread has loaded, and the hooks with which a node or the simulator supervises their code. */
 export interface UserCode extends Telemetry {
   readonly kinds: ReadonlyMap<string, DurableActor>
   readonly run: RunUserCode
@@ -36,8 +39,9 @@ export interface UserCode extends Telemetry {
   stackOf(error: unknown): string
   deployment?(): number
   pauses?: (() => readonly PauseTarget[]) | undefined
-  /** The effects that have a queue run on this thread too, as their fakes do in a user's simulation. */
+  /** True if effects that are declared for workers run on this thread instead, as their fakes do in a user's simulation. */
   readonly fakesWorkers?: boolean | undefined
+  /** Returns the reason if this code is suspended and must not run now. */
   suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
   readonly onAuthorizeThrew?: OnAuthorizeThrew | undefined
@@ -47,14 +51,14 @@ export interface UserCode extends Telemetry {
 export const effectOf = (code: UserCode, kind: string, resultHandler: string): Effect | undefined =>
   code.kinds.get(kind)?.handlers[resultHandler]?.effect
 
-/** Where the attempts of an effect wait for workers. Undefined if they run on this thread. */
+/** Returns the task queue in which an effect waits for workers, or undefined if the effect runs on this thread. */
 export const workerQueueOf = (
   code: UserCode,
   effect: Pick<Effect, 'queue'>,
   chosen: string | undefined,
 ) => (effect.queue === undefined || code.fakesWorkers ? undefined : (chosen ?? effect.queue))
 
-/** Lets the simulator fail a run. A node only logs the exception. */
+/** Is called when `authorize` throws, so that the simulator can fail its run. A node only logs the exception. */
 export type OnAuthorizeThrew = (
   request: AccessRequest,
   exception: { readonly error: string; readonly stack: string },
@@ -72,7 +76,10 @@ export type Intercept = (
   invoke: () => InvocationResult,
 ) => InvocationResult
 
-/** Never throws. The caller must keep or undo the changes to the state and the rows of `active`. */
+/**
+ * Runs the user's function for an invocation, and never throws. The caller must then commit or roll back the changes to
+ * the state and the rows of `active`.
+ */
 export function invoke(
   code: UserCode,
   invocation: Invocation,
@@ -104,21 +111,21 @@ export function invoke(
   } catch (error) {
     result = failureOf(error, source, code)
   }
-  // Whatever it did after a miss was based on a wrong answer.
+  // If the handler has read a row that is not loaded, whatever it did afterwards was based on a wrong answer.
   return active.usedRows?.hasMissed ? { type: 'missed' } : result
 }
 
 function failureOf(error: unknown, source: Invocation['source'], { stackOf }: UserCode) {
   const threw = { type: 'threw', ...exceptionOf(error), stack: stackOf(error) } as const
   if (source !== 'request') return threw
-  // A refusal is a reply like any other, and needs no stack.
+  // An `ApplicationError`, which has a code, is an expected reply and needs no stack.
   const causes = causesOf(error, {
     stackOf: (each) => (exceptionOf(each).code === undefined ? stackOf(each) : ''),
   })
   return { ...threw, causes: JSON.stringify(causes) }
 }
 
-/** Returns why the kind has no function for this work. */
+/** Returns a rejection if the kind has no suitable function for this work. */
 export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
   const { kind } = actor
   if (source === 'message' && (handler === DISCONNECT || handler === WITHDRAWN)) return undefined
@@ -132,14 +139,14 @@ export function checkHandler(actor: DurableActor, source: Invocation['source'], 
     const known = Object.keys(functions).join(', ') || 'none'
     return rejected('not-found', `${kind} has no ${noun} ${handler}; it has: ${known}`)
   }
-  // The sender's node may have other code.
+  // Results go to result handlers, and nothing else does. Check again here, because the sender may run other code.
   if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
     return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
   }
   return undefined
 }
 
-/** Returns a problem if the state is newer than the code. */
+/** Returns a rejection if the stored state is newer than the code, and no reverse migration can convert it. */
 export function checkVersion(actor: DurableActor, key: string, record: ActorRecord) {
   const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
   if (record.stateVersion > actor.version && !isReversible) {
@@ -216,7 +223,7 @@ const HOOKS = {
   [WITHDRAWN]: 'onWithdraw',
 } as const
 
-/** The function for work that no handler takes. */
+/** Returns the function and the input for a timer, `onConnect`, `onDisconnect` or `onWithdraw`. */
 function hookOf(actor: DurableActor, { source, handler, input }: Invocation) {
   if (source === 'timer') return { code: actor.timers[handler], input: { value: input } }
   const hook = HOOKS[handler as keyof typeof HOOKS]
@@ -229,7 +236,10 @@ export function loadState(actor: DurableActor, { state, stateVersion }: ActorRec
   return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)
 }
 
-/** Cron reads the real clock, though only to ignore it, so this is not part of the user's code. */
+/**
+ * Computes the first due time of each repeating timer that the handler has set. This runs outside of the user's code,
+ * because the cron library reads the real clock, although the result does not depend on that clock.
+ */
 function scheduleTimers(record: ActorRecord, nowMs: number): ActorRecord {
   const isNew = ({ repeat, dueMs }: PendingTimer) => repeat !== '' && dueMs === UNSCHEDULED
   if (!record.timers.some(isNew)) return record

@@ -1,7 +1,11 @@
 /**
- * An actor's parsed state, which stays in memory between handlers. A handler gets it through proxies that
- * log its writes. The log undoes a handler that fails, and limits the checks to the values that have changed.
- * Its objects inherit nothing, so any string is an ordinary key.
+ * An actor's parsed state, which stays in memory between handlers and is changed in place.
+ *
+ * A handler gets the state through proxies that record its writes in an undo log. The log rolls back a handler that
+ * fails, and limits the schema check (`state.ts`) to the values that have changed. The proxies hide what objects
+ * inherit, so any string, even `__proto__`, is an ordinary key.
+ *
+ * The calls for one handler are `begin`, `endWrites`, `check`, and finally `commit` or `rollback`.
  */
 
 import type { z } from 'zod'
@@ -17,7 +21,10 @@ const ABSENT = Symbol('absent')
 
 /** What the proxies of one handler share. */
 interface Run {
-  /** While `checking`, they return the objects themselves. */
+  /**
+   * The handler runs while `open`. While `checking`, the proxies return unwrapped objects. Once `ended`, reads throw
+   * too.
+   */
   phase: 'open' | 'checking' | 'ended'
   readonly isReadOnly: boolean
   readonly written: Tracker[]
@@ -25,7 +32,7 @@ interface Run {
   readonly defaults: (readonly [parent: Members, key: string])[]
 }
 
-/** The handler of one object's proxy. */
+/** The proxy traps and the undo log of one object or array within the state. */
 class Tracker implements ProxyHandler<Members> {
   readonly target: Members
   readonly proxy: Members
@@ -39,7 +46,7 @@ class Tracker implements ProxyHandler<Members> {
   #children: Map<string, Tracker> | undefined
   /** The order of the members before the first deletion. */
   #order: string[] | undefined
-  /** The bytes that a query has read. */
+  /** The copies of the byte arrays that a read-only run has read, by member. */
   #copies: Map<string, Uint8Array> | undefined
 
   constructor(run: Run, target: Members, parent?: Tracker, name = '') {
@@ -57,7 +64,8 @@ class Tracker implements ProxyHandler<Members> {
       return isArrayMember(target, key) ? Reflect.get(target, key) : undefined
     const value = target[key]
     if (this.#run.phase === 'checking' || typeof value !== 'object' || value === null) return value
-    // What the handler has stored is its own, or a proxy already. A write that has failed has stored nothing.
+    // A value that the handler has stored needs no proxy: it is the handler's own object, or already a proxy. The
+    // values are compared because a write that failed is logged, but has stored nothing.
     if (this.before.has(key) && this.before.get(key) !== value) return value
     if (value instanceof Uint8Array) return this.#copyBytes(key, value)
     this.#children ??= new Map()
@@ -76,7 +84,7 @@ class Tracker implements ProxyHandler<Members> {
       if (key === 'length') for (let i = Number(value); i < target.length; i++) this.#log(`${i}`)
     }
     this.#log(key)
-    // It will be deleted.
+    // `#copyWrites` will delete an undefined member, and an undo must then restore the order of the members.
     if (value === undefined) this.#keepOrder()
     setMember(target, key, dropPrototypes(value))
     return true
@@ -124,7 +132,10 @@ class Tracker implements ProxyHandler<Members> {
     return copy
   }
 
-  /** No proxy sees a write into bytes, so reading them counts as storing a copy. */
+  /**
+   * Returns a copy of a byte array. No proxy sees writes into bytes, so a handler's read stores the copy as a logged
+   * write.
+   */
   #copyBytes(key: string, bytes: Uint8Array): Uint8Array {
     const copy = this.#copies?.get(key) ?? bytes.slice()
     if (this.#run.isReadOnly) this.#copies = (this.#copies ?? new Map()).set(key, copy)
@@ -162,13 +173,16 @@ export const emptyMemory = (): ActorMemory => Object.seal({ value: undefined, by
 export class LiveState {
   /** An upper bound on the size of the JSON text. */
   bytes: number
-  /** It is lost with the state: after an eviction, a failed commit or a deletion. */
+  /** The handlers' `context.memory`. It is lost with the state: after an eviction, a failed commit or a deletion. */
   memory: ActorMemory = emptyMemory()
   readonly #value: Members
   #isUnsaved = false
-  /** While it is false, a commit need not search the state for bytes. */
+  /** False if the state needs no JSON marker such as `$bytes`, so that plain `JSON.stringify` can encode it. */
   #mayNeedMarker: boolean
-  /** By a migration or a default, which is saved only once a handler returns. */
+  /**
+   * True if a migration or a default changed the state when it was loaded. That change is saved only once a handler
+   * returns.
+   */
   #differsFromRecord: boolean
   #current: { readonly run: Run; readonly root: Tracker; readonly bytes: number } | undefined
 
@@ -188,7 +202,7 @@ export class LiveState {
     return this.#current.root.proxy
   }
 
-  /** For code that reads what a handler has left, before that is committed. */
+  /** A read-only proxy of the state with the current handler's uncommitted changes, as index functions need it. */
   get view(): unknown {
     const run: Run = { phase: 'open', isReadOnly: true, written: [], defaults: [] }
     return new Tracker(run, this.#value).proxy
@@ -200,19 +214,22 @@ export class LiveState {
     return [isWritten ? this.#current?.root.original : this.#value, this.#value]
   }
 
-  /** The members of the state that the present handler has changed. Undefined if that may be any. */
+  /** The top-level members that the current handler has changed, or undefined if any member may have changed. */
   get changedMembers(): string[] | undefined {
     const { run, root } = this.#current ?? {}
     if (root === undefined || run?.defaults.length !== 0) return undefined
     return [...root.before.keys(), ...root.changed.keys()]
   }
 
-  /** The handler has returned. Its reply, which may contain proxies, can still be read. */
+  /** Forbids further writes once the handler has returned. Its reply, which may contain proxies, can still be read. */
   endWrites(): void {
     if (this.#current !== undefined) this.#current.run.phase = 'checking'
   }
 
-  /** Throws an error that begins with `problem` unless the handler has left a valid state. */
+  /**
+   * Validates the state that the handler has left, and adds defaults. Throws if the state is not JSON, is too large, or
+   * does not match the schema. In the last case, the message begins with `complaint`.
+   */
   check(schema: z.ZodType, complaint: string): void {
     if (this.#current === undefined) return
     const { root, run } = this.#current
@@ -222,7 +239,7 @@ export class LiveState {
       this.bytes += bytes
       this.#noteMember(parent, key)
     }
-    // Only a check of the whole state has the final word, and the right error message.
+    // If the check of the changed members fails, a check of the whole state decides, and gives the right error message.
     if (!isValid(schema, root, onDefault))
       checkValue(schema, this.#value, 'state', complaint, onDefault)
     if (this.bytes <= MAX_STATE_BYTES) return
@@ -249,6 +266,7 @@ export class LiveState {
     return this.#mayNeedMarker ? stringifyJson(this.#value) : JSON.stringify(this.#value)
   }
 
+  /** Returns the JSON text if the state has unsaved changes, and marks them as saved. */
   takeText(): string | undefined {
     if (!this.#isUnsaved) return undefined
     const { text } = this

@@ -1,4 +1,7 @@
-/** The messages of one handler, and their limits. */
+/**
+ * Collects the messages that one handler sends (`handler-context.ts`), and enforces their limits. A message waits in
+ * the outbox of its sender's record. A large input gets a row of its own, which counts towards the handler's writes.
+ */
 
 import { storedBytesOf } from '../../../core/durable/inline.ts'
 import { messageRow } from '../../../core/durable/keys.ts'
@@ -18,14 +21,17 @@ import type { ActorRecord, Send } from '../../../core/durable/record.ts'
 import type { RowAccess } from './row-access.ts'
 import { boundedJson } from './values.ts'
 
-/** More than a message takes besides its input. */
+/** An upper bound on the size of a message without its input. */
 const HEADER_BYTES = 1024
 
 export class Outgoing {
   readonly sends: Send[] = []
   readonly #rows: RowAccess
   readonly #limits: DurableLimits
-  /** As the record will have them. They begin with the space for the reply to a request. */
+  /**
+   * The messages as the outbox will hold them, without large inputs. For a request, the first entry reserves space for
+   * the reply.
+   */
   readonly #stored: Send[] = []
   #bytes = 0
 
@@ -54,7 +60,10 @@ export class Outgoing {
     return reply
   }
 
-  /** The largest input, or 0 if a message might throw, or wait for the record's outbox. */
+  /**
+   * Returns the size of the largest input that can be sent, or 0 if another message might exceed a limit or not fit the
+   * outbox.
+   */
   spaceIn(record: ActorRecord): number {
     const largest = this.#largest()
     if (!this.#fits(largest) || !fitsOutbox(record, [...this.#stored, largest], this.#limits))
@@ -62,7 +71,7 @@ export class Outgoing {
     return MAX_INPUT_BYTES
   }
 
-  /** An upper bound on both sizes of a message. */
+  /** Returns a placeholder message of the maximum size, both in the outbox and in its own row. */
   #largest(): Send {
     const bytes = HEADER_BYTES + INLINE_MESSAGE_BYTES
     const stored = { id: 0, bytes: MAX_INPUT_BYTES + RESULT_EXTRA_BYTES }

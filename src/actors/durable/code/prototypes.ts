@@ -1,12 +1,13 @@
 /**
- * Keeps callers' strings, such as `__proto__` and `constructor`, from reaching the objects that all actors of a
- * thread share when a handler uses them as keys.
+ * Defends against prototype pollution. If a handler uses a caller's string, such as `__proto__` or `constructor`, as a
+ * key, it could reach objects that all actors of the thread share. Stored values therefore inherit nothing
+ * (`dropPrototypes`), and the shared objects are frozen (`freezeSharedObjects`).
  */
 
 import type { z } from 'zod'
 import { MAX_DEPTH, stringifyJson } from '../../../base/json.ts'
 
-/** True for the proxies of a state, which hide what they inherit by themselves. */
+/** A property that is true on the proxies of `live-state.ts`, which already hide inherited members. */
 export const IS_PROXY = Symbol('is proxy')
 
 const PROTO = '__proto__'
@@ -19,7 +20,10 @@ const NOTHING: object = new Proxy(Object.create(null), {
   set: (_, key, value, receiver) => addMember(receiver, key, dropPrototypes(value)),
 })
 
-/** Unlike an assignment, it ignores what `target` inherits, and treats `__proto__` as any other name. */
+/**
+ * Defines an own member. Unlike an assignment, this ignores what `target` inherits, and treats `__proto__` as any other
+ * name.
+ */
 export const addMember = (target: object, key: PropertyKey, value: unknown): boolean =>
   Reflect.defineProperty(target, key, {
     value,
@@ -46,7 +50,7 @@ export function dropPrototypes<T>(value: T, depth = 0): T {
   return value
 }
 
-/** Applies a schema. zod silently drops a member named `__proto__`, so that one passes under another name. */
+/** Applies a schema. zod silently drops a member named `__proto__`, so such a member gets an alias during the parse. */
 export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
   if (!hasProto(value, 0)) return schema.safeParse(value)
   const alias = aliasFor(stringifyJson(value))
@@ -54,7 +58,10 @@ export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResu
   return parsed.success ? { ...parsed, data: renamed(parsed.data, alias, PROTO) } : parsed
 }
 
-/** A name that the text lacks. It has the same length and kinds of characters, so a schema of keys judges it alike. */
+/**
+ * Returns an alias for `__proto__` that does not occur in `text`. The alias has the same length and kinds of
+ * characters, so that a schema of keys treats both names alike.
+ */
 function aliasFor(text: string): string {
   const taken = new Set(text.match(/(?<=__)[a-z]{5}(?=__)/g))
   for (let n = Number.parseInt('proto', 36); ; n++) {
@@ -63,7 +70,10 @@ function aliasFor(text: string): string {
   }
 }
 
-/** An effect's output may have cycles, which its schema removes. Most values are too shallow to need `seen`. */
+/**
+ * Returns whether the value has a member named `__proto__` at any depth. `seen` guards against cycles, which an
+ * effect's output may have before it is parsed. The set is created only at depth 2, because most values are shallower.
+ */
 function hasProto(value: unknown, depth: number, seen?: Set<unknown>): boolean {
   if (typeof value !== 'object' || value === null || depth > MAX_DEPTH) return false
   if (Object.hasOwn(value, PROTO)) return true
@@ -73,7 +83,7 @@ function hasProto(value: unknown, depth: number, seen?: Set<unknown>): boolean {
 }
 
 function renamed(value: unknown, from: string, to: string): unknown {
-  // A transform may have made a value of the alias.
+  // A transform may have turned the aliased key into a value.
   if (value === from && to === PROTO) return to
   if (Array.isArray(value)) return value.map((item) => renamed(item, from, to))
   if (!isPlainObject(value)) return value
@@ -86,8 +96,9 @@ function renamed(value: unknown, from: string, to: string): unknown {
 }
 
 /**
- * For the objects that a handler creates itself, which do inherit. A write to anything that they can reach then
- * throws, instead of changing what other actors see. Call it once per thread.
+ * Freezes `Object`, `Function`, their prototypes and their methods, which a handler can still reach through objects
+ * that it creates itself. A write to them then throws, instead of changing what other actors see. Call this once per
+ * thread.
  */
 export function freezeSharedObjects(): void {
   const shared = [Object, Function, Object.prototype, Function.prototype]
@@ -103,7 +114,10 @@ export function freezeSharedObjects(): void {
   for (const owner of shared) Object.freeze(owner)
 }
 
-/** A read-only property would also keep other objects from getting their own by assignment. */
+/**
+ * Replaces a prototype's property with an accessor. A frozen data property would also forbid assignments such as
+ * `object.toString = …` on every object that inherits it.
+ */
 function protect(prototype: object, name: string, value: unknown): void {
   Object.defineProperty(prototype, name, {
     get: () => value,

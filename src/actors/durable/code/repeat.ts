@@ -1,4 +1,7 @@
-/** The schedules of repeating timers. One is stored as its interval, or as its time zone and cron expression. */
+/**
+ * Encodes and evaluates the schedules of repeating timers. A schedule is stored as text: either an interval in
+ * milliseconds (`1000`), or a time zone and a cron expression (`UTC 0 9 * * MON`).
+ */
 
 import { Cron } from 'croner'
 import { propertiesOf } from '../../../base/properties.ts'
@@ -6,10 +9,10 @@ import { MAX_REPEAT_BYTES, MAX_TIMER_DELAY_MS } from '../../../core/durable/limi
 import type { PendingTimer } from '../../../core/durable/record.ts'
 import type { Repeat } from '../handler.ts'
 
-/** Croner would take text with a colon as a date. */
+/** Matches a time zone and a cron expression. It excludes colons, because Croner would take such text as a date. */
 const CRON = /^[\w/+-]+ [\w*,/#?@+ -]+$/
 
-/** Throws a `TypeError` unless it has one of the two forms. */
+/** Returns the stored text of a schedule. Throws a `TypeError` unless the schedule has one of the two forms of `Repeat`. */
 export function repeatText(repeat: Repeat): string {
   const { everyMs, cron, timeZone = 'UTC', ...others } = propertiesOf(repeat)
   const text = `${timeZone} ${cron}`
@@ -24,7 +27,10 @@ export function repeatText(repeat: Repeat): string {
   )
 }
 
-/** The first run after `nowMs`, or undefined if there is none. Throws if the expression or the zone is invalid. */
+/**
+ * Returns the first due time after `nowMs`, or undefined if there is none. An interval counts from `dueMs`. Throws if
+ * the cron expression or the time zone is invalid.
+ */
 export function nextDueMs(
   { repeat, dueMs }: Pick<PendingTimer, 'repeat' | 'dueMs'>,
   nowMs: number,

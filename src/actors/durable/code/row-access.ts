@@ -1,4 +1,9 @@
-/** The rows of one handler. It checks what the handler passes, and limits how much it touches. */
+/**
+ * Implements collections (`../collection.ts`) for one run of user code, on top of the actor's `RowCache`. It validates
+ * keys and values, migrates the rows that are read, and limits how much the run reads and writes.
+ *
+ * A row that is not loaded looks absent here. The cache records the miss, and the run is then discarded and repeated.
+ */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { parseJson } from '../../../base/json.ts'
@@ -33,18 +38,19 @@ export interface RowAccessOptions {
   readonly definition: DurableActor
   readonly actor: Pick<ActiveActor, 'row' | 'rows'>
   readonly table: CollectionTable
-  /** Throws unless the handler is running and, for a write, is not a query. */
+  /** Is called before each access to a collection, and throws to forbid the access, such as a write in a query. */
   check(isWrite: boolean, collection: string): void
 }
 
 export class RowAccess {
   readonly collections: Record<string, Collection<RowKey, unknown>> = {}
-  /** The rows as the runtime uses them for the handler, such as those of its tasks. They count towards its limits too. */
+  /** Raw access to the rows that the runtime uses for the handler, such as its tasks. They count towards the limits too. */
   readonly tasks: TaskRows
+  /** The IDs and row counts of the actor's collections, including this run's changes. */
   table: CollectionTable
-  /** Why a stored row does not fit the code. It counts even if the handler catches the exception. */
+  /** Why a stored row could not be loaded by this code. The run fails even if the handler catches the exception. */
   incompatibility: string | undefined
-  /** The handler has touched too much. This also counts if it is caught. */
+  /** The error for an exceeded read or write limit. The run fails even if the handler catches this error. */
   excess: RangeError | undefined
   readonly #options: RowAccessOptions
   readonly #used = { read: { rows: 0, bytes: 0 }, write: { rows: 0, bytes: 0 } }
@@ -105,7 +111,7 @@ export class RowAccess {
     this.table = collection.add(this.table, this.tasks, key, json)
   }
 
-  /** Removes such a row, and returns its value. */
+  /** Removes a row from one of the runtime's collections, and returns its value. */
   takeOwn(collection: OwnCollection, key: KeyText): string | undefined {
     const json = collection.get(this.table, this.tasks, key)
     if (json !== undefined) this.table = collection.remove(this.table, this.tasks, key)
@@ -132,7 +138,7 @@ export class RowAccess {
     this.charge('read', from, undefined)
     if (stored === undefined) return found
     const start = this.#start(stored.id)
-    // Beyond the limit of a handler, one more row is enough to fail it.
+    // One row beyond the read limit is enough to fail the handler, so there is no need to scan further.
     const limit = Math.min(options.limit, ROW_LIMITS.read.rows + 1)
     const scan = { from: start + from, to: start + to, reverse: options.reverse === true, limit }
     this.#options.actor.rows.scan(scan, (row, value) => {
@@ -144,7 +150,7 @@ export class RowAccess {
     return found
   }
 
-  /** Returns whether the row existed. */
+  /** Writes a row, or deletes it if `value` is undefined. Returns whether the row existed. */
   #set(name: string, key: RowKey, value: Bytes | undefined): boolean {
     const text = encodeRowKey(key)
     const stored = this.#find(name, true) ?? (value && this.#create(name))
@@ -153,7 +159,7 @@ export class RowAccess {
     const row = this.#start(stored.id) + text
     this.charge('write', row, value)
     const old = rows.get(row)
-    // The host loads the old value in order to count the rows.
+    // The old value counts as bytes read, because the host must load it to maintain the row count.
     this.charge('read', '', old, 0)
     if (old === undefined && value === undefined) return false
     rows.set(row, value)
@@ -175,6 +181,7 @@ export class RowAccess {
       collections: [...collections, stored],
       lastCollectionId: stored.id,
     }
+    // A new ID has no stored rows, so reads of this collection need no load.
     rows.markComplete(collectionRange(row, stored.id))
     return stored
   }
@@ -203,7 +210,7 @@ export class RowAccess {
     }
   }
 
-  /** Throws a `RangeError` once the handler has touched too much. */
+  /** Counts an access towards the handler's limits, and throws a `RangeError` if they are exceeded. */
   charge(access: Access, key: KeyText, value: Pick<Bytes, 'length'> | undefined, rows = 1): void {
     const used = this.#used[access]
     const limit = ROW_LIMITS[access]
@@ -217,13 +224,13 @@ export class RowAccess {
   }
 }
 
-/** Throws a `TypeError` that begins with `problem`. */
+/** Throws a `TypeError` that begins with `complaint` unless the key matches the collection's key schema. */
 export function checkKey(schemas: CollectionDefinition, key: RowKey, complaint: string): void {
   if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', complaint)
   else if (typeof key !== 'string') throw new TypeError(`${complaint}: its key must be a string`)
 }
 
-/** Returns a new copy of a row's value in the current version. Throws if there is none. */
+/** Returns a new copy of a row's value, migrated to the current version. Throws if a migration or the schema fails. */
 export function loadRow({ collections, version }: DurableActor, name: string, stored: Bytes) {
   const { value: schema, migrations, reverseMigrations } = collections[name] as CollectionDefinition
   const row = rowRecord.decode(stored)

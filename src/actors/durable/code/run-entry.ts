@@ -1,4 +1,10 @@
-/** Makes an entry of a history from a run that is not settled yet. The simulator's reports are made of the same. */
+/**
+ * Describes one run of a handler as an entry of the actor's history: its input, its reply or error, what it changed,
+ * and what work it started. The simulator's reports use the same entries.
+ *
+ * The changes are read from the undo logs of the state and the rows, so an entry must be made before the run is
+ * committed or rolled back.
+ */
 
 import { type Bytes, keyBytes } from '../../../base/bytes.ts'
 import { parseJson } from '../../../base/json.ts'
@@ -23,7 +29,10 @@ import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import { Excerpts } from './excerpt.ts'
 
-/** Of the changes, and of the other actions, so that many of the one do not hide the other. */
+/**
+ * The limit on an entry's actions. It applies separately to changes and to other actions, so that neither hides the
+ * other.
+ */
 const MAX_ACTIONS = 32
 const MAX_PATH_LENGTH = 200
 
@@ -31,13 +40,13 @@ type Returned = Extract<InvocationResult, { type: 'returned' }>
 
 export interface Run {
   readonly invocation: Invocation
-  /** As the handler found it. */
+  /** The actor's record before the handler ran. */
   readonly record: ActorRecord
   readonly actor: ActiveActor
   readonly nowMs: number
   readonly durationMs: number
   readonly definition: DurableActor | undefined
-  /** The simulator compares the states itself. */
+  /** Leaves out the changes of the state. The simulator sets this, because it compares the states itself. */
   readonly omitsState?: boolean
 }
 
@@ -100,7 +109,7 @@ function* changeActions({ actor, record, omitsState }: Run, after: Returned, val
   if (from > 0 && to > from) yield { type: 'migrate', from, to } as const
   if (to === 0) yield { type: 'delete' } as const
   else if (actor.state !== undefined && !omitsState) yield* changes(values, actor.state.change)
-  // Those with `$` are the runtime's.
+  // Collections whose names begin with `$` belong to the runtime, and are not shown.
   const own = ({ collections }: ActorRecord) => collections.filter(({ name }) => name[0] !== '$')
   for (const { name, id } of own(record)) {
     if (!after.record.collections.some((each) => each.id === id))

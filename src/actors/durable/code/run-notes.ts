@@ -1,4 +1,7 @@
-/** What one run of a handler says about itself: the lines of its log, its counts, and the steps of its trace. */
+/**
+ * Buffers the log lines, counts and trace steps of one run of a handler, within fixed limits. They are not reported at
+ * once, because the run may still be discarded and repeated.
+ */
 
 import type { LogLevel } from '../../../base/ports.ts'
 import type { SpanStep } from '../../../base/tracer.ts'
@@ -13,7 +16,7 @@ const MAX_STEP_NAME_LENGTH = 200
 /** Each counter is a time series, so their number is limited. */
 const MAX_COUNTERS = 32
 
-/** Returns the name under which a count is kept, if these names are already in use. */
+/** Returns the name under which a count is kept: `name`, or `other` if `used` has no room for a new name. */
 export const counterName = (
   name: string,
   used: ReadonlySet<string> | ReadonlyMap<string, number>,
@@ -37,7 +40,7 @@ export class RunNotes {
     this.#isTraced = isTraced
   }
 
-  /** Most handlers never ask for it. */
+  /** The handler's logger. It is created on first use, because most handlers never log. */
   get logger(): Logger {
     this.#logger ??= createLogger(this.#level, (line) => this.#addLine(line))
     return this.#logger
@@ -49,7 +52,10 @@ export class RunNotes {
     this.counts.set(name, (this.counts.get(name) ?? 0) + amount)
   }
 
-  /** Never throws, or a handler would fail only when it is sampled. */
+  /**
+   * Records a trace step. Invalid arguments are ignored, because an exception would fail the handler only when it is
+   * traced.
+   */
   addStep(name: unknown, durationMs: number, error: unknown): void {
     if (!this.#isTraced || this.isClosed || this.steps.length === MAX_STEPS) return
     if (typeof name !== 'string' || !Number.isFinite(durationMs)) return

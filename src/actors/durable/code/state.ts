@@ -13,20 +13,20 @@ import { isPlainObject, parseWith } from './prototypes.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
-/** Is told where each default was added, and an upper bound on its size. */
+/** Is called for each default that a check adds, with its location and an upper bound on its size. */
 export type OnDefault = (parent: Members, key: string, bytes: number) => void
 
 export interface ValueFormat {
-  /** Begins the paths in error messages. */
+  /** The name of the value, with which the paths in error messages begin. */
   readonly name: string
   readonly schema: z.ZodType
   readonly version: number
-  /** A version without one has the same format as the next. */
+  /** `migrations[n]` converts version n to n + 1. A version without a migration has the same format as the next. */
   readonly migrations: Readonly<Record<number, (value: unknown) => unknown>>
   readonly reverseMigrations: ValueFormat['migrations']
 }
 
-/** Returns a new copy of a value in the current version. Throws if there is none. */
+/** Parses a stored value, and migrates it to the current version. Throws if a migration or the schema fails. */
 export function loadValue(format: ValueFormat, text: string, storedVersion: number): unknown {
   const { name, schema, migrations, reverseMigrations } = format
   let value: unknown = parseJson(text)
@@ -40,7 +40,7 @@ export function loadValue(format: ValueFormat, text: string, storedVersion: numb
     }
     rejectPromise(label, value)
     if (value === undefined) throw new TypeError(`${label} must return the new ${name}`)
-    // It may have returned an object that other actors get too.
+    // Copy the value, because the migration may have returned an object that other actors get too.
     value = parseJson(strictJson(value, name))
   }
   for (let version = storedVersion; version < format.version; version++) {
@@ -53,7 +53,7 @@ export function loadValue(format: ValueFormat, text: string, storedVersion: numb
   return value
 }
 
-/** The lowest version that could read everything that this one has stored, with its reverse migrations. */
+/** Returns the lowest version to which the kind's reverse migrations can convert its state and all its collections. */
 export function oldestVersionOf(actor: DurableActor): number {
   const isReversible = (n: number): boolean =>
     [actor, ...Object.values(actor.collections)].every(
@@ -64,7 +64,10 @@ export function oldestVersionOf(actor: DurableActor): number {
   return version
 }
 
-/** The code that runs after a rollback from `newer` to `older`. It is `older` itself if that is not possible. */
+/**
+ * Returns the definition that runs after a rollback: `older`, with the reverse migrations of `newer`. Returns `older`
+ * unchanged if its version is not lower, or if the reverse migrations do not reach that version.
+ */
 export function withReverseMigrations(older: DurableActor, newer: DurableActor): DurableActor {
   if (older.version >= newer.version || older.version < oldestVersionOf(newer)) return older
   const collections = Object.entries(older.collections).map(([name, each]) => {
@@ -75,7 +78,10 @@ export function withReverseMigrations(older: DurableActor, newer: DurableActor):
   return { ...older, reverseMigrations, collections: Object.fromEntries(collections) }
 }
 
-/** Adds the defaults to `value`. Throws a `TypeError` that begins with `problem` unless the schema accepts it. */
+/**
+ * Validates `value`, and adds the schema's defaults to it in place. Throws a `TypeError` that begins with `complaint`
+ * if the schema rejects the value or would change it.
+ */
 export function checkValue(
   schema: z.ZodType,
   value: unknown,
@@ -92,7 +98,7 @@ export function checkValue(
   )
 }
 
-/** Like `checkValue`, but returns false. */
+/** Like `checkValue`, but returns false instead of throwing. */
 export function isAccepted(schema: z.ZodType, value: unknown, onDefault: OnDefault): boolean {
   const parsed = parseWith(schema, value)
   return parsed.success && findChange(value, parsed.data, onDefault) === undefined
@@ -112,8 +118,8 @@ interface Definition {
 const WRAPPERS = ['default', 'prefault', 'optional', 'nullable']
 
 /**
- * The schema that alone decides whether a change of `parent[key]` leaves `parent` valid. Undefined if
- * `parent` must be checked as a whole.
+ * Returns the schema that alone decides whether a change of `parent[key]` leaves `parent` valid. Returns `'any'` if the
+ * change needs no check, and undefined if `parent` must be checked as a whole.
  */
 export function memberSchema(
   schema: z.ZodType,
@@ -140,7 +146,10 @@ export function memberSchema(
   return keyType.safeParse(key).data === key ? valueType : undefined
 }
 
-/** Returns the path of a value that differs in `parsed`. Members that only `parsed` has are defaults. */
+/**
+ * Returns the path of the first value that differs in `parsed`, if any. Members that only `parsed` has are defaults,
+ * and are added to `value`.
+ */
 function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): string | undefined {
   if (value === parsed) return undefined
   const isSameShape = Array.isArray(value)
@@ -151,7 +160,7 @@ function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): str
   for (const key of Object.keys(after)) {
     if (after[key] === undefined) continue
     if (!Object.hasOwn(before, key)) {
-      // A copy, because other actors get the same default.
+      // Copy the default, because other actors get the same object.
       const text = strictJson(after[key], `the default of ${key}`)
       before[key] = parseJson(text)
       onDefault?.(before, key, utf8Length(text) + 6 * key.length + 4)

@@ -1,4 +1,7 @@
-/** Checks of the values that pass between user code and the host. */
+/**
+ * Encodes, parses and validates the JSON values that pass between user code and the host. The parameters `role` and
+ * `owner` only name a value in error messages, as in "the input of account.deposit".
+ */
 
 import type { z } from 'zod'
 import { parseJson, parseStrictJson, strictJson } from '../../../base/json.ts'
@@ -26,7 +29,7 @@ export const parseInput = (name: string, schema: z.ZodType, text: string): Parse
     name,
   )
 
-/** Decodes what a client has sent, which nothing has checked but for its size. `role` is what it is for `owner`. */
+/** Decodes JSON text from a client. The parser is strict, because only the size of the text has been checked so far. */
 export const decodeFromClient = (text: string, role: string, owner: string): Parsed =>
   decode(`the ${role} of ${owner}`, () => (text === '' ? undefined : parseStrictJson(text, role)))
 
@@ -46,7 +49,7 @@ export function applySchema(given: Parsed, schema: z.ZodType, role: string, owne
   return { error: `the ${role} of ${owner} is invalid: ${describeIssues(role, parsed)}` }
 }
 
-/** Returns a value's JSON text, and what the schema makes of that. */
+/** Returns a value's JSON text, and the schema's output for that text. Throws if the value is invalid or too large. */
 export function checkedJson(
   value: unknown,
   schema: z.ZodType,

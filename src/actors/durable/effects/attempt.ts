@@ -1,4 +1,7 @@
-/** How a host starts an attempt of an effect, and how it decides what follows the attempt. */
+/**
+ * Describes an *attempt*, which is one execution of an effect, and decides whether a retry or the effect's outcome
+ * follows it. Attempts on a node (`effect-runner.ts`) and in workers (`worker-reports.ts`) share this decision.
+ */
 
 import type { ChunkLog } from '../../../core/durable/chunk-log.ts'
 import type { Interruption } from '../../../core/durable/lost-attempts.ts'
@@ -17,15 +20,15 @@ import type { ActorId } from '../../../core/durable/types.ts'
 import type { Address } from '../../../runtime/index.ts'
 import type { Effect } from '../effect.ts'
 
-/** An attempt that its actor has committed. */
+/** An attempt that a transaction has reserved. It may start once that transaction is committed. */
 export interface ReservedAttempt {
   readonly effect: Effect
   readonly actor: ActorId
   readonly task: Task
   readonly saved?: SavedValues | undefined
-  /** The attempt appends to it, if its effect streams. */
+  /** The log to which the attempt appends its chunks, if the effect streams. */
   readonly chunks?: ChunkLog | undefined
-  /** Its last report has its duration, for the actor's history. */
+  /** True if the attempt's last report must include its duration, for the actor's history. */
   readonly isTimed?: boolean
   /** The trace context of the attempt's own span, once it starts. */
   readonly trace?: string | undefined
@@ -42,7 +45,7 @@ export type StartAttempt = (
   token: number,
 ) => (reason: 'timeout' | 'cancelled') => void
 
-/** Undefined unless another attempt might end differently. */
+/** Returns the error with which an attempt has ended if a retry might end differently, and otherwise undefined. */
 export function unexpectedError(
   end: AttemptEnd | Interruption,
 ): { message: string; causes?: string | undefined } | undefined {
@@ -50,7 +53,10 @@ export function unexpectedError(
   return end.type === 'threw' && isFinal(end) ? undefined : end
 }
 
-/** Decides between another attempt and an outcome. `random` returns an integer below its bound. */
+/**
+ * Decides what follows an attempt. For a retry, `afterMs` is the delay and `text` the error. Otherwise `afterMs` is
+ * undefined, and `text` is the effect's outcome. `random` returns an integer below its bound.
+ */
 export function conclude(
   { effect, task }: ReservedAttempt,
   end: AttemptEnd,

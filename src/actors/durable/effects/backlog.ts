@@ -1,6 +1,9 @@
 /**
- * The actors of a region whose effects wait for a place, on this thread or in a worker. Each has an entry in a *line*, one
- * for each queue of a kind, and is neither woken nor written until its turn comes.
+ * A region's *backlog* is a stored index of the actors whose effects wait for a permit on this thread, or for a worker.
+ * A waiting effect causes no wake-ups or writes until the backlog dispatches its actor.
+ *
+ * The backlog has a *partition* for each kind and task index, that is, for each result handler and task queue. This
+ * file finds and keeps the partitions, and `partition.ts` dispatches their actors.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
@@ -18,15 +21,21 @@ import { scanPages } from '../host/scan.ts'
 import { Partition, type PartitionOptions, RETRY_MS } from './partition.ts'
 import type { BlockedActors } from './reservations.ts'
 
-/** Of queues that callers have chosen. Beyond this, they take turns in memory. */
+/**
+ * The most partitions in memory for task queues that callers have chosen. Beyond this number, such partitions rotate
+ * through memory.
+ */
 const MAX_CHOSEN_PARTITIONS = 1024
 const ROTATION_MS = 5000
 
 export class Backlog implements BlockedActors {
-  /** By name. */
+  /** The partitions in memory, by name. */
   readonly partitions = new Map<string, Partition>()
   readonly #options: PartitionOptions
-  /** The names of those for chosen queues, oldest first. The number of the others is that of the code's effects. */
+  /**
+   * The names of the partitions for chosen task queues, oldest first. The other partitions need no limit, because the
+   * code's effects bound their number.
+   */
   readonly #chosen = new Set<string>()
   readonly #rotation: Timer
   #isScanning = false
@@ -36,7 +45,7 @@ export class Backlog implements BlockedActors {
     this.#rotation = options.context.createTimer(() => this.start())
   }
 
-  /** Finds the lines that are stored. */
+  /** Finds the stored partitions, by reading the first entry of each. */
   start(): void {
     const { from: start } = this.#options.region
     if (this.#isScanning) {
@@ -94,7 +103,10 @@ export class Backlog implements BlockedActors {
     return partition
   }
 
-  /** One that is empty, or else the oldest, which a later scan finds again. */
+  /**
+   * Drops the partition of a chosen task queue from memory: an empty one, or else the oldest, which a later scan finds
+   * again.
+   */
   #dropChosen(): void {
     const names = [...this.#chosen]
     const empty = names.find((name) => this.partitions.get(name)?.isEmpty)

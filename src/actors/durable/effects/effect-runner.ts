@@ -1,6 +1,10 @@
 /**
- * Runs the attempts of effects on one thread, within each effect's limit of concurrency. An attempt does not belong
- * to a host. It reports to whichever region has its actor, so a split or a new leader does not interrupt it.
+ * Runs the attempts of effects on one thread. Each effect has `concurrency` *permits*, and an attempt needs one. A
+ * transaction acquires the permit, and the attempt starts after the commit (`reservations.ts`). When a permit becomes
+ * free, the runner dispatches an actor from a waiting partition of the backlog (`partition.ts`).
+ *
+ * An attempt sends *reports* to its actor: renewals of its lease, saved values, streamed chunks, and its end. It
+ * belongs to no host, and reports to whichever region has the actor, so a split or a new leader does not interrupt it.
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
@@ -24,13 +28,16 @@ import { conclude, type ReservedAttempt, type StartAttempt, unexpectedError } fr
 
 /** Chunks that follow each other within this time share a report. */
 const PUBLISH_MS = 20
-/** The next report makes up for one that is given up. */
+/** How often a report of chunks is sent before it is given up. The next report makes up for the loss. */
 const PUBLISH_ATTEMPTS = 6
 const LOG_INTERVAL_MS = 1000
 
-/** A line of actors that wait for a place. */
+/** A partition of a region's backlog whose actors wait for permits. */
 export interface WaitingPartition {
-  /** Lets the first one claim the places that are free, and later calls `done`. Returns whether more wait. */
+  /**
+   * Lets the first actor reserve the free permits, and calls `done` when that work item is done. Returns whether more
+   * actors wait.
+   */
   dispatch(done: () => void): boolean
 }
 
@@ -41,29 +48,30 @@ interface Extras {
   readonly pauses?: (() => readonly PauseTarget[]) | undefined
 }
 
-/** The places of one effect. */
+/** The permits of one effect. */
 interface Pool {
   readonly effect: Pooled
   used: number
-  /** They take turns. */
+  /** The partitions that wait for permits. They are served round-robin. */
   readonly waiting: Set<WaitingPartition>
-  /** The number of actors that were resumed and are not done. */
+  /** The number of dispatched actors whose work items are not done. A permit is set aside for each. */
   dispatched: number
   readonly warnings: LogLimit
 }
 
-/** It keeps its place until its result handler runs, or its last report has arrived. */
+/** An attempt that has started. It keeps its permit until its result handler runs, or its last report has arrived. */
 interface Attempt extends ReservedAttempt {
   readonly token: number
   readonly deadlineMs: number
   readonly span: Span | undefined
   readonly timer: Timer
-  /** Undefined once it has ended. */
+  /** Aborts the attempt's signal. Undefined once the attempt has ended. */
   abort: ReturnType<StartAttempt> | undefined
+  /** The latest report of a renewal or of the end. Earlier such reports are not retried. */
   latest: Report | undefined
   saving?: { readonly report: Report; done(isSaved: boolean): void } | undefined
   hasPermit: boolean
-  /** Of an effect that streams: the number of the next chunk to send. */
+  /** The number of the next chunk to send, if the effect streams. */
   published: number
   readonly publishTimer: Timer | undefined
 }
@@ -88,7 +96,7 @@ export class EffectRunner {
   readonly #sender: ReportSender
   readonly #tracer: Tracer | undefined
   readonly #pauses: Extras['pauses']
-  /** By name, because a workflow has its own copies of its effects. */
+  /** The pools by the effect's name and not its identity, because a workflow has its own copies of its effects. */
   readonly #pools = new Map<string, Pool>()
   readonly #attempts = new Map<number, Attempt>()
   /** The latest attempt of each task. */
@@ -109,7 +117,7 @@ export class EffectRunner {
     this.#limits = limits
     this.#start = start
     this.#tracer = tracer
-    // The attempts of an earlier generation may still be running.
+    // Tokens start at random, because attempts from before a restart of the host actor may still be running.
     this.#lastToken = context.random(2 ** 26) * 2 ** 26
     this.#sender = createSender({
       request: (epoch, items) => {
@@ -130,7 +138,10 @@ export class EffectRunner {
     })
   }
 
-  /** Takes a place, which `start` or `release` must follow. Only a resumed actor may pass those that wait. */
+  /**
+   * Takes a permit, or returns false. `start` or `release` must follow a success. Only an actor that the backlog has
+   * dispatched may pass the waiting actors.
+   */
   acquire(effect: Effect, isDispatched: boolean): boolean {
     const pool = this.#pool(effect)
     if (!this.#mayStart(effect)) return false
@@ -140,7 +151,7 @@ export class EffectRunner {
     return true
   }
 
-  /** Resumes the waiter whenever a place is free. */
+  /** Registers a partition, whose actors are then dispatched as permits become free. */
   wait(effect: Pooled, waiter: WaitingPartition): void {
     const pool = this.#pool(effect)
     this.#context.mark('durable.effect-blocked')
@@ -157,18 +168,21 @@ export class EffectRunner {
     for (const pool of this.#pools.values()) this.#dispatch(pool.effect, pool)
   }
 
-  /** Gives no more places. Returns the number of claims and attempts that are left. */
+  /** Stops giving out permits. Returns the number of reservations and attempts that are left. */
   retire(): number {
     this.#isRetired = true
     return this.unstarted + this.#attempts.size
   }
 
-  /** The places whose claims are not committed yet. */
+  /** The number of permits whose reservations are not committed yet. */
   get unstarted(): number {
     return this.#used - [...this.#attempts.values()].filter(({ hasPermit }) => hasPermit).length
   }
 
-  /** From now on `forward` takes care of the reports, including those that have no reply yet. */
+  /**
+   * Passes all further reports to `forward`, including those that have no reply yet. A thread calls it once it has
+   * handed over its hosts.
+   */
   reportThrough(forward: (report: AttemptReport) => void): void {
     this.#forward = forward
     for (const { latest } of [...this.#attempts.values()]) if (latest) this.#send(latest)
@@ -185,8 +199,10 @@ export class EffectRunner {
     this.#dispatch(effect, pool)
   }
 
+  /** Starts an attempt whose reservation has been committed. */
   start(reserved: ReservedAttempt): void {
-    // A pause that has come during the commit may have been confirmed. The lease then runs out.
+    // A pause that came during the commit may already have been confirmed, so the attempt must not start. Its lease
+    // just runs out.
     if (isPaused(this.#pauses?.(), reserved.effect.name, reserved.effect.queue))
       this.release(reserved.effect)
     else this.#begin(reserved)
@@ -209,7 +225,7 @@ export class EffectRunner {
       published: 0,
       publishTimer: reserved.chunks && context.createTimer(() => this.#publish(attempt)),
     }
-    // Clients drop the chunks of the earlier attempt, even if this one has none.
+    // Clients must drop the chunks of the earlier attempt, even if this attempt publishes none.
     if (reserved.task.attempts > 1) this.#publish(attempt)
     if (reserved.task.attempts > 1) context.mark('durable.effect-repeated')
     this.#attempts.set(token, attempt)
@@ -222,13 +238,16 @@ export class EffectRunner {
     return this.#byTask.has(idOf(actor, task))
   }
 
-  /** Frees the place of an attempt that has ended, so that its result handler can claim the next step in the same commit. */
+  /**
+   * Frees the permit of an attempt that has ended, so that its result handler can reserve the next effect in the same
+   * commit.
+   */
   beforeResult(actor: ActorId, task: number): void {
     const attempt = this.#byTask.get(idOf(actor, task))
     if (attempt !== undefined && attempt.abort === undefined) this.#leave(attempt)
   }
 
-  /** The task has its result, so an attempt that still runs is of no use. */
+  /** Ends the attempt of a task that has its result, and aborts the attempt if it still runs. */
   onResult(actor: ActorId, task: number): void {
     const attempt = this.#byTask.get(idOf(actor, task))
     if (attempt !== undefined) this.#end(attempt)
@@ -240,7 +259,7 @@ export class EffectRunner {
     attempt.publishTimer?.start(PUBLISH_MS)
   }
 
-  /** Calls back once the value is committed, or the attempt is over. */
+  /** Stores a value for an attempt. `done` gets true once the value is committed, or false if the attempt is over first. */
   save(token: number, saved: SavedValue, done: (isSaved: boolean) => void): void {
     const of = this.#attempts.get(token)
     if (of?.abort === undefined) {
@@ -262,7 +281,7 @@ export class EffectRunner {
     else this.#sender.send([report])
   }
 
-  /** The reply to a save that was forwarded. */
+  /** Handles the reply to a save that went through `reportThrough`'s function. */
   onSaveConfirmed({ actor, task, attempt, number, isSaved }: SaveConfirmation): void {
     const report = this.#byTask.get(idOf(actor, task))?.saving?.report
     if (report?.content.attempt === attempt && report.content.saved?.number === number)
@@ -318,10 +337,12 @@ export class EffectRunner {
     timer.start(Math.min(renewalMs, deadlineMs - this.#context.nowMs))
   }
 
+  /** Renews the attempt's lease, or times the attempt out at its deadline. */
   #onTimer(attempt: Attempt): void {
     if (this.#context.nowMs < attempt.deadlineMs) {
       this.#report(attempt, this.#limits.leaseMs, '')
-      // A new host has no chunks. It says so, unless this thread is retired and gets no replies.
+      // The actor may have a new host, which has no chunks and says so in its reply. After a hand-over this thread gets
+      // no replies, so it sends all chunks again.
       if (this.#forward) this.#repeatUnconfirmed(attempt)
       else this.#publish(attempt)
       this.#startTimer(attempt)
@@ -375,6 +396,7 @@ export class EffectRunner {
     )
   }
 
+  /** Reports that an attempt has returned, thrown or timed out. `#end` follows when the report has arrived. */
   #finish(attempt: Attempt, end: AttemptEnd): void {
     attempt.abort = undefined
     attempt.timer.cancel()
@@ -411,7 +433,10 @@ export class EffectRunner {
     else this.#sender.send([{ content, of, receiver, bytes, attempts: 0 }])
   }
 
-  /** `fits` is false if the host lacks earlier chunks. */
+  /**
+   * Handles the reply to a report of chunks. `fits` is false if the host lacks earlier chunks, which are then sent
+   * again.
+   */
   #onPublished({ of, content }: Report, fits: boolean | undefined): boolean {
     const { from = 0, texts = [] } = content.chunks ?? {}
     if (fits === false && from + texts.length === of.published) this.#publish(of, 0)
@@ -441,6 +466,7 @@ export class EffectRunner {
     if (report.of.abort === undefined) this.#end(report.of)
   }
 
+  /** Forgets an attempt, aborts it if it still runs, and frees its permit. */
   #end(attempt: Attempt): void {
     if (!this.#attempts.delete(attempt.token)) return
     const id = idOf(attempt.actor, attempt.task.id)

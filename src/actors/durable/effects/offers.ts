@@ -1,4 +1,8 @@
-/** Tells the matcher which lines of a region's backlog wait for workers, and learns whether there are any. */
+/**
+ * Sends a region's *offers* to the matcher (`../matcher/matcher.ts`). An offer says how many effects in one partition
+ * of the backlog wait for workers. It is sent when the partition changes, and repeated every `OFFER_MS` while effects
+ * wait. The reply tells whether any worker serves the effect.
+ */
 
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context, Task, Timer } from '../../../runtime/index.ts'
@@ -10,14 +14,14 @@ const RETRY_MS = 100
 
 export interface OfferedPartition {
   readonly offer: Offer
-  /** As far as the matcher has said. */
+  /** True if the matcher's last reply said that no worker serves the partition's effect. */
   lacksWorker: boolean
 }
 
 export class Offers {
   readonly #context: Context
   readonly #region: RegionDescriptor
-  /** Those that had work at their last offer. */
+  /** The partitions that had waiting effects at their last offer. */
   readonly #waiting = new Set<OfferedPartition>()
   readonly #changed = new Set<OfferedPartition>()
   readonly #task: Task
@@ -37,12 +41,13 @@ export class Offers {
     this.#task.schedule()
   }
 
-  /** Its last offer expires. */
+  /** Stops offering a partition. The matcher is not told, because the last offer expires. */
   remove(partition: OfferedPartition): void {
     this.#waiting.delete(partition)
     this.#changed.delete(partition)
   }
 
+  /** Tells the matcher that a worker has renewed a lease, and so is alive even if it does not poll. */
   onRenewed(queue: string, effect: string, worker: string): void {
     this.#context.ask(
       this.#matcher,

@@ -1,4 +1,12 @@
-/** The actors of one kind whose effects in one queue wait for a place, oldest first. Only its head is in memory. */
+/**
+ * One partition of a region's backlog (`backlog.ts`): the actors of one kind whose effects in one task index wait for a
+ * permit or a worker. Each actor has a stored *entry*, and entries are sorted oldest first. Only the first entries, the
+ * *head*, are in memory.
+ *
+ * To *dispatch* an actor is to take its entry from the head, and submit a work item that reserves attempts for its due
+ * effects. That happens when the effect runner has a free permit, or when a worker polls. An actor that still has
+ * blocked effects afterwards is added again.
+ */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { parseBacklogRow, partitionRange } from '../../../core/durable/keys.ts'
@@ -21,7 +29,10 @@ import { Poll } from './poll.ts'
 
 const HEAD_ROWS = 256
 export const RETRY_MS = 200
-/** The actors of an effect that the code lacks take their turns like this, and then wait for the code. */
+/**
+ * Stands in for an effect that the code lacks. Its actors are dispatched with this concurrency, and then wait for the
+ * code.
+ */
 const MISSING = { concurrency: 16 }
 
 export interface PartitionOptions {
@@ -30,24 +41,28 @@ export interface PartitionOptions {
   readonly environment: () => HostEnvironment
   readonly code: UserCode
   readonly effects: EffectRunner
-  /** Without it, there are no workers. */
+  /** Offers the partition to workers. Undefined where there are no workers. */
   readonly offers?: Pick<Offers, 'update' | 'remove'>
   submit(item: WorkItem): unknown
 }
 
 export class Partition implements WaitingPartition, OfferedPartition {
   lacksWorker = false
-  /** Its effects at the last census. */
+  /** The number of waiting effects that the last census found (`../host/census.ts`). */
   counted = 0
   readonly #options: PartitionOptions
   readonly #name: string
+  /** The name of the task index. */
   readonly #queue: string
   readonly #backoff: Timer
-  /** The number of effects by entry. */
+  /** The entries in memory, each with its number of effects. */
   readonly #head = new Map<KeyText, number>()
-  /** The entries of the head whose next effect is a suspect. They go first, because each needs a reply to itself. */
+  /**
+   * The entries of the head whose next effect is a *suspect*, which may have ended its last worker
+   * (`core/durable/lost-attempts.ts`). They go first, because each needs a poll to itself.
+   */
   readonly #suspects = new Set<KeyText>()
-  /** The entries that are not in memory are all from here on. Undefined if there are none. */
+  /** A lower bound of the entries that remain to be read. Undefined if there are none. */
   #rest: KeyText | undefined
   /** Where the read in progress has begun. */
   #reading: KeyText | undefined
@@ -66,11 +81,12 @@ export class Partition implements WaitingPartition, OfferedPartition {
     return handlers?.[handler]?.effect ?? { name: this.#name.split('@')[0] as string, ...MISSING }
   }
 
+  /** Whether the effect's caller has chosen the task queue, instead of the effect's definition. */
   get isChosen(): boolean {
     return parseTaskIndexName(this.#queue).queue !== undefined
   }
 
-  /** Undefined if its effects run on this thread. */
+  /** The task queue whose workers run the effects, or undefined if they run on this thread. */
   get workerQueue(): string | undefined {
     return workerQueueOf(this.#options.code, this.effect, parseTaskIndexName(this.#queue).queue)
   }
@@ -79,7 +95,7 @@ export class Partition implements WaitingPartition, OfferedPartition {
     return this.#head.size === 0 && this.#isWhole
   }
 
-  /** The rows that have the entries whose turn has not come. Undefined if there are none. */
+  /** The range of keys that contains the entries yet to be dispatched. Undefined if there are none. */
   get range(): { readonly from: KeyText; readonly to: KeyText } | undefined {
     const from = [...this.#head.keys(), this.#reading, this.#rest].reduce(lower)
     const { to } = partitionRange(this.#options.region.from, this.#name)
@@ -109,7 +125,10 @@ export class Partition implements WaitingPartition, OfferedPartition {
     this.#advance()
   }
 
-  /** A commit has changed an entry. Without workers no turn would come, and show that it is gone. */
+  /**
+   * Applies a committed change of an entry to the head. Only a task queue needs this: while it has no workers, no
+   * dispatch would discover that the entry is gone.
+   */
   update(entry: KeyText, count: number): void {
     if (this.workerQueue === undefined || !this.#head.has(entry)) return
     if (count === 0) this.#remove(entry)
@@ -117,6 +136,7 @@ export class Partition implements WaitingPartition, OfferedPartition {
     this.#advance()
   }
 
+  /** Notes that entries from this key on are stored, and reads them once the head has space. */
   readFrom(entry: KeyText): void {
     this.#rest = lower(this.#rest, entry)
     this.#advance()
@@ -174,12 +194,16 @@ export class Partition implements WaitingPartition, OfferedPartition {
     this.#options.offers?.remove(this)
   }
 
-  /** Its next offer, within a second, tells when that is over. */
+  /**
+   * Whether workers get no attempts for now, because a dispatch has failed or the effect is paused. The matcher learns
+   * that this has ended from the next periodic offer at the latest.
+   */
   get #isHeld(): boolean {
     const { pauses } = this.#options.code
     return this.#backoff.pending || isPaused(pauses?.(), this.effect.name, this.workerQueue)
   }
 
+  /** Whether all entries are in the head. */
   get #isWhole(): boolean {
     return (this.#rest ?? this.#reading) === undefined
   }
@@ -196,20 +220,24 @@ export class Partition implements WaitingPartition, OfferedPartition {
   #dispatchEntry(entry: KeyText, actor: Transactor, poll: Poll | undefined): void {
     const { environment, region } = this.#options
     const { row, record, batch } = actor
-    // A rebuild can restore an entry that the actor has just left.
+    // Delete a stale entry. A rebuild of the backlog can restore an entry that the actor has just removed.
     if (!backlogEntries(region.from, row, record).has(entry)) batch.write(entry, undefined)
     applyDueTasks(actor, this.#queue, (tx, id, task, saved) =>
       environment().attempts.reserve(tx, id, task, saved, { poll }),
     )
   }
 
-  /** The whole line waits, so that a full disk does not cause a commit for each entry. */
+  /**
+   * Puts back an entry whose dispatch has failed. The whole partition backs off, so that a full disk does not cause a
+   * commit for each entry.
+   */
   #retry(entry: KeyText, count: number): void {
     this.#head.set(entry, count)
     this.#options.effects.stopWaiting(this.effect, this)
     this.#backoff.start(RETRY_MS)
   }
 
+  /** Refills the head, and tells the matcher or the effect runner what waits. */
   #advance(): void {
     if (this.#isClosed) return
     this.#read()

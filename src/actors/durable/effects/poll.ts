@@ -1,4 +1,8 @@
-/** A worker's request for attempts from one line. The first actors of the line take a turn each, and claim its places. */
+/**
+ * Collects the attempts for one worker's poll of one partition of the backlog. The partition dispatches its first
+ * actors (`partition.ts`), and their transactions add attempts while the poll has room (`reservations.ts`). Each
+ * attempt becomes an *assignment*, the JSON text that the worker receives.
+ */
 
 import { traceparentOf } from '../../../base/tracer.ts'
 import { renewed } from '../../../core/durable/effects.ts'
@@ -18,7 +22,10 @@ import type { ReservedAttempt } from './attempt.ts'
 /** The reply ends with the attempt that reaches this size. */
 const REPLY_BYTES = 512 * 1024
 
-/** When a worker must renew next. At the timeout, that ends its attempt. */
+/**
+ * Returns the delay until a worker must next renew its lease. The last renewal falls on the deadline, where it times
+ * the attempt out.
+ */
 export const renewMsOf = (
   { worker }: LeasedTask,
   nowMs: number,
@@ -27,11 +34,14 @@ export const renewMsOf = (
   Math.max(1, Math.min(Math.ceil(leaseMs / RENEWALS_PER_LEASE), worker.deadlineMs - nowMs))
 
 export class Poll {
-  /** The places that are neither claimed nor kept for an actor whose turn is to come. */
+  /**
+   * How many more attempts fit, not counting the room for one that is kept for each dispatched actor that has yet to
+   * run.
+   */
   free: number
   readonly #poller: Pick<LeasedTask['worker'], 'name' | 'queue'>
   readonly #host: ActorHost
-  /** As JSON text. */
+  /** The JSON text of each attempt's assignment. */
   readonly #assignments = new Map<ReservedAttempt, string>()
   #bytes = 0
 
@@ -51,15 +61,15 @@ export class Poll {
     )
   }
 
-  /** An array of `Assignment`s. */
+  /** The reply to the worker: a JSON array of `Assignment`s. */
   get text(): string {
     return `[${[...this.#assignments.values()].join(',')}]`
   }
 
-  /** Returns false if there is no place. */
+  /** Adds an attempt to the reply. Returns false if there is no room for it. */
   add(reserved: ReservedAttempt): boolean {
     if (this.free === 0 || this.#bytes >= REPLY_BYTES) return false
-    // A suspect is handed out by itself.
+    // A task that has lost a worker may have caused that, so it is handed out by itself.
     const [first] = this.#assignments.keys()
     if (first !== undefined && (first.task.lost || reserved.task.lost)) return false
     const text = assignmentOf(reserved, this.#host.limits)
@@ -69,7 +79,7 @@ export class Poll {
     return true
   }
 
-  /** For a claim that was not committed. */
+  /** Takes back an attempt whose reservation was not committed. */
   remove(reserved: ReservedAttempt): void {
     this.free++
     this.#bytes -= utf8Length(this.#assignments.get(reserved) ?? '')
@@ -77,7 +87,7 @@ export class Poll {
   }
 }
 
-/** The input and the saved values pass through as text. */
+/** Returns an attempt's `Assignment` as JSON text. The input and the saved values are inserted without being parsed. */
 function assignmentOf(
   { effect, actor, task, saved }: ReservedAttempt,
   limits: DurableLimits,

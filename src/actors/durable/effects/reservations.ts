@@ -76,13 +76,14 @@ export class Reservations implements AttemptTracker {
     if ('reason' in effect) return effect
     const next = leased(stored, tx.host)
     const task = dispatch?.poll?.lease(next, effect) ?? next
-    // The lease has ended only because its reports could not be committed. Another attempt would repeat its work.
+    // This thread still has the previous attempt, whose lease ran out only because its reports could not be committed.
+    // Another attempt would repeat its work.
     if (effects.has(actor, task.id))
       return { type: 'running', task: { ...stored, dueMs: task.dueMs } }
 
     const needsWorker = workerQueueOf(code, effect, task.queue) !== undefined
     const allowed = Math.max(effect.retry.attempts, task.failed?.count ?? 0)
-    // A suspect has a stricter limit of its own, in `lost-attempts.ts`.
+    // A suspect, a task that has lost a worker, has a stricter limit of its own in `core/durable/lost-attempts.ts`.
     const isSuspect = needsWorker && task.lost !== undefined
     if (!isSuspect && task.attempts > allowed + MAX_LOST_ATTEMPTS) return { type: 'exhausted' }
 
@@ -167,7 +168,10 @@ export class Reservations implements AttemptTracker {
     return true
   }
 
-  /** The actor enters the backlog only after the commit. After a failed one, it would be dispatched at once, and fail again. */
+  /**
+   * Adds the actor to the backlog once the transaction is committed. If added after a failed commit, it would be
+   * dispatched at once, and fail again.
+   */
   #block(tx: ActorTransaction, task: Task, isSuspect: boolean): Reservation {
     const { actor } = tx.work
     tx.afterCommit(() => {
@@ -177,6 +181,7 @@ export class Reservations implements AttemptTracker {
     return { type: 'blocked' }
   }
 
+  /** Tells streaming clients that a worker's attempt has begun or ended, by a report without chunks. */
   #markStream({ effect, actor, task }: ReservedAttempt, isDone: boolean): void {
     if (effect.chunk === undefined) return
     const chunks = { name: effect.name, from: 0, texts: [], isWhole: true, isDone }

@@ -1,6 +1,9 @@
 /**
- * Applies what workers report. Unlike an attempt on a node, a worker is not trusted to check values or to decide on a retry,
- * so the host does that, and then goes on as with any other report.
+ * Applies what a worker reports about an attempt: a renewal of its lease, a saved value, chunks, an output or a
+ * failure. A report counts only if its attempt is still the task's current one.
+ *
+ * Unlike an attempt on a node, a worker is not trusted to check values or to decide on a retry. So the host does both
+ * here, and then passes the attempt's end to `applyReport` (`core/durable/run-tasks.ts`) like any other.
  */
 
 import { strictJson } from '../../../base/json.ts'
@@ -42,7 +45,7 @@ import { conclude } from './attempt.ts'
 import type { Offers } from './offers.ts'
 import { renewMsOf } from './poll.ts'
 
-/** It is the same whether or not there is such an actor. */
+/** The reply to a report whose attempt is not current. It does not reveal whether the actor exists. */
 const OVER = rejected(
   'withdrawn',
   'the attempt is over: it has ended, timed out, or been cancelled or replaced',
@@ -83,7 +86,8 @@ export class WorkerReports {
     const current = { tx, actor: id.actor, task, report }
     const effect = effectOf(code, id.actor.kind, task.handler)
     const isEnd = type === 'complete' || type === 'fail'
-    // An end may have been on its way for as long as the cluster was down.
+    // An output or a failure is accepted after the deadline, because it may have been on its way for as long as the
+    // cluster was down.
     const hasBegun = !task.worker.isWaiting && !isWaitingRenewal(current)
     if (!isEnd && hasBegun && environment.nowMs >= task.worker.deadlineMs)
       return this.#timeOut(current, effect)
@@ -120,10 +124,11 @@ export class WorkerReports {
     return OVER
   }
 
-  /** Puts an attempt that its worker has not begun back in the queue. */
+  /** Puts an attempt that its worker has not begun back in the task queue. */
   #giveBack({ tx, actor, task }: Current, { reason, message }: NotBegun): ReportOutcome {
     const { environment } = this.#options
-    // Other workers are probably just as old. In any case the next attempt must get another ID, which has its time.
+    // An input that this worker rejects must wait, because other workers probably have the same old code. In any case
+    // the next attempt must start later than this one, because the start time tells their IDs apart.
     const dueMs = Math.max(
       reason === 'invalid-input' ? waitUntilMs(task.createdMs, environment) : environment.nowMs,
       task.worker.startedMs + 1,
@@ -134,7 +139,10 @@ export class WorkerReports {
     return this.#accepted(task)
   }
 
-  /** A suspect's timeout counts from when its worker has stopped waiting to be alone. */
+  /**
+   * Returns the task with its deadline moved, if its worker is or was waiting to run it alone
+   * (`core/durable/lost-attempts.ts`). The timeout counts from the end of that wait.
+   */
   #afterWaiting(current: Current, effect: Effect | undefined): LeasedTask {
     const { task } = current
     const { nowMs, limits } = this.#options.environment
@@ -181,7 +189,10 @@ export class WorkerReports {
     return this.#accepted(task, !fits)
   }
 
-  /** The work is done, so even an output that is not JSON ends the effect. */
+  /**
+   * Checks and encodes a worker's output. The work is done, so even an output that is not JSON ends the effect without
+   * a retry.
+   */
   #outputOf({ actor, report: { body } }: Current, effect: Effect): AttemptResult {
     const encode = () => encodeOutput(effect, unwrap(decodeFromClient(body, 'output', effect.name)))
     const reply = this.#withSchemas(actor, effect, body, encode)
@@ -199,7 +210,10 @@ export class WorkerReports {
     return isRefused ? rejected('invalid', result.message) : this.#accepted(task)
   }
 
-  /** Schemas are users' code. */
+  /**
+   * Runs a function that applies the effect's schemas, guarded like all users' code. An exception is returned instead
+   * of thrown.
+   */
   #withSchemas<T>(actor: ActorId, { name }: Effect, input: string, run: () => T): T | Error {
     try {
       return this.#options.code.run({ ...actor, handler: name, input }, run)
@@ -228,7 +242,7 @@ function chunksOf({ name, chunk: schema }: Effect, body: string): string[] {
   })
 }
 
-/** Returns an error message instead if the body is malformed. */
+/** Parses the body of a `fail` report. Returns an error message if the body is malformed. */
 function failureOf(body: string): AttemptResult | NotBegun | string {
   const given = decodeFromClient(body, 'body', 'fail')
   if ('error' in given) return `${given.error}; ${FAILURE}`

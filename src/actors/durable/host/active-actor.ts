@@ -1,4 +1,7 @@
-/** A durable actor in the memory of its host: its queue of jobs, and what is loaded of its rows. */
+/**
+ * A durable actor in the memory of its host: its record, its parsed state, the rows loaded so far, and its *mailbox* of
+ * waiting work items. `executor.ts` runs the work items, and `cache.ts` evicts actors that have none.
+ */
 
 import { must } from '../../../base/assert.ts'
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
@@ -12,68 +15,93 @@ import type { Transactor } from '../../../core/durable/transactor.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import type { LiveState } from '../code/live-state.ts'
 
-/** The memory of an actor with an empty state. */
+/** The estimated memory of an actor with an empty state. */
 const ACTOR_BYTES = 1024
 /** The memory of a parsed state and its text, per byte of that text. */
 const STATE_FACTOR = 8
-/** So that one wrong estimate does not empty the cache. */
+/** Caps the size that users' code reports for `context.memory`, so that one wrong estimate does not empty the cache. */
 const MAX_MEMORY_BYTES = 16 * 1024 * 1024
 
-/** A call, a delivery, a wake-up or a chore. */
+/** A piece of work for the executor, such as a call, a delivery, a wake-up or a chore. */
 export interface WorkItem {
-  /** The row of the actor's record. Undefined for a job of the region. */
+  /** The key of the actor's record. Undefined for work on the region's own rows. */
   readonly actor?: KeyText
-  /** Its share of the queue's limit. */
+  /** The size that counts towards the mailbox limits of the actor and the thread. */
   readonly bytes: number
+  /** True if the work item only reads. It then sees only committed changes. */
   readonly isQuery?: boolean
-  /** It is one of many that the host starts by itself, and calls may pass them. */
+  /**
+   * True for work that the host starts by itself in large numbers. The scheduler lets other actors' calls pass such
+   * work.
+   */
   readonly isBackground?: boolean
-  /** A handler will soon run, and nobody waits for it. So a small actor's collections are loaded first. */
+  /**
+   * Loads a small actor's collections before the first run. This suits work that will run a handler for which no client
+   * waits.
+   */
   readonly loadsAhead?: boolean
   /** Does the work, in one or more transactions. If one misses rows, `run` is called again once they are loaded. */
   run(actor: Transactor<ActiveActor>): void
-  /** Is asked after a run that has missed no rows. If it is true, the job runs again after `resume`. */
+  /**
+   * Is called after a run that has missed no rows. If it returns true, the work item runs again once `resume` is
+   * called.
+   */
   isHeld?(resume: () => void): boolean
-  /** Called once, unless it is withdrawn. After any error but `undetermined`, a call has had no effect. */
+  /**
+   * Is called once with the outcome, unless the work item is withdrawn. After any error but `undetermined`, a call has
+   * had no effect.
+   */
   done(error: RegionWriteError | undefined): void
 }
 
-/** A transaction of an actor that has users' code. */
+/** A transaction on an `ActiveActor`, whose parsed state users' code needs. */
 export type HostTransaction = ActorTransaction<ActiveActor>
 
+/** A submitted work item, with the executor's bookkeeping. */
 export interface QueuedItem extends Work<ActiveActor> {
   readonly item: WorkItem
-  /** `finished`: it has run, or was withdrawn or failed. */
+  /** `finished` means that the work item has run, was withdrawn or has failed. Its commit may still be in flight. */
   status: 'waiting' | 'finished'
+  /** The rows that must still be loaded before the work item runs again. */
   misses: Misses | undefined
-  /** What was loaded for those. */
+  /** The size of the rows that were loaded for the work item since its last run. */
   loadedBytes: number
-  /** There was no space for its rows, so it waits until it is the oldest job that needs rows. */
+  /**
+   * True once the work item's rows were dropped for lack of memory. It then gets rows only as the oldest item that
+   * needs any.
+   */
   hasLostRows: boolean
-  /** Its batch found no space. It gets one to itself, which is committed if it frees some. */
+  /**
+   * True once a full disk or quota has failed the work item's batch. It then gets a batch to itself, which may commit
+   * if it frees space.
+   */
   runsAlone: boolean
 }
 
-/** What a deletion may add, so that it can have an idempotency key and a small event. */
+/**
+ * How much a change may add besides data without that counting as growth, so that a deletion can have an idempotency
+ * key and a small event.
+ */
 const FREE_WORK_BYTES = 256
-/** Any call writes these, and they expire. */
+/** The types of rows that never count as growth, because any call writes them and they expire. */
 const BOUNDED_ROWS = ['session', 'history']
 
 export class ActiveActor implements TransactedActor {
   readonly row: KeyText
-  /** The jobs that need no further rows. */
+  /** The work items that wait to run. An item that has missed rows is absent until they are loaded. */
   readonly mailbox = new Fifo<QueuedItem>()
-  /** The jobs that are not done, and their size. An actor with jobs is not evicted. */
+  /** The number of work items that are not done, and their size. An actor with work items is not evicted. */
   items = 0
   itemBytes = 0
-  /** It is in its executor's heap. */
+  /** True while the actor is in its executor's heap of ready actors. */
   isScheduled = false
-  /** When its next job may start, in the scheduler's virtual time. */
+  /** When the actor's next work item may start, in the scheduler's virtual time. */
   virtualUs = 0
-  /** How long its last job took, and the most that a recent one was charged. */
+  /** How long the actor's last work item took. */
   costUs = 0
+  /** The most that the scheduler has charged for a recent work item of the actor. */
   peakUs = 0
-  /** Its record was read from the store, and none of its rows yet. */
+  /** True if the record was read from the store, but none of the actor's other rows yet. */
   isCold = false
   state: LiveState | undefined
   #record: ActorRecord | undefined
@@ -105,12 +133,12 @@ export class ActiveActor implements TransactedActor {
     return this.#rows
   }
 
-  /** Undefined until a job has used a row. */
+  /** Like `rows`, but undefined instead of creating an empty cache. */
   get usedRows(): RowCache | undefined {
     return this.#rows
   }
 
-  /** An estimate of its memory. */
+  /** An estimate of the actor's memory. */
   get bytes(): number {
     const record = this.#record
     const stateBytes = this.state
@@ -120,15 +148,17 @@ export class ActiveActor implements TransactedActor {
     return ACTOR_BYTES + this.row.length + loaded + this.memoryBytes
   }
 
-  /** Users' code sets it, so it may be anything. */
+  /** The size of `context.memory`. Users' code reports it, so the value is checked and capped. */
   get memoryBytes(): number {
     const bytes = this.state?.memory.bytes
     return typeof bytes === 'number' && bytes > 0 ? Math.ceil(Math.min(bytes, MAX_MEMORY_BYTES)) : 0
   }
 
   /**
-   * Whether a batch with these writes frees space. `before` is the batch's first record. The size of what is deleted
-   * as a whole is unknown, but that cannot be repeated without adding data.
+   * Tells whether a batch with these writes frees space. `before` is the actor's record at the start of the batch.
+   *
+   * Deleting the actor or a whole collection counts as freeing space although the size is unknown. That is safe because
+   * such a deletion cannot be repeated without adding data.
    */
   hasShrunk(before: ActorRecord, writes: RowWrites): boolean {
     const { record } = this
@@ -150,7 +180,10 @@ export class ActiveActor implements TransactedActor {
     this.#rows = undefined
   }
 
-  /** Forgets its record and its state. The rows stay, or failing calls would starve a query. */
+  /**
+   * Forgets the record and the state after a failed commit. The rows stay, or failing calls would starve a query that
+   * needs them.
+   */
   unload(): void {
     this.#record = undefined
     this.isCold = false
@@ -161,7 +194,7 @@ export class ActiveActor implements TransactedActor {
 const filledCollections = ({ collections }: ActorRecord): number =>
   collections.filter(({ count }) => count > 0).length
 
-/** Of its timers and unsent messages. */
+/** Returns the size of a record's timers and unsent messages. */
 const pendingBytes = (record: ActorRecord): number =>
   recordBytes({
     ...record,

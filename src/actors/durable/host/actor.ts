@@ -1,6 +1,8 @@
 /**
- * The actor that runs durable actors on a user thread. It has a host for each region that has opened one,
- * and they share its time and memory. A host rejects requests until it has read its region's header.
+ * The runtime actor that runs all durable actors of one user thread. A region's leader asks it to open a *host* for
+ * that region (`region-link.ts`), and it passes each request to the right host (`host.ts`). It also creates what the
+ * hosts share, such as the scheduler, the cache and the effect runner. Requests for a region are rejected until the
+ * region's header row has been read.
  */
 
 import type { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
@@ -40,17 +42,21 @@ import { UserUsage } from './user-usage.ts'
 import { WorkMeter } from './work-meter.ts'
 
 const RETRY_MS = 50
-/** A region without a quorum must not hold up the others until the process is retired by force. */
+/**
+ * How long a hand-over waits for commits in flight. Without a limit, a region that has no quorum would hold up the
+ * others until the process is retired by force.
+ */
 const DRAIN_MS = 500
-/** Between the timeouts of a region and a host, so that the more specific error arrives first. */
+/** The gap between the timeouts of a region and a host, so that the more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
-/** After these errors, the region opens a new host if it needs one. */
+/** The errors that end an opening without a retry. The region opens a new host if it needs one. */
 const GONE = ['not-leader', 'not-here', 'epoch']
 
 /** One attempt to open a host, and the host that results from it. */
 interface Opening {
+  /** Is chosen by the region, to tell a repeated `open` from a request for a new host. */
   readonly token: number
-  /** Of the region's epoch. */
+  /** The version of the region's epoch. */
   readonly version: number
   readonly scope: ScopedContext
   host?: Host
@@ -80,7 +86,7 @@ class HostActor implements Actor<HostProtocol> {
 
   readonly handlers: Handlers<HostProtocol> = {
     open: ({ descriptor, token }, caller) => {
-      // The region's worker has not heard of the new process yet, and will ask that.
+      // The region's thread has not heard of the new process yet. Its retry will go there.
       if (this.#hasHandedOver) return
       const isNew = this.#regions.get(descriptor.id)?.token !== token
       if (isNew) this.#open(descriptor, token, 0)
@@ -173,7 +179,7 @@ class HostActor implements Actor<HostProtocol> {
       pushBudget: new Budget(limits.subscriptionBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
     }
-    // The hosts of an earlier generation or thread are gone. This makes their regions open them again.
+    // This actor may replace one that has died with its hosts. A report makes the regions open their hosts again.
     for (let shard = 0; shard <= workers; shard++) {
       context.sendNow(regionSupervisorActor.ref(node, `${shard}`), { kind: 'report' })
     }
@@ -184,12 +190,17 @@ class HostActor implements Actor<HostProtocol> {
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
   }
 
+  /**
+   * Takes one step towards leaving the regions to a new process. Returns the number of reserved attempts or commits
+   * that must finish first, or 0 once all hosts are closed.
+   */
   #handOver(): number {
     const { effects } = this.#services
     const deployer = deployerActor.ref(this.#context.self.node, '')
     effects.retire()
     if (effects.unstarted > 0) return effects.unstarted
-    // The callers of a commit in flight would have to ask again, and the actor may not keep all their replies.
+    // Wait for commits in flight. Otherwise their callers would have to ask again, and the actor may not have kept all
+    // replies.
     this.#drainUntilMs ??= this.#context.nowMs + DRAIN_MS
     const committing = [...this.#regions.values()].filter(({ host }) => host?.drain()).length
     if (committing > 0 && this.#context.nowMs < this.#drainUntilMs) return committing
@@ -199,7 +210,7 @@ class HostActor implements Actor<HostProtocol> {
     return 0
   }
 
-  /** Rejects the request if the region has no host. */
+  /** Returns the region's host, or rejects the request if there is none. */
   #host(region: RegionId, caller: Caller<never, RegionWriteError>): Host | undefined {
     const host = this.#regions.get(region)?.host
     if (host === undefined) caller.rejectNow(NOT_READY)

@@ -1,4 +1,8 @@
-/** Takes items to the regions of their actors, in batches, and repeats those that get no answer. */
+/**
+ * Sends items to the regions of the actors that they are for, in batches, and retries with backoff the items that get
+ * no answer. An item is a delivery of messages (`message-sender.ts`) or a report of an attempt
+ * (`../effects/effect-runner.ts`). Routes come from the placement driver and are cached.
+ */
 
 import { backoffMs } from '../../../base/backoff.ts'
 import type { Bytes } from '../../../base/bytes.ts'
@@ -35,26 +39,30 @@ const MAX_RETRY_MS = 640
 type Kind = 'send-messages' | 'report-attempts'
 
 export interface BatchItem {
-  /** The row of the actor. */
+  /** The key of the receiving actor's record. */
   readonly receiver: Bytes
   readonly bytes: number
+  /** The number of failed attempts to send the item. */
   attempts: number
 }
 
 export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
-  /** Gets the requests, and passes them on. */
+  /** A region that relays the requests. Without it, they go straight to the receiver's region. */
   readonly through?: ActorRef<LinkProtocol>
   request(
     epoch: RegionEpoch,
     items: readonly P[],
     to: { node: NodeName; region: RegionId },
   ): MessageOf<LinkProtocol, K>
-  /** The request for a region that has its host on this thread, which then gets the first attempt directly. */
+  /**
+   * Returns a request for this thread's own host of the region, or undefined to take the usual route. Only a first
+   * attempt uses this shortcut.
+   */
   direct?(
     region: RegionDescriptor,
     items: readonly P[],
   ): MessageOf<HostProtocol, 'deliver-messages' | 'report-attempts'> | undefined
-  /** Returns false if the item has not arrived. */
+  /** Handles the reply for one item. Returns false if the item must be sent again. */
   onReply(item: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
   /** Called after each failed attempt. Returns false to give the item up. */
   shouldRetry(item: P): boolean
@@ -65,7 +73,7 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
   readonly #options: BatchSenderOptions<P, K>
   readonly #routes = new RouteCache(MAX_ROUTES)
   readonly #ready = new Fifo<P>()
-  /** The first is being looked up. */
+  /** The items whose region is unknown. A look-up for the first item is in flight. */
   readonly #unrouted: P[] = []
   readonly #task: Task
 
@@ -133,7 +141,7 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
       else if (error?.reason !== 'busy') this.#routes.remove(id)
       this.#retry(items)
     }
-    // That host may have missed that its region has closed it.
+    // Retries go through the region, because the host on this thread may have missed that the region has closed it.
     const own = items.some(({ attempts }) => attempts > 0) ? undefined : direct?.(descriptor, items)
     const to = own ? this.#context.self : (through ?? hostedRegion.ref(node, String(id)))
     const message = own ?? request(epoch, items, { node, region: id })

@@ -24,7 +24,7 @@ export class ActorCache {
   readonly #limits: DurableLimits
   /** Least recently used first. */
   readonly #entries = new Map<ActiveActor, Entry>()
-  /** The number of actors of each kind that this node has loaded. */
+  /** The number of cached actors of each kind that the code defines. */
   readonly #active: Map<string, number>
   readonly #timer: Timer
   readonly #isMemoryShort: () => boolean
@@ -42,12 +42,15 @@ export class ActorCache {
     this.#timer = context.createTimer(() => this.evict())
   }
 
-  /** Its size is only an estimate, and users' code shares the heap. */
+  /**
+   * Whether actors must be evicted. The real memory is checked too, because `bytes` is an estimate and users' code
+   * shares the heap.
+   */
   get isFull(): boolean {
     return this.bytes > this.#limits.cacheBytes || this.#isMemoryShort()
   }
 
-  /** Call it after an actor was used or has changed its size. */
+  /** Marks an actor as the most recently used, and updates its size. */
   touch(actor: ActiveActor, table: ActorTable): void {
     const { bytes } = actor
     const old = this.#entries.get(actor)
@@ -66,6 +69,7 @@ export class ActorCache {
     this.#count(actor, -1)
   }
 
+  /** Evicts actors that have been idle for `idleMs`, and more while the cache is full. Actors with work items stay. */
   evict(): void {
     const { nowMs, meter, self } = this.#context
     const { idleMs } = this.#limits
@@ -73,7 +77,8 @@ export class ActorCache {
     for (const [actor, { usedMs, table }] of this.#entries) {
       if (evicted === EVICTIONS_PER_INPUT || (!this.isFull && usedMs > nowMs - idleMs)) break
       if (actor.items > 0) continue
-      // Code that fills its memory over many handlers must not be evicted by the rows that it has read.
+      // Drop only the rows at first. Otherwise code that fills `context.memory` over many handlers would lose it
+      // because of the rows that it has read.
       const hasSpareRows = actor.memoryBytes > 0 && (actor.usedRows?.bytes ?? 0) > SPARE_ROW_BYTES
       if (this.isFull && hasSpareRows) {
         actor.dropRows()

@@ -1,6 +1,9 @@
 /**
- * Makes the items of a request of calls. A call that is early is held until the one before it has run, which may be waiting
- * for rows or be on its way. If it is still early then, or after a moment, it goes back to its client.
+ * Turns clients' calls into the parts of a `HostRequest` (`host-request.ts`).
+ *
+ * A client's calls to an actor run in order (`core/durable/order.ts`). A call is *early* if its predecessor has not
+ * run, because that is waiting for rows or still on its way. An early call is held once, until the predecessor has run
+ * or `HOLD_MS` have passed. If the call is still early then, it goes back to its client.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -23,7 +26,10 @@ import type { ResponseSize } from './response-size.ts'
 /** The memory of a queued call or message, besides its input. */
 export const ITEM_BYTES = 512
 const HOLD_MS = 250
-/** A router sends a call again if it takes this long. For a query, those attempts would pile up. */
+/**
+ * The answer of a query that takes this long is kept for `SLOW_ANSWER_MS`. A router sends a slow call again, and a
+ * query stores no result, so its attempts would otherwise pile up.
+ */
 const SLOW_QUERY_US = 200_000
 const SLOW_ANSWER_MS = 10_000
 
@@ -39,10 +45,10 @@ export class CallParts {
   readonly #context: HostContext
   readonly #environment: HostEnvironment
   readonly #code: UserCode
-  /** By the turn that they wait for. */
+  /** The held calls, by the `positionKey` of the predecessor that they wait for. */
   readonly #held = new Map<string, Held>()
   readonly #refused: RefusedCalls
-  /** Each has taken the thread for a while, which bounds their number. */
+  /** The answers of recent slow queries. Each query has occupied the thread for a while, which bounds their number. */
   readonly #slowAnswers = new Map<string, CallOutcome>()
 
   constructor(context: HostContext, environment: HostEnvironment, code: UserCode) {
@@ -52,7 +58,7 @@ export class CallParts {
     this.#refused = new RefusedCalls(environment)
   }
 
-  /** The calls of one request share `response`. */
+  /** Returns the part that runs a call. The calls of one request share `response`. */
   partOf(call: RoutedCall, response: ResponseSize): RequestPart<CallOutcome> {
     const { position, user } = call
     const row = actorRow(call.actor)
@@ -75,7 +81,7 @@ export class CallParts {
       isQuery: onlyReads(call, isQuery),
       user: user?.id,
       run: (actor) => {
-        // A call that is left out is sent again.
+        // If the response is full, the call is left out without running, and is sent again.
         const fits = response.hasSpaceFor(call)
         outcome = fits
           ? this.#environment.usage.charge(call, () => actor.transact(apply))
@@ -104,7 +110,10 @@ export class CallParts {
     return outcome
   }
 
-  /** An earlier attempt has run after the call began, so its answer is as good. */
+  /**
+   * Runs a query, or reuses the answer of a slow earlier attempt. That attempt also ran after the call began, so its
+   * answer is fresh enough.
+   */
   #answer(tx: ActorTransaction, call: RoutedCall) {
     const row = tx.rows.actor
     const answers = this.#slowAnswers
@@ -133,7 +142,7 @@ export class CallParts {
     const held = this.#held.get(order)
     this.#held.delete(order)
     held?.timer.cancel()
-    // Each goes to the front of the queue.
+    // Each resumed call goes to the front of the mailbox, so resuming in reverse keeps their order.
     for (const resume of held?.resumes.toReversed() ?? []) resume()
   }
 }

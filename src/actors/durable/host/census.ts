@@ -18,7 +18,7 @@ import type { RegionClient } from './region-client.ts'
 import { scanPages } from './scan.ts'
 
 const INTERVAL_MS = 5000
-/** It takes at most one part in this many of the time. */
+/** The pause after a census is at least this many times as long as the census took. */
 const PAUSE_FACTOR = 20
 /** A wake-up is overdue after this long. */
 const GRACE_MS = 1000
@@ -26,7 +26,7 @@ const SIZE = 'plasma_actor_backlog'
 const AGE = 'plasma_actor_backlog_age_seconds'
 const PARKED = 'plasma_workflow_parked_runs'
 
-/** By series, without the label of the shard and the closing brace. */
+/** The values of gauges by series. A series' name lacks the shard's label and the closing brace. */
 type Readings = Map<string, number>
 
 /** Adds up the censuses of a thread's hosts. */
@@ -38,7 +38,7 @@ export class CensusGauges {
     this.#context = context
   }
 
-  /** Undefined withdraws the host's readings. */
+  /** Replaces a host's readings and updates the gauges. Undefined withdraws the readings. */
   set(host: object, readings: Readings | undefined): void {
     const { meter, self } = this.#context
     const names = [...(this.#byHost.get(host)?.keys() ?? []), ...(readings?.keys() ?? [])]
@@ -66,6 +66,7 @@ export interface CensusOptions {
   counts(): Counts
 }
 
+/** A range of index entries that a census scans. */
 interface Count {
   readonly range: RowRange
   /** Adds a row to the readings. */
@@ -78,7 +79,7 @@ export class Census {
   readonly #timer: Timer
   #readings: Readings = new Map()
   #isRunning = false
-  /** Something may have changed since the last one began. */
+  /** True if something may have changed since the last census began. */
   #isDue = false
 
   constructor(options: CensusOptions) {
@@ -167,7 +168,10 @@ export class Census {
     }
   }
 
-  /** A split leaves all counts with the left part, so only the sum over the whole cluster means something. */
+  /**
+   * Adds the numbers of parked runs. A split leaves all counts with the left region, so only the sum over the whole
+   * cluster is meaningful.
+   */
   #addParked(): void {
     const counts = this.#options.counts()
     for (const { kind, role } of this.#options.code.kinds.values())

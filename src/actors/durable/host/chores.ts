@@ -1,6 +1,8 @@
 /**
- * The work that an actor's record leaves for later, one step per commit: moving overflow rows back into
- * the outbox, and deleting the rows of dropped collections, dead letters and history entries. The wake-up index offers an actor again after a failure.
+ * Runs *chores*, the work that an actor's record leaves for later: moving messages from overflow rows back into the
+ * outbox, and deleting the rows of dropped collections, dead letters and history entries. Each commit does one step,
+ * after which the host offers the actor again. After a failure, the actor's next wake-up resumes the chores
+ * (`wake-index.ts`).
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -13,9 +15,12 @@ import { canRefill, destinationOf, enqueue, refill } from '../../../core/durable
 import type { ActorTransaction } from '../../../core/durable/transaction.ts'
 import type { WorkItem } from './active-actor.ts'
 
-/** Each loads up to a page of rows. */
+/** Limits the actors that do chores at once, because each loads up to a page of rows. */
 const MAX_ACTORS = 16
-/** Even with the longest keys, their deletion and their replies take less space than a handler may. */
+/**
+ * The most rows that one step deletes. Even with the longest keys, the deletions and their replies take less of a batch
+ * than a handler may.
+ */
 const SWEEP_ROWS = 224
 
 export class Chores {
@@ -28,7 +33,7 @@ export class Chores {
     this.#submit = submit
   }
 
-  /** Call it after each commit of an actor's record. */
+  /** Submits the actor's next chore, if it has any. Call it after each commit of the actor's record. */
   offer({ row, record }: LoadedActor): void {
     const actors = this.#actors
     const hasGarbage = record.sweepFrom !== undefined || hasDroppedEntries(record)

@@ -1,6 +1,11 @@
 /**
- * Deletes what finished work has left in a region, in one slow pass every `collectMs`: cursors, the records of actors
- * that do not exist, and their requests. The same pass finds the region's oldest message. See `core/durable/gc-watermarks.ts`.
+ * Collects a region's garbage in one slow pass every `collectMs`. It deletes the records of actors that do not exist,
+ * and ends their requests. It also deletes old *cursors*, the rows in which a receiver remembers the last message that
+ * it has applied from a sender.
+ *
+ * A pass first commits the cluster's GC watermark of messages, and a promise to number new messages above the present
+ * time. It then scans the region, and finally commits the time of the oldest message in any outbox.
+ * `core/durable/gc-watermarks.ts` explains why this is safe.
  */
 
 import { type Bytes, equalBytes, type KeyText, keyText } from '../../../base/bytes.ts'
@@ -30,16 +35,19 @@ import type { RegionClient, ScanPage } from './region-client.ts'
 import { type AddWork, scanPages } from './scan.ts'
 import { skipRows } from './wake-index.ts'
 
-/** A new host first serves its backlog, and the placement driver hears from the regions. In units of `retryMs`. */
+/**
+ * The delay before the first pass, in units of `retryMs`. Meanwhile a new host serves its waiting work, and the
+ * placement driver hears from the regions.
+ */
 const FIRST_DELAY = 5
 /** Cluster time can jump, so the time of the next pass is checked at least this often. */
 const MAX_SLEEP_MS = 60_000
-/** Even with the longest keys, their deletion takes less space than a handler may. */
+/** The most rows in a page. Even with the longest keys, deleting them takes less of a batch than a handler may. */
 const PAGE_ROWS = 224
 const PAUSE_MS = 5
 const MAX_NAMED_LENGTH = 120
 
-/** The regions of a thread collect one at a time. */
+/** Makes the regions of a thread collect one at a time. */
 export interface CollectorLock {
   holder: Collector | undefined
 }
@@ -51,14 +59,14 @@ export interface CollectorOptions {
   readonly code: UserCode
   readonly collectorLock: CollectorLock
   submit(item: WorkItem): void
-  /** Such an actor keeps its record, so that its subscribers keep their positions. */
+  /** Tells whether an actor has subscribers. Its record is then kept, so that their positions stay valid. */
   hasSubscribers(actor: KeyText): boolean
 }
 
 export class Collector {
   readonly #options: CollectorOptions
   readonly #timer: Timer
-  /** What the present pass has found so far. */
+  /** The time of the oldest unacknowledged message that this pass has found, or of the promise if that is lower. */
   #low: LowWatermark = { timeMs: 0, reason: '' }
 
   constructor(options: CollectorOptions) {
@@ -89,7 +97,10 @@ export class Collector {
     }
   }
 
-  /** One clock that is ahead would otherwise put off the next pass, and the cursors of all later messages. */
+  /**
+   * Begins a pass at the earlier of this node's time and the placement driver's. One clock that is ahead would
+   * otherwise put off the next pass, and the collection of all later messages' cursors.
+   */
   #begin({ timeMs: messagesMs, nowMs: driverMs }: WatermarkReply): void {
     const startMs = Math.min(this.#options.environment.nowMs, driverMs)
     this.#commit({ promiseMs: startMs, messagesMs }, undefined, () => this.#scan(startMs))
@@ -148,6 +159,7 @@ export class Collector {
     }
     for (const [actor, keys] of cursors) add(actor, (tx) => this.#deleteCursors(tx, keys))
     if (cursors.size > 0) environment.mark('durable.cursor-collected')
+    // Cursors (`c`) and tasks (`t`) must all be visited. An actor's other rows can be skipped.
     return next && (/\0[ct]/.test(next) ? next : skipRows(next, region.from))
   }
 
@@ -161,7 +173,7 @@ export class Collector {
     this.#low = { timeMs, reason: `${to} has not taken a message from ${from}` }
   }
 
-  /** In Plasma 0.3.0, cancelling a run that did not exist made an actor that never expired. */
+  /** Detects a leftover of Plasma 0.3.0, where cancelling a run that did not exist made an actor that never expired. */
   #isUnstartedRun(actor: KeyText, record: ActorRecord): boolean {
     const hasOnlyState = record.collections.length === 0 && isFinished({ ...record, state: '' })
     if (!hasOnlyState || this.#options.code.kinds.get(actorOfRow(actor).kind)?.role !== 'workflow')
@@ -174,11 +186,12 @@ export class Collector {
     return physicalMs(version) <= nowMs - limits.collectMs
   }
 
+  /** Tells whether the GC watermark has reached a cursor, which is then no longer needed. */
   #isPassed(cursor: Bytes): boolean {
     return numberRecord.decode(cursor) <= this.#options.environment.gc.lastMessage
   }
 
-  /** The batch deletes a record that is empty. */
+  /** Empties a record that has not changed since the scan. The batch deletes a record that is empty. */
   #empty(tx: ActorTransaction, scanned: ActorRecord): void {
     const { record } = tx
     const row = tx.rows.actor
@@ -195,20 +208,23 @@ export class Collector {
     tx.keepState({ before: record, broadcasts: [] })
   }
 
-  /** A message may have moved one since the scan. */
+  /** Deletes cursors after checking them again, because a message may have moved a cursor since the scan. */
   #deleteCursors(tx: ActorTransaction, keys: readonly KeyText[]): void {
     const cursors = tx.readTogether((rows) => keys.map((key) => ({ key, value: rows.get(key) })))
     for (const { key, value } of cursors)
       if (value && this.#isPassed(value)) tx.rows.set(key, undefined)
   }
 
-  /** Before cluster version 23, a deletion did not make its requests time out. */
+  /**
+   * Times out a request that its actor made before it was deleted. Before cluster version 23, the deletion did not do
+   * that.
+   */
   #abandon(tx: ActorTransaction, id: number): void {
     const task = isBeforeDeletion(tx.record, id) ? readTask(tx, id) : undefined
     if (task?.type === 'request') replaceTask(tx, task, { ...task, dueMs: tx.nowMs })
   }
 
-  /** Retries until the floors are committed. */
+  /** Raises the region's GC watermarks, retries until they are committed, and then calls `next`. */
   #commit(counters: Partial<Counters>, low: LowWatermark | undefined, next: () => void): void {
     const { context, environment, submit } = this.#options
     const retry = () => this.#commit(counters, low, next)
@@ -223,6 +239,7 @@ export class Collector {
   }
 }
 
+/** Tells whether a stored task is a request without a timeout. */
 function isEndless(task: Bytes): boolean {
   const { type, dueMs } = taskRecord.decode(task)
   return type === 'request' && dueMs === undefined

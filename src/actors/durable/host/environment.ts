@@ -33,7 +33,7 @@ export class HostEnvironment implements ActorHost {
   /** How many batches have failed. A conclusion that was drawn before a failure may rest on changes that were lost. */
   failedBatches = 0
   gc: GcWatermarks
-  /** It is set once the subscriptions have been created, because those need this environment. */
+  /** The host's subscriptions. They are set after construction, because they need this environment. */
   subscriptions:
     | (SubscriptionHooks & ChunkStreams & { endBatch(isCommitted: boolean): void })
     | undefined

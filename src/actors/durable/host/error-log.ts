@@ -13,7 +13,7 @@ type Site = Pick<Invocation, 'kind' | 'key' | 'handler' | 'source'>
 
 export class ErrorLog {
   readonly #context: HostContext
-  /** The lines of this interval, with the ID of each that has one. */
+  /** The lines logged in this interval, each with its error ID or an empty string. */
   readonly #lines = new Map<string, string>()
   #untilMs = 0
 

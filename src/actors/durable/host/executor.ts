@@ -1,13 +1,14 @@
 /**
- * The loop of a host: load the rows that the queued jobs need, run the jobs, commit their changes in one
- * write, and report their outcome. Jobs that arrive meanwhile form the next batch.
+ * The loop of a host (`host.ts`): load the rows that the waiting work items need, run the items as one *batch*, commit
+ * their changes in one write, and report their outcomes. Items that arrive meanwhile form the next batch. An item that
+ * misses a row runs again after the next load. The thread's scheduler (`scheduler.ts`) drives the loop.
  *
- * Every commit rewrites the region's header row, and expects the version that this executor last saw. If
- * that holds, nothing else has written to the region in between, so everything in memory was up to date. A
- * batch of queries proves the same by a linearizable read of the header. Loads therefore need no quorum.
+ * Every commit rewrites the region's *header* row, and expects the version that this executor last saw. If the version
+ * matches, nothing else has written to the region in between, so everything in memory was up to date. A batch of
+ * queries proves the same by a linearizable read of the header. Loads therefore need no quorum.
  *
- * If a disk or the quota is full, the jobs of a rejected batch run again, each alone. One that shrinks its actor is
- * then committed like a deletion.
+ * If a disk or the quota is full, the items of the rejected batch run again, each in a batch of its own. An item that
+ * shrinks its actor is then allowed to commit, like a deletion.
  */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
@@ -34,9 +35,12 @@ import { lacksSmallCollections, loadRows } from './loader.ts'
 import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
 import type { Runnable, Scheduler } from './scheduler.ts'
 
-/** The jobs of the region take turns like those of an actor with this row. */
+/** The key of a stand-in actor, under which the region's own work items are scheduled. */
 const REGION_ROW = ''
-/** Several times what one handler may touch. */
+/**
+ * The most rows, in bytes, that the oldest work item keeps beyond the cache's limits. This is several times what one
+ * handler may touch.
+ */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024
 /** While the cache is full, no record is loaded if this many actors are waiting to run. */
 const MAX_READY_WHEN_FULL = 16
@@ -52,24 +56,25 @@ export interface ExecutorOptions {
   readonly cache: ActorCache
   /** The version of the header row, or 0 if there is none. */
   readonly headerVersion: Timestamp
-  /** The header's value, unless a job writes another. */
+  /** Returns the value that a commit writes to the header, unless a work item has written another. */
   headerValue(): number
   /** The row of the region's counts, as it was read with the header. */
   readonly storedCounts?: Bytes | undefined
-  /** No commit may precede these. The executor removes them once they are stored. */
+  /** Rows that must be part of the host's first commit. The executor clears the map once they are stored. */
   readonly firstWrites: RowWrites
+  /** Returns where and how a batch writes the entries of the kinds' indexes. */
   entryRows(): EntryRows
-  /** An actor's job has taken this long. */
+  /** Is called after each run of a work item, with the microseconds that it took. */
   onWork(actor: KeyText, us: number): void
-  /** Its record has been read. */
+  /** Is called when a load has read an actor's record. */
   onLoaded(actor: ActiveActor): void
-  /** Called after the jobs of a committed batch are done. */
+  /** Is called after a batch has committed, and its work items other than queries are done. */
   onCommitted(batch: Batch): void
-  /** What is in memory may be stale, so the executor must be closed. */
+  /** Is called when the data in memory may be stale. The executor must then be closed. */
   onStale(): void
 }
 
-/** The actor of a job that has a batch to itself, and its record before that job. */
+/** The actor of a work item that has a batch to itself, and its record before that item ran. */
 interface Alone {
   readonly actor: ActiveActor
   readonly before: ActorRecord
@@ -78,20 +83,23 @@ interface Alone {
 export class Executor implements Runnable {
   readonly actors: ActorTable = new Map()
   readonly #options: ExecutorOptions
-  /** The loaded actors with queued jobs. */
+  /** The loaded actors that have work items in their mailboxes. */
   readonly #ready = new Heap<ActiveActor>((a, b) => a.virtualUs < b.virtualUs)
-  /** The other actors with queued jobs. */
+  /** The actors that have work items in their mailboxes, but whose records are not loaded. */
   readonly #unloaded = new Set<ActiveActor>()
-  /** The jobs that have missed rows and not finished, oldest first. Those with `misses` are in no queue. */
+  /**
+   * The work items that have missed rows and are not done, oldest first. An item is in no mailbox while it has
+   * `misses`.
+   */
   readonly #repeating = new Set<QueuedItem>()
-  /** All jobs that are not done. */
+  /** All work items that are not done. */
   readonly #items = new Set<QueuedItem>()
   #headerVersion: Timestamp
-  /** As committed. */
+  /** The value of the region's counts row, as committed. */
   #counts: Bytes | undefined
-  /** What this host has written to the row of the floor. */
+  /** The GC watermark of messages that this host last copied to `gcWatermarkRow`. */
   #copiedWatermarkMs = 0
-  /** `loaded`: the jobs get a turn before the next load. */
+  /** `loaded` is like `idle`, except that a batch must run before the next load. */
   #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
   #isDraining = false
   /** The batch whose outcome is not known yet. */
@@ -123,7 +131,10 @@ export class Executor implements Runnable {
     return this.#phase === 'committing'
   }
 
-  /** Busy actors may fill only half of the thread's queue, so the others still get in. */
+  /**
+   * Tells whether an actor may get another work item. Actors that already have work may fill only half of the thread's
+   * limit, so that other actors still get in.
+   */
   hasSpaceFor(row: KeyText): boolean {
     const { scheduler, environment } = this.#options
     const { threadMailboxBytes: queueBytes, actorMailboxBytes } = environment.limits
@@ -133,7 +144,10 @@ export class Executor implements Runnable {
     )
   }
 
-  /** `stored` saves a load. It is the actor's record, which no commit has changed since it was read. */
+  /**
+   * Adds a work item to its actor's mailbox. Passing the actor's record as `stored` saves a load, but no commit may
+   * have changed the record since it was read.
+   */
   submit(item: WorkItem, stored?: Bytes): QueuedItem {
     const { scheduler, cache } = this.#options
     const row = item.actor ?? REGION_ROW
@@ -163,7 +177,7 @@ export class Executor implements Runnable {
     return queued
   }
 
-  /** Returns false if the job has run. Otherwise it never will, and `done` is not called. */
+  /** Takes back a waiting work item, without calling its `done`. Returns false if the item has already run. */
   withdraw(queued: QueuedItem): boolean {
     if (queued.status !== 'waiting') return false
     this.#release(queued)
@@ -171,7 +185,7 @@ export class Executor implements Runnable {
     return true
   }
 
-  /** Fails all jobs. The context must be closed too. */
+  /** Fails all work items. The caller must close the context too. */
   close(): void {
     const { scheduler, cache } = this.#options
     this.#committing?.end(false)
@@ -185,7 +199,7 @@ export class Executor implements Runnable {
   load(): void {
     if (this.#phase !== 'idle') return
     const { context, region, environment, scheduler, cache } = this.#options
-    // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
+    // Actors with work items cannot be evicted, so they must not be loaded faster than they run.
     const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
     const actors = mustWait ? [] : [...this.#unloaded]
     const items = [...this.#repeating].filter(
@@ -226,7 +240,7 @@ export class Executor implements Runnable {
       if (alone !== undefined || (used.size > 0 && actor.mailbox.peek()?.runsAlone)) break
       this.#ready.pop()
       actor.isScheduled = false
-      // Its jobs may have been withdrawn since it was scheduled.
+      // The actor's work items may have been withdrawn since it was scheduled.
       const queued = actor.mailbox.shift()
       if (queued?.status === 'waiting') {
         // A query sees only what is committed, so that it does not depend on this commit.
@@ -243,7 +257,7 @@ export class Executor implements Runnable {
     this.#commit(batch, finished, used, alone)
   }
 
-  /** Returns false if the job must run again. */
+  /** Runs a work item. Returns false if it must run again, because it needs rows or is held. */
   #run(queued: QueuedItem, batch: Batch): boolean {
     const { environment, scheduler, onWork } = this.#options
     const { actor, item } = queued
@@ -308,7 +322,8 @@ export class Executor implements Runnable {
     }
     this.#phase = 'committing'
     this.#committing = batch
-    // Duplicates and rejections repeat what is committed, or promise nothing.
+    // Without writes, only queries need the header checked. A duplicate repeats what is committed, and a rejection
+    // promises nothing.
     if (writes.size === 0 && watermarks === undefined) {
       end(undefined)
       this.#confirm(queries, used)
@@ -350,6 +365,10 @@ export class Executor implements Runnable {
     region.write({ writes, fence, freesSpace, ttlsMs, retentionMs, watermarks }, onWritten)
   }
 
+  /**
+   * Finishes a batch that has written nothing. Its queries succeed only if a linearizable read finds the header
+   * unchanged.
+   */
   #confirm(queries: readonly QueuedItem[], used: Set<ActiveActor>): void {
     const { context, region, onStale } = this.#options
     if (queries.length === 0) {
@@ -367,6 +386,7 @@ export class Executor implements Runnable {
     })
   }
 
+  /** Answers the batch's queries, frees memory, and lets the next batch begin. */
   #finish(
     queries: readonly QueuedItem[],
     used: Set<ActiveActor>,
@@ -378,7 +398,7 @@ export class Executor implements Runnable {
     const present = [...used].filter((actor) => this.actors.get(actor.row) === actor)
     for (const actor of present) cache.touch(actor, this.actors)
     cache.evict()
-    // The oldest job keeps its rows, so that it finishes even if there is no space for those of all.
+    // The oldest work item keeps its rows, so that it finishes even if the rows of all items do not fit in memory.
     const [oldest] = this.#repeating
     const emptied = new Set<ActiveActor>()
     for (const actor of present) {
@@ -401,7 +421,7 @@ export class Executor implements Runnable {
     scheduler.wake(this)
   }
 
-  /** The actors have changes that were not committed. */
+  /** Forgets the records and states of actors whose changes were not committed, so that they are loaded again. */
   #unload(actors: Set<ActiveActor>): void {
     for (const actor of actors) if (actor.row !== REGION_ROW) actor.unload()
     const scheduled = this.#ready.items

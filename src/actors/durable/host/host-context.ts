@@ -1,4 +1,4 @@
-/** The part of a context that handlers and effects need. The simulator's model has no other. */
+/** The part of the runtime's `Context` that handlers and effects need. The simulator's model implements only this part. */
 
 import type { Context } from '../../../runtime/index.ts'
 

@@ -1,7 +1,10 @@
 /**
- * A request of calls, deliveries or reports, which a host runs as one job each. They may be spread over several
- * commits. So that one actor does not delay the others, the reply leaves out those that are not done soon after the
- * first. It also leaves out those that failed.
+ * Serves one request to a host. Each call, delivery or report in it is a *part*, which runs as one work item
+ * (`executor.ts`), so a request may be spread over several commits.
+ *
+ * The reply has a result for each part, or undefined if the part is *left out* and must be sent again. Parts that have
+ * failed are left out. So are parts that still wait shortly after the first is done, so that one busy actor does not
+ * delay the others.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -13,7 +16,7 @@ import type { Executor } from './executor.ts'
 import { UNDETERMINED } from './region-client.ts'
 import type { UserUsage } from './user-usage.ts'
 
-/** How long the results of a request wait for its other items. */
+/** How long the first result of a request waits for the other parts. */
 const STRAGGLER_MS = 10
 
 /** One call, delivery or report. */
@@ -21,14 +24,17 @@ export interface RequestPart<Result> {
   readonly actor: KeyText
   readonly bytes: number
   readonly isQuery?: boolean
-  /** An item that is sent again while the first still waits has the same ID, and shares its job. */
+  /**
+   * Identifies a part across requests. A part that is sent again while the original still waits shares the original's
+   * work item.
+   */
   readonly id?: string
-  /** The end user whose share of the queue it takes. */
+  /** The end user who has sent the part. Its bytes then count towards that user's limit instead of the mailbox's. */
   readonly user?: string | undefined
-  /** Replaces `run` for an item that needs no data of its actor. */
+  /** Replaces `run` for a part that needs no data of its actor. */
   readonly immediate?: (() => Result) | undefined
   readonly isHeld?: NonNullable<WorkItem['isHeld']>
-  /** Does the work. It returns undefined if the item is left out of the reply, so that it is sent again. */
+  /** Does the work. Returns undefined to leave the part out of the reply. */
   run(actor: Transactor<ActiveActor>): Result | undefined
 }
 
@@ -37,15 +43,15 @@ export type RequestCaller<Result> = Caller<readonly (Result | undefined)[], Regi
 export interface RequestOptions<Result> {
   readonly caller: RequestCaller<Result>
   readonly parts: readonly RequestPart<Result>[]
-  /** The result of an item for which the queue has no space. */
+  /** The result of a part for which the mailbox has no space. By default, such a part is left out. */
   readonly whenFull?: Result
-  /** An item that is left out must have no effect. Otherwise it keeps its place in the queue. */
+  /** True if a part that is left out must have no effect. Otherwise its work item stays in the mailbox and runs later. */
   readonly withdraws?: boolean
-  /** The host's jobs of items with IDs. */
+  /** The host's unfinished work items of parts with IDs, by ID. */
   readonly shared?: Map<string, SharedItem<Result>>
 }
 
-/** Only the latest request waits for it. */
+/** A work item that repeated requests share. Only the latest request gets its result. */
 export interface SharedItem<Result> {
   readonly queued: QueuedItem
   onDone(result: Result | undefined, error: RegionWriteError | undefined): void
@@ -61,7 +67,7 @@ export class HostRequest<Result> {
   readonly #results: (Result | undefined)[]
   readonly #pending = new Map<QueuedItem, RequestPart<Result>>()
   readonly #timer: Timer
-  /** It has several actors, and none of its items is done yet. */
+  /** True while the request is for several actors and none of its parts is done. */
   #awaitsFirst: boolean
   #failure: RegionWriteError | undefined
   #failedItems = 0
@@ -82,7 +88,7 @@ export class HostRequest<Result> {
     this.#timer = context.createTimer(() => this.#leaveOutRest())
   }
 
-  /** Items that have not started after `waitMs` are left out. */
+  /** Submits the parts. Parts that have not started after `waitMs` are left out. */
   start(waitMs: number): void {
     this.#timer.start(waitMs)
     for (const [index, part] of this.#options.parts.entries()) {
@@ -163,7 +169,7 @@ export class HostRequest<Result> {
     const { caller, parts } = this.#options
     const failure = this.#failure
     this.#timer.cancel()
-    // The failure of some items is not that of the others.
+    // A rejection applies to every part. So it is used only if all have failed, or if an outcome is undetermined.
     const isOfAll = failure === UNDETERMINED || this.#failedItems === parts.length
     if (failure !== undefined && isOfAll) caller.rejectNow(failure)
     else caller.replyNow(this.#results)

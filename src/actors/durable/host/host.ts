@@ -1,4 +1,8 @@
-/** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
+/**
+ * A *host* runs the durable actors of one region, on a user thread of the region's leader. It keeps nothing durable of
+ * its own, so `actor.ts` can replace it at any time. This file creates the host's components, turns requests into work
+ * items for the executor (`executor.ts`), and tells the components about each commit.
+ */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import { applyDelivery } from '../../../core/durable/apply.ts'
@@ -63,7 +67,10 @@ const MAILBOX_FULL: CallOutcome = {
   text: 'too many calls are waiting for this actor or its thread; send fewer at a time',
 }
 
-/** An attempt's reports are the same until it has ended. */
+/**
+ * Returns the ID under which repeated reports share a work item. All renewals of an attempt have one ID, its end
+ * another, and each save its own.
+ */
 const reportId = ({ actor, task, attempt, text, saved }: AttemptReport): string =>
   `${task} ${attempt} ${saved?.number ?? text === ''} ${actor.kind}/${actor.key}`
 
@@ -79,7 +86,7 @@ export interface HostServices extends SubscriptionBudgets {
   readonly collectorLock: CollectorLock
   /** Whether the region, with this range, has a host on the thread. */
   isHere(region: RegionDescriptor): boolean
-  /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
+  /** Returns for how long the thread has had its code, or 0 while the node cannot load the current deployment. */
   codeAgeMs(): number
   hasClusterVersion(version: number): boolean
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
@@ -94,7 +101,7 @@ export interface HostOptions extends HostServices {
   readonly indexState: IndexState
   readonly gc: GcWatermarks
   onWork(actor: KeyText, us: number): void
-  /** The host no longer knows what is committed, and must be replaced. */
+  /** Is called when the host no longer knows what is committed, and must be replaced. */
   onStale(): void
 }
 
@@ -115,7 +122,10 @@ export class Host {
   readonly #deliveries = new Map<string, SharedItem<number>>()
   readonly #reports = new Map<string, SharedItem<boolean>>()
 
-  /** Each part is made of those before it. All of them give their work to the executor, which comes last. */
+  /**
+   * Creates the components in the order of their dependencies. The executor comes last, so none may submit work from
+   * its constructor.
+   */
   constructor(options: HostOptions) {
     const { context, region, header, code } = options
     const submit = (item: WorkItem, stored?: Bytes) => this.#executor.submit(item, stored)
@@ -133,7 +143,7 @@ export class Host {
       ...parts,
       hasSubscribers: (row) => this.#subscriptions.attends(row),
     })
-    // After an upgrade, the rebuild counts the records that were stored before.
+    // A region without counts, as after an upgrade, is treated as not indexed, so that the rebuild counts its records.
     const isCounted = decodeCounts(options.storedCounts).version > 0
     this.#index = new WakeIndex({
       ...parts,
@@ -186,7 +196,7 @@ export class Host {
       const id = `${cursor} ${delivery.messages.at(-1)?.sequence}`
       return { id, actor: row, bytes: bytes + cursor.length, run }
     })
-    // A delivery keeps its place in the queue, and its sender learns the result with the next one.
+    // A delivery that is left out of the reply stays in the mailbox. Its sender learns the result when it retries.
     this.#serve({ caller, parts, shared: this.#deliveries })
   }
 
@@ -203,7 +213,10 @@ export class Host {
     this.#serve({ caller, parts, shared: this.#reports })
   }
 
-  /** The queue is the one for which the worker was authorized. */
+  /**
+   * Leases attempts from a partition of the backlog to a worker. The partition must belong to `queue`, the task queue
+   * for which the worker was authorized.
+   */
   give(
     { partition: name, queue, worker, max }: MessageOf<HostProtocol, 'take-attempts'>,
     caller: Caller<string, RegionWriteError>,

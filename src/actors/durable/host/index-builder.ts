@@ -1,7 +1,10 @@
 /**
- * Builds the kinds' indexes that a region lacks: new or changed ones, and all in a new generation. It gives each actor
- * a job, so that it takes turns with the handlers, which maintain the entries from the start. Then it deletes the
- * entries that no search reads. See `core/durable/index-state.ts`.
+ * Builds the search indexes that the kinds declare and a region lacks: new or changed indexes, or all of them under a
+ * new build version (see `core/durable/index-state.ts`).
+ *
+ * Handlers maintain their actors' entries from the moment that the host opens. The builder scans the stored actors, one
+ * kind at a time, and indexes each in a work item, so that it cannot race with a handler. Finally it *sweeps*: it
+ * deletes the entries that no search reads.
  */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
@@ -46,7 +49,7 @@ export interface IndexBuilderOptions {
   readonly region: RegionClient
   readonly environment: HostEnvironment
   readonly code: UserCode
-  /** Both are read together. */
+  /** The region's header row. It must be read together with `indexState`. */
   readonly header: ResultRow | undefined
   readonly indexState: IndexState
   submit(item: WorkItem, stored?: Bytes): void
@@ -55,20 +58,26 @@ export interface IndexBuilderOptions {
 const kindOf = (id: string): string => id.slice(0, id.indexOf('/'))
 
 export class IndexBuilder {
-  /** Among other things, they withdraw the indexes that this host will not maintain. */
+  /**
+   * The changes of the index state for the host's first commit. Among other things, they withdraw the indexes that this
+   * host will not maintain.
+   */
   readonly firstWrites: RowWrites = new Map()
   readonly #options: IndexBuilderOptions
   readonly #timer: Timer
   /** The IDs of the code's indexes. */
   readonly #wanted: readonly string[]
-  /** As committed, or in `firstWrites`. */
+  /** The index state as committed, or as `firstWrites` will store it. */
   #state: IndexState
-  /** Those with an index to build. The first is in progress. */
+  /** The kinds that have an index to build. The first is in progress. */
   readonly #kinds: string[]
-  /** The kinds with a state that only newer code can read. A search must not succeed without that actor. */
+  /**
+   * The kinds with an actor whose state only newer code can read. Their indexes are not marked as built, because a
+   * search would miss that actor.
+   */
   readonly #outdated = new Set<string>()
   #hasWaitedForRight = false
-  /** The actors that have changed since the read of a page began. */
+  /** The actors that have changed since the read of a page began. Their records in that page may be stale. */
   #changed: Set<KeyText> | undefined
   #hasLogged = false
 
@@ -108,7 +117,10 @@ export class IndexBuilder {
     return this.#state.built ?? { ...end, buildVersion: end.version, ids: [], isSwept: true }
   }
 
-  /** Call it after the host's first commit, so that the scan sees every actor that it does not maintain itself. */
+  /**
+   * Starts the next stage: building a kind, ending a split, or sweeping. Call it only after the host's first commit, so
+   * that the scan sees all that earlier hosts have written.
+   */
   step(): void {
     const [kind] = this.#kinds
     if (kind !== undefined) this.#build(kind)
@@ -138,7 +150,7 @@ export class IndexBuilder {
 
   #indexPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
     for (const { key, value } of rows.filter(({ key }) => parseRow(key).type === 'record')) {
-      // Without a state it has no entries, and a handler that gives it one writes them.
+      // An actor without a state has no entries. The handler that gives it a state will write them.
       if (actorRecord.decode(value).stateVersion === 0) continue
       const row = keyText(key)
       let runs = 0
@@ -167,7 +179,10 @@ export class IndexBuilder {
     tx.needsSpace ||= indexed !== undefined
   }
 
-  /** An actor has no entries in an index that fails for it, so that it does not keep the others from being found. */
+  /**
+   * Computes an actor's entries. If an index fails for the actor, the actor is left out of it, so that the other actors
+   * can still be found.
+   */
   #compute(tx: HostTransaction, definition: DurableActor, runs: number): ActorRecord['indexed'] {
     const { context, code } = this.#options
     const { record } = tx
@@ -207,7 +222,10 @@ export class IndexBuilder {
     })
   }
 
-  /** The left part cannot tell when the right one has finished. If it ends too early, searches wait. */
+  /**
+   * Deletes the split row, which lets searches take the right region's entries from the left region. The left region
+   * cannot tell when the right has built its own, so it waits for a fixed time. If that is too short, searches wait.
+   */
   #endSplit({ isLeft }: Split): void {
     const { region, environment } = this.#options
     if (isLeft && !this.#hasWaitedForRight) {
@@ -219,7 +237,10 @@ export class IndexBuilder {
       })
   }
 
-  /** It does not hurry, because no search needs it. */
+  /**
+   * Deletes the entries of old build versions, removed indexes and other regions' actors. It goes slowly, because no
+   * search waits for it.
+   */
   #sweep(): void {
     const { region, environment, submit } = this.#options
     const { prefix } = this.entryRows
@@ -253,7 +274,7 @@ export class IndexBuilder {
     })
   }
 
-  /** Retries until the row is committed, and then takes the next step. */
+  /** Writes a row, retries until it is committed, and then takes the next step. */
   #write(row: KeyText, value: Bytes | undefined, onCommitted: () => void): void {
     const { context, submit } = this.#options
     const done: WorkItem['done'] = (error) => {

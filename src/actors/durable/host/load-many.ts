@@ -1,9 +1,12 @@
-/** Runs the queries of one round of loads on a region's thread, a few at a time, until their results fill a reply. */
+/**
+ * Serves a host's `load-many` request on the region's thread. It runs the queries of one round of loads (`loader.ts`) a
+ * few at a time, until their results fill a reply. The remaining queries get undefined as their result.
+ */
 
 import type { QueryResult, RegionError, RegionQuery } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 
-/** Each holds up to two megabytes meanwhile. */
+/** Bounds the memory, because each running query holds up to two megabytes. */
 const CONCURRENT_QUERIES = 8
 /** The reply ends with the result that reaches this size. */
 const REPLY_BYTES = 1024 * 1024
@@ -18,7 +21,8 @@ export function loadMany(
   const results: (QueryResult | undefined)[] = queries.map(() => undefined)
   let failure: RegionError | undefined
   let [next, bytes] = [0, 0]
-  // A round is empty if an earlier one has loaded what its jobs wanted. It still needs its reply.
+  // A round is empty if an earlier round has loaded what its work items wanted. One lane must still run, to send the
+  // reply.
   let lanes = Math.max(1, Math.min(CONCURRENT_QUERIES, queries.length))
 
   function proceed(): void {

@@ -1,4 +1,8 @@
-/** Loads the records and the other rows that the jobs of a region wait for, in rounds of one request each. */
+/**
+ * Loads the records and the other rows that a region's work items wait for, on behalf of `executor.ts`. A *round* is
+ * one request to the region, with as many keys and scans as fit. Each miss costs a round and another run of the work
+ * item, so the loader also reads ahead.
+ */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { afterGroup, workRange } from '../../../core/durable/keys.ts'
@@ -10,26 +14,30 @@ import type { ActiveActor, QueuedItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { Loaded, LoadScan, RegionClient } from './region-client.ts'
 
-/** Records leave as many keys for other rows. */
+/** The most records in one round. A round has space for at least as many keys of other rows. */
 const MAX_RECORDS = 256
-/** A scan reads at least this many rows, and twice as many each time that its job is repeated. */
+/** How many extra rows a scan reads. The number doubles each time that the handler misses rows. */
 const READ_AHEAD_ROWS = 16
-/** An actor with no more rows than this gets them all when it first misses one, unless they are large. */
+/** An actor with fewer than `limit` rows gets them all at its first miss, up to `maxBytes`. */
 const SMALL_ACTOR = { limit: 64, maxBytes: 32 * 1024 }
-/** A job that keeps missing so few rows probably counts upwards, so it also learns which keys after them are free. */
+/**
+ * A work item that keeps missing at most this many rows probably tries ascending keys. It gets scans, which also show
+ * which following keys are absent.
+ */
 const FEW_ROWS = 4
 
 export interface Load {
+  /** The actors that need their records. */
   readonly actors: readonly ActiveActor[]
-  /** Each has lost the misses that were loaded. */
+  /** The work items that need rows. A round removes what it has loaded from their `misses`. */
   readonly items: readonly QueuedItem[]
 }
 
 type LoadEnvironment = Pick<HostEnvironment, 'limits' | 'gc'>
 
 /**
- * Starts a round for some of `jobs`, whose actors are loaded, and of `actors`. The actors whose turn comes first are
- * served first, and `done` gets those that it has tried to serve. Nothing may be committed meanwhile.
+ * Runs one round for as much of `wanted` as fits, beginning with the actors that the scheduler will run first. `done`
+ * gets the actors and work items that the round has tried to serve. Nothing may be committed meanwhile.
  */
 export function loadRows(
   region: Pick<RegionClient, 'load'>,
@@ -53,7 +61,7 @@ class Round implements Load {
   readonly actors: ActiveActor[] = []
   readonly items: QueuedItem[] = []
   readonly keys = new Map<KeyText, ActiveActor>()
-  /** By direction and start. */
+  /** The round's scans, by direction and starting key. */
   readonly scans = new Map<string, { readonly actor: ActiveActor; readonly scan: LoadScan }>()
   readonly #environment: LoadEnvironment
   readonly #pageRows: number
@@ -65,7 +73,7 @@ class Round implements Load {
     this.#pageRows = environment.limits.pageRows
   }
 
-  /** Both return false if the round is full. */
+  /** Adds an actor's record. Returns false if the round is full. */
   addActor(actor: ActiveActor): boolean {
     if (this.keys.size >= Math.min(MAX_RECORDS, this.#pageRows)) return false
     this.keys.set(actor.row, actor)
@@ -73,6 +81,7 @@ class Round implements Load {
     return true
   }
 
+  /** Adds as many of a work item's misses as fit. Returns false if the round was already full. */
   addItem(queued: QueuedItem): boolean {
     if (!this.#hasSpace) return false
     const { actor, misses, rerun } = queued
@@ -115,7 +124,7 @@ class Round implements Load {
     for (const [index, queued] of this.items.entries()) {
       const { actor, misses } = queued
       queued.loadedBytes += actor.rows.bytes - (bytesBefore[index] as number)
-      // More would only make its handler fail.
+      // Loading more is useless, because a handler that reads this much fails.
       const hasEnough = queued.loadedBytes > ROW_LIMITS.read.bytes
       queued.misses = hasEnough ? undefined : misses && actor.rows.stillMissing(misses)
     }
@@ -132,12 +141,15 @@ class Round implements Load {
   }
 }
 
-/** A task may also have an entry in a queue. */
+/**
+ * Tells whether an actor has few enough rows to load them all. A task counts twice, because it may also have an entry
+ * in a task index.
+ */
 function isSmall({ collections, tasks }: ActorRecord): boolean {
   const rows = collections.reduce((sum, { count }) => sum + count, 2 * tasks)
   return rows > 0 && rows < SMALL_ACTOR.limit
 }
 
-/** Whether its next load would bring the rows of all its collections. */
+/** Tells whether an actor has collections that are not loaded, and that its next load would read in full. */
 export const lacksSmallCollections = ({ isCold, record }: ActiveActor): boolean =>
   isCold && isSmall(record) && record.collections.some(({ count }) => count > 0)

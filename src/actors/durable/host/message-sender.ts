@@ -1,9 +1,11 @@
 /**
- * Delivers committed messages to the regions of their receivers, with one delivery in flight for each
- * sender and receiver. It may give up at any time: the wake-up index offers the messages again.
+ * Delivers the committed messages in actors' outboxes to the regions of their receivers. A *delivery* has messages from
+ * one sender to one receiver, and each such pair has at most one in flight. A delivery may be given up at any time,
+ * because the sender's next wake-up offers the messages again (`wake-index.ts`).
  *
- * A region commits one batch at a time, so a commit for an acknowledgement would delay the reply that follows it. If the
- * sender has nothing else to send, only its record in memory changes. Its next commit stores that, at the latest its wake-up.
+ * An acknowledgement removes messages from the outbox. A region commits one batch at a time, so a commit just for that
+ * would delay the receiver's reply, which often follows. If the sender has nothing else to send, only its record in
+ * memory changes. The sender's next commit stores the change, at the latest when it wakes up.
  */
 
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
@@ -33,7 +35,10 @@ interface Transfer extends BatchItem {
   readonly id: string
   readonly sender: KeyText
   readonly delivery: Delivery
-  /** Whether it has all the messages to its receiver, and is their first delivery. */
+  /**
+   * True if this is the first delivery of all the sender's messages to the receiver. The acknowledgement then needs no
+   * commit of its own.
+   */
   isLast: boolean
 }
 
@@ -42,7 +47,7 @@ export interface MessageSenderOptions {
   readonly region: RegionId
   readonly limits: DurableLimits
   isHere(region: RegionDescriptor): boolean
-  /** Undefined unless its record is in memory. */
+  /** Returns the actor if its record is in memory. */
   loaded(actor: KeyText): ActiveActor | undefined
   submit(item: WorkItem): void
 }
@@ -67,7 +72,8 @@ export class MessageSender {
         const deliveries = transfers.map(({ delivery }) => delivery)
         return { kind: 'send-messages', ...to, epoch, deliveries }
       },
-      // Only through their links do two regions follow each other's clocks.
+      // Only deliveries within the region take the shortcut. Two regions must follow each other's clocks, which
+      // `region-link.ts` ensures.
       direct: (to, transfers) =>
         to.id === region && isHere(to)
           ? {
@@ -85,7 +91,7 @@ export class MessageSender {
     return this.#transfers.size
   }
 
-  /** Call it with an actor's outbox after each commit of its record. */
+  /** Starts a delivery to each receiver that has none in flight. Call it after each commit of the sender's record. */
   offer(sender: KeyText, outbox: readonly OutboxMessage[]): void {
     if (outbox.length === 0) return
     const from = actorOfRow(sender)
@@ -121,13 +127,17 @@ export class MessageSender {
     }
   }
 
-  /** An older message may be here again because its sender was evicted with the acknowledgement. */
+  /**
+   * Tells whether an outbox fits in one delivery and has only recent messages. An older message may be back because its
+   * sender was evicted before the acknowledgement was stored, so the next acknowledgement must be committed.
+   */
   #isFewAndNew(outbox: readonly OutboxMessage[]): boolean {
     const sinceMs = this.#context.wallMs - this.#limits.retryMs
     const fitsOneDelivery = outbox.length <= FEW_MESSAGES && sumBytes(outbox) < REQUEST_BYTES
     return fitsOneDelivery && outbox.every(({ sentMs }) => sentMs > sinceMs)
   }
 
+  /** Loads the inputs of large messages, which are stored outside the record, and then sends the delivery. */
   #sendWithInputs(transfer: Transfer, stored: readonly OutboxMessage[]): void {
     let loaded: (OutboxMessage | undefined)[] = []
     this.#submit({
@@ -151,7 +161,10 @@ export class MessageSender {
     this.#bytes -= bytes
   }
 
-  /** Returns false if the receiver has applied none of the messages. */
+  /**
+   * Removes the messages up to the sequence number `applied` from the outbox. Returns false if the receiver has applied
+   * none of the delivery.
+   */
   #acknowledge(transfer: Transfer, applied: number): boolean {
     const { sender: actor, delivery } = transfer
     if (!delivery.messages.some(({ sequence }) => sequence <= applied)) return false
@@ -171,7 +184,10 @@ export class MessageSender {
     return true
   }
 
-  /** Retries may take only half of the memory, so that a stalled receiver does not delay others. */
+  /**
+   * Decides on a retry, and otherwise gives the delivery up. Retries may take only half of `deliveryBytes`, so that a
+   * stalled receiver does not delay others.
+   */
   #shouldRetry(transfer: Transfer): boolean {
     if (transfer.attempts < MAX_ATTEMPTS && 2 * this.#bytes <= this.#limits.deliveryBytes)
       return true

@@ -1,4 +1,8 @@
-/** A call that is refused stores nothing, so it takes no turn. This lets the next call of its client go ahead at once. */
+/**
+ * Lets a client's next call run at once after a refused call. A call waits until its predecessor is recorded in the
+ * session (`core/durable/order.ts`), but a refused call stores nothing. So the host remembers recent refusals in
+ * memory, and makes the next call follow the refused call's own predecessor.
+ */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { RoutedCall } from '../../../core/durable/iam.ts'
@@ -6,9 +10,12 @@ import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallPosition } from '../../../core/durable/order.ts'
 import type { CallOutcome } from '../../../core/durable/outcomes.ts'
 
-/** The client makes no further attempt after these. */
+/** The codes of the rejections that a client does not retry. */
 const REFUSALS = ['invalid', 'denied', 'key-reused']
-/** The next call usually follows at once, and is otherwise sent again. */
+/**
+ * The number of refusals that are remembered. Few are needed: the next call usually follows at once, and is otherwise
+ * sent again.
+ */
 const MAX_REFUSED = 256
 
 export const positionKey = (row: KeyText, { session }: CallPosition, sequence: number): string =>
@@ -16,14 +23,20 @@ export const positionKey = (row: KeyText, { session }: CallPosition, sequence: n
 
 export class RefusedCalls {
   readonly #host: { readonly failedBatches: number }
-  /** By turn, oldest first: what the call was to follow. A refusal may rest on a change that is then not committed. */
+  /**
+   * The predecessor of each refused call, by `positionKey`, oldest first. An entry is void once a batch has failed,
+   * because the refusal may rest on a change that was lost.
+   */
   readonly #refused = new Map<string, { readonly after: number; readonly failedBatches: number }>()
 
   constructor(host: { readonly failedBatches: number }) {
     this.#host = host
   }
 
-  /** `run` gets the call in the place of the refused one before it. */
+  /**
+   * Passes a call to `run`, with its position adjusted if its predecessor was refused. Remembers the call if it is
+   * refused itself.
+   */
   apply(given: RoutedCall, run: (call: RoutedCall) => CallOutcome): CallOutcome {
     const call = this.#refused.size > 0 ? this.#moveUp(given) : given
     const outcome = run(call)

@@ -1,4 +1,8 @@
-/** A host's requests to its region, under the epoch for which it was opened. Only `confirm` and `write` need a quorum. */
+/**
+ * Reads and writes a region's rows for its host, by requests to `region-link.ts` on the same node. The requests carry
+ * the epoch for which the host was opened, so they fail after a split or merge. `confirm` and `write` need a quorum;
+ * the other reads use the leader's replica.
+ */
 
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Result } from '../../../base/result.ts'
@@ -35,7 +39,7 @@ export interface ScanPage {
   readonly next: KeyText | undefined
 }
 
-/** A row that does not exist is undefined. */
+/** The rows that were read, by key. A row that does not exist is undefined, and a key that was not read is absent. */
 export type FoundRows = Map<KeyText, ResultRow | undefined>
 
 export interface LoadScan extends RowScan {
@@ -50,6 +54,7 @@ export interface Loaded {
 export interface Commit {
   readonly writes: RowWrites
   readonly fence: { readonly row: KeyText; readonly version: Timestamp }
+  /** True if the commit is allowed even when a disk or the quota is full. */
   readonly freesSpace: boolean
   readonly ttlsMs?: ReadonlyMap<KeyText, number>
   readonly retentionMs?: number | undefined
@@ -112,8 +117,8 @@ export class RegionClient {
   }
 
   /**
-   * Writes atomically if the row `fence.row`, which is among `writes`, has that version. The value is
-   * the new version, or undefined if the row has another one.
+   * Writes atomically if the row `fence.row`, which is among `writes`, has the version `fence.version`. The result's
+   * value is the new version, or undefined if the row had another version and nothing was written.
    */
   write(
     { writes, fence, freesSpace, ttlsMs, retentionMs, watermarks }: Commit,
@@ -140,7 +145,10 @@ export class RegionClient {
     })
   }
 
-  /** Call it after the header was read. If a commit has changed the floors since, the header tells. */
+  /**
+   * Reads the region's GC watermarks. Call it after reading the header, so that the header's version reveals any commit
+   * that changes them later.
+   */
   loadGcWatermarks(done: (floors: GcWatermarks | undefined) => void): void {
     const { epoch, recoveredMs } = this.descriptor
     this.#context.ask(this.#region, { kind: 'load-floors', epoch }, this.#options, (result) => {
@@ -150,6 +158,7 @@ export class RegionClient {
     })
   }
 
+  /** Asks the placement driver for the cluster's GC watermark of messages. */
   getWatermark(done: (reply: WatermarkReply | undefined) => void): void {
     this.#context.ask(this.#region, { kind: 'get-watermark' }, this.#options, (result) =>
       done(result.ok ? result.value : undefined),
@@ -201,7 +210,10 @@ const failedRead = (result: AskResult<unknown, RegionWriteError>): RegionResult<
   problem: !result.ok && result.reason === 'rejected' ? result.error : BUSY,
 })
 
-/** The region error for a request that writes and got no reply. */
+/**
+ * Converts the failure of a request that may write into a region error. The error is `undetermined` if the request may
+ * have had an effect.
+ */
 export function errorOf(
   result: Exclude<AskResult<unknown, RegionWriteError>, { ok: true }>,
 ): RegionWriteError {

@@ -1,15 +1,21 @@
-/** Keeps the replies to one request of calls within a frame. The errors of all its calls fit besides. */
+/**
+ * Counts the replies to one request of calls, so that the response fits in a frame. Errors are not counted, because the
+ * frame has space for them beyond `RESPONSE_BYTES`.
+ */
 
 import { RESPONSE_BYTES, utf8Length } from '../../../core/durable/limits.ts'
 
-/** The replies that are not counted fit besides too. */
+/** Replies up to this length are not counted, because they fit in the frame even if every call has one. */
 const SHORT_REPLY_LENGTH = 1024
 
 export class ResponseSize {
   readonly #replies = new Map<object, number>()
   #bytes = 0
 
-  /** A call runs again after a rejected commit, so its earlier reply no longer counts. */
+  /**
+   * Tells whether the response has space for a call's reply. It first forgets the call's earlier reply, because a call
+   * can run again after a rejected commit.
+   */
   hasSpaceFor(call: object): boolean {
     this.#bytes -= this.#replies.get(call) ?? 0
     this.#replies.delete(call)

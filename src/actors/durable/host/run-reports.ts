@@ -1,4 +1,8 @@
-/** Holds the log lines, the counts and the spans of handlers until it is known whether their runs count. */
+/**
+ * Holds the log lines, the counts and the span of each run of a handler until the run is committed. A handler may run
+ * several times for one call, as after a cache miss, and the discarded runs must not be reported. `user-handlers.ts`
+ * begins a report for each run.
+ */
 
 import type { Meter } from '../../../base/ports.ts'
 import { type Span, type Tracer, traceIdOf } from '../../../base/tracer.ts'
@@ -7,7 +11,7 @@ import { counterName, RunNotes } from '../code/run-notes.ts'
 import type { UserLog } from '../logger.ts'
 
 export interface Telemetry {
-  /** Without it, the lines of users' code are discarded. */
+  /** Receives the lines that users' code logs. Without it, they are discarded. */
   readonly userLog?: UserLog | undefined
   /** Undefined while tracing is off. */
   readonly tracer?: Tracer | undefined

@@ -1,4 +1,8 @@
-/** Walks a range of a host's region. The work for one page ends before the next is read, which bounds the queue. */
+/**
+ * Walks a range of a host's region page by page, for background work such as building an index. The work for one page
+ * ends before the next is read, which bounds the waiting work items. A page is read and visited again if any of its
+ * work fails, so that work must be safe to repeat.
+ */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
@@ -10,12 +14,13 @@ export type AddWork = () => (error?: RegionWriteError) => void
 
 export interface Scan {
   readonly from: KeyText
-  /** Empty if unbounded. */
+  /** The exclusive end of the range, or empty if it is unbounded. */
   readonly to: KeyText
+  /** The most rows in a page. */
   readonly limit: number
-  /** Before a page is repeated, because its read or some of its work has failed. */
+  /** The delay before a page is repeated, because its read or some of its work has failed. */
   readonly retryMs: number
-  /** After each page. */
+  /** The pause after each page. */
   readonly pauseMs?: number
   beforeRead?(): void
   /** Starts the page's work. Returns where to continue, usually `page.next`. */
@@ -23,7 +28,7 @@ export interface Scan {
   onEnd?(): void
 }
 
-/** The lower of two positions. Undefined is the end. */
+/** Returns the lower of two keys. Undefined stands for the end, above every key. */
 export const lower = (a: KeyText | undefined, b: KeyText | undefined): KeyText | undefined =>
   a === undefined || (b !== undefined && b < a) ? b : a
 
@@ -44,7 +49,7 @@ export function scanPages(
   }
 
   function visit(from: KeyText, page: ScanPage): void {
-    // The visit counts too, because work may end at once.
+    // The visit itself counts as pending, so that work which ends at once does not finish the page early.
     let pending = 1
     let hasFailed = false
     const done = (error?: RegionWriteError): void => {

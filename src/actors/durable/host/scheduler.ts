@@ -1,47 +1,58 @@
 /**
- * Shares a thread among its durable actors by the time that they use, with start-time fair queueing (Goyal,
- * Vin and Cheng, 1996). The actor that has used the least virtual time runs next, in whichever region.
+ * Shares a thread among its durable actors by the time that they use, with start-time fair queueing (Goyal, Vin and
+ * Cheng, 1996). Each actor has a *virtual time*, which grows by the time that its work items take. The actor with the
+ * lowest virtual time runs next, in whichever region. An actor that was idle starts no lower than the thread's virtual
+ * time.
+ *
+ * Work runs in *slices*, between which the thread sends and receives messages. In a slice, the scheduler lets the
+ * regions' executors (`executor.ts`) run their batches.
  */
 
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import type { Context, Task, Timer } from '../../../runtime/index.ts'
 import type { ActiveActor } from './active-actor.ts'
 
-/** A slice ends before a job that would probably take it beyond this. Its batches are then committed. */
+/** A slice ends before a work item that would probably make it longer than this. */
 const SLICE_US = 10_000
-/** A job counts as at least this long, so that time also advances in the simulator. */
+/** A work item counts as at least this long, so that virtual time also advances in the simulator. */
 const MIN_ITEM_US = 10
-/** A job is charged at most twice its actor's highest recent charge, plus this much. */
+/** A work item is charged at most twice its actor's highest recent charge, plus this much. */
 const MAX_CHARGE_STEP_US = 1000
-/** Among many busy actors, that step shrinks, so that paying for it takes at most this much of the others' work. */
+/**
+ * Shrinks `MAX_CHARGE_STEP_US` among many busy actors, so that one step makes an actor wait for at most this much of
+ * the others' work.
+ */
 const MAX_STEP_DELAY_US = 50_000
 const PEAK_DECAY = 0.95
 
 /** The executor of one region. */
 export interface Runnable {
-  /** Its actor with the least virtual time, if it can run one now. */
+  /** The region's actor with the lowest virtual time, or undefined if the executor can run none now. */
   readonly next: ActiveActor | undefined
-  /** Runs jobs while the slice lasts, and commits them. */
+  /** Runs work items while the slice lasts, and commits them. */
   runBatch(): void
-  /** Starts to load the rows that its jobs need, if it can. */
+  /** Starts to load the rows that the work items need, unless the executor is busy. */
   load(): void
 }
 
-/** What one job counts towards its actor's limit, so that a large input does not keep out all others. */
+/**
+ * The most that one work item counts towards its actor's mailbox limit, so that a large input does not keep out all
+ * others.
+ */
 const MAX_ITEM_SHARE_BYTES = 256 * 1024
 
 export class Scheduler {
-  /** The size of all jobs on the thread. */
+  /** The size of all work items on the thread. */
   itemBytes = 0
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #runnable = new Set<Runnable>()
   readonly #task: Task
   readonly #nextTurn: Timer
-  /** The number of actors with jobs. */
+  /** The number of actors with work items. */
   #busyActors = 0
   #virtualUs = 0
-  /** When the latest job of the background may start. */
+  /** The virtual time at which the latest background work item may start. */
   #backgroundUs = 0
   #sliceStartUs = 0
   #sliceHandlers = 0
@@ -54,7 +65,7 @@ export class Scheduler {
     this.#nextTurn = context.createTimer(() => this.#task.schedule())
   }
 
-  /** Call it when an executor has new work. */
+  /** Schedules a slice for an executor that has new work. */
   wake(executor: Runnable): void {
     this.#runnable.add(executor)
     this.#task.schedule()
@@ -64,7 +75,10 @@ export class Scheduler {
     this.#runnable.delete(executor)
   }
 
-  /** Runs no more handlers in this turn. Messages leave at its end, and must not wait for a slow one. */
+  /**
+   * Puts off the next slice until the shard's next turn. Messages leave at the end of a turn, and must not wait for a
+   * slow handler.
+   */
   yieldTurn(): void {
     if (!this.#nextTurn.pending) this.#nextTurn.start(0)
   }
@@ -74,10 +88,10 @@ export class Scheduler {
     actor.itemBytes += Math.min(bytes, MAX_ITEM_SHARE_BYTES)
     if (actor.items++ > 0) return
     this.#busyActors++
-    // These start one after another, so that a call need not wait for all of them.
+    // Background items get staggered start times, so that a call need not wait for all of them.
     if (isBackground)
       this.#backgroundUs = Math.max(this.#backgroundUs + MIN_ITEM_US, this.#virtualUs)
-    // An actor that was idle has saved no time.
+    // An actor gets no credit for the time in which it was idle.
     actor.virtualUs = Math.max(actor.virtualUs, isBackground ? this.#backgroundUs : this.#virtualUs)
   }
 
@@ -98,18 +112,20 @@ export class Scheduler {
     this.#sliceHandlers++
   }
 
-  /** Runs one job of an actor, and returns its time in microseconds. */
+  /** Runs one work item, charges its actor, and returns the time that it took in microseconds. */
   charge(actor: ActiveActor, run: () => void): number {
     const handlers = this.#sliceHandlers
     const startUs = this.#context.stopwatchUs()
     run()
     if (this.#sliceHandlers === handlers) this.countHandler()
     actor.costUs = Math.max(MIN_ITEM_US, this.#context.stopwatchUs() - startUs)
-    // It advances by each actor's fair share, or a stream of new actors could hold it back forever.
+    // The thread's virtual time advances by at least an actor's fair share. Otherwise a stream of new actors could hold
+    // it back forever.
     const shareUs = actor.costUs / this.#busyActors
     this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)
-    // A slow job may only have met a garbage collection. Its actor would wait until every other one has used as much
-    // time, which takes seconds among a thousand. So the charge reaches the real cost only after several slow jobs.
+    // A slow work item may only have met a garbage collection. If charged in full, its actor would wait until every
+    // other actor has used as much time, which takes seconds among a thousand. So the charge reaches the real cost only
+    // after several slow items.
     const stepUs = Math.min(MAX_CHARGE_STEP_US, MAX_STEP_DELAY_US / this.#busyActors)
     const chargeUs = Math.min(actor.costUs, 2 * actor.peakUs + stepUs)
     actor.virtualUs += chargeUs

@@ -1,4 +1,8 @@
-/** What end users cost one thread. It is counted here, so it makes no difference which nodes they send to. */
+/**
+ * Limits what each end user costs one thread: running time, memory for waiting calls, and stored results. The costs are
+ * counted where the actors run, so a user gains nothing by sending through several nodes. Time and storage are *debts*,
+ * which are paid off at a steady rate (`base/debts.ts`).
+ */
 
 import { Debts } from '../../../base/debts.ts'
 import { Holdings } from '../../../base/holdings.ts'
@@ -9,24 +13,25 @@ import type { VerifiedUser } from '../../../core/durable/types.ts'
 import { rejected } from '../code/invoke.ts'
 import type { HostContext } from './host-context.ts'
 
-/** A user may take the time of this many seconds at once. */
+/** A user may spend the allowance of this many seconds at once. */
 const BURST_SECONDS = 2
-/** For all users together. The rest is for commits, principals, messages and timers. */
+/** The time that all users together may take. The rest is for commits, principals, messages and timers. */
 const TOTAL_MS_PER_SECOND = 500
 /**
- * A user without debt gets one run of any cost, so many of them could hold up the thread with costly inputs. All large
- * inputs together therefore have a budget too. Its rate exceeds the total, so only such a burst exhausts it.
+ * A budget that all inputs longer than `length` share. A user without debt gets one run of any cost, so many users
+ * could hold up the thread with costly inputs. The rate exceeds `TOTAL_MS_PER_SECOND`, so only such a burst exhausts
+ * the budget.
  */
 const LARGE_INPUTS = { length: 16 * 1024, msPerSecond: 600, burstSeconds: 0.25 }
 const ALL_USERS = ''
-/** All users together may store this many shares. */
+/** All users together may store this many times as much as one user. */
 const STORED_SHARES = 64
-/** A smaller result is paid for with its request. */
+/** A result up to this size is not charged as storage, because the user has already paid for the request. */
 const FREE_RESULT_BYTES = 256
 
 const TOO_MANY_LARGE = rejected('overloaded', "users' large inputs have taken too much time")
 
-/** That of a principal has no user, and costs nothing. */
+/** A request to charge for. A principal's request has no `user`, and costs nothing. */
 interface Request {
   readonly user?: VerifiedUser | undefined
   readonly input: string
@@ -37,15 +42,16 @@ const isLarge = ({ input }: Request): boolean => input.length > LARGE_INPUTS.len
 type UsageContext = Pick<HostContext, 'nowMs' | 'stopwatchUs' | 'meter'>
 
 export class UserUsage {
-  /** The calls that wait for their turn. They take no part of their actor's queue, which one user could then fill. */
+  /** The size of each user's waiting calls. They do not count towards their actor's mailbox, or one user could fill it. */
   readonly queued: Holdings
   readonly #context: UsageContext
   readonly #storedBytes: number
-  /** In milliseconds. */
+  /** The users' debts of time, in milliseconds. */
   readonly #time: Debts
   readonly #largeTime: Debts
-  /** By how long the results are kept. */
+  /** The users' debts of stored bytes, by how long the results are kept. */
   readonly #stored = new Map<number, Debts>()
+  /** The total time measured so far. A stopwatch uses it to leave out nested measurements. */
   #measuredUs = 0
 
   constructor(context: UsageContext, limits: DurableLimits) {
@@ -112,7 +118,10 @@ export class UserUsage {
     if (isLarge(request)) this.#largeTime.charge(ALL_USERS, us / 1000, nowMs)
   }
 
-  /** Charges the user for a result that is kept for `ttlMs`, or returns false. */
+  /**
+   * Charges the user for a result that is kept for `ttlMs`. Returns false, and charges nothing, if that exceeds the
+   * budget.
+   */
   store(id: string, bytes: number, ttlMs: number): boolean {
     if (bytes <= FREE_RESULT_BYTES) return true
     const { nowMs } = this.#context

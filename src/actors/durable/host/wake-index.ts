@@ -1,10 +1,12 @@
 /**
- * Wakes the actors whose timers or tasks are due, or whose messages need another attempt. It reads the region's
- * wake-up index, which is sorted by time, and keeps only its position in memory.
+ * Wakes the actors whose timers or tasks are due, or whose messages need another attempt. The region's *wake-up index*
+ * has an entry for each actor's next wake-up, sorted by time. Commits write the entries (`core/durable/batch.ts`). This
+ * file reads them as they become due, and keeps only its position in memory.
  *
- * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
- * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index and the backlog, and completes the counts.
- * That takes seconds in a large region, so the entries that are there already are used meanwhile.
+ * The index is stored at the region's start key, so after a split or merge it is *rebuilt* from the actors' records.
+ * The region's header row names the epoch version for which the index is complete. The same scan rebuilds the presence
+ * index and the backlog, and completes the region's counts. A rebuild takes seconds in a large region, so the existing
+ * entries are used meanwhile.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
@@ -34,17 +36,17 @@ import { type AddWork, lower, scanPages } from './scan.ts'
 const MAX_SLEEP_MS = 5000
 const RETRY_MS = 200
 const MIN_PAGE_ROWS = 4
-/** The keys that one step of a rebuild writes. */
+/** Limits the total size of the keys that one step of a rebuild writes. */
 const REBUILD_BYTES = 128 * 1024
 
 export interface WakeIndexOptions {
   readonly context: Context
   readonly region: RegionClient
   readonly environment: HostEnvironment
-  /** The header's value, or 0 if there is no header. */
+  /** The epoch version for which the index is complete, from the header. 0 forces a rebuild. */
   readonly indexedVersion: number
   submit(item: WorkItem): void
-  /** All three are complete. */
+  /** Is called once the wake-up index, the presence index and the backlog are complete. */
   onIndexed(): void
 }
 
@@ -53,7 +55,7 @@ export class WakeIndex {
   readonly #options: WakeIndexOptions
   readonly #timer: Timer
   #isSleeping = false
-  /** No entry below this key is left to handle. Undefined if none is left at all. */
+  /** The key at which the next read begins, or undefined if no entry is left to read. */
   #position: KeyText | undefined
   /** Where the page that is being handled begins. */
   #polled: KeyText | undefined
@@ -66,12 +68,15 @@ export class WakeIndex {
     this.#timer = options.context.createTimer(() => this.#sleep())
   }
 
-  /** No entry below it is left, or undefined if none is. */
+  /** A lower bound of the entries that are left to handle, or undefined if there are none. */
   get first(): KeyText | undefined {
     return lower(this.#polled, this.#position)
   }
 
-  /** Commits first, so that no write of an earlier host can add an entry after the scan has passed. */
+  /**
+   * Starts to wake actors. It first commits the header, so that no write of an earlier host can add an entry after the
+   * scan has passed.
+   */
   start(): void {
     this.#write(this.#header(this.indexedVersion), () => {
       if (this.#isComplete) this.#options.onIndexed()
@@ -80,21 +85,24 @@ export class WakeIndex {
     })
   }
 
-  /** Someone needs this actor, so it gets its entry without waiting for the rebuild. */
+  /**
+   * Gives an actor that is loaded during a rebuild its entry at once, so that an actor in use need not wait for the
+   * scan.
+   */
   onLoaded({ row, record }: Pick<ActiveActor, 'row' | 'record'>): void {
     if (this.#isComplete || record.wakeMs === undefined) return
     this.#options.submit({
       actor: row,
       bytes: 0,
       run(actor) {
-        // The batch replaces an entry that is used up.
+        // Marking the entry as used up makes the batch write a new entry.
         if (actor.record.wakeMs !== undefined) actor.endWakeUp(actor.record.wakeMs, false)
       },
       done() {},
     })
   }
 
-  /** Call it with the lowest entry that a commit has added. */
+  /** Moves the position back to `row`, if that is lower. Call it with the lowest entry that a commit has added. */
   onAdded(row: KeyText | undefined): void {
     if (row === undefined || (this.#position !== undefined && this.#position <= row)) return
     this.#position = row
@@ -150,7 +158,7 @@ export class WakeIndex {
       }
       const { actor, dueMs } = entry
       due++
-      // A split has left it, and the rebuild deletes it.
+      // A split has left this entry behind, and the rebuild will delete it.
       if (!region.contains(actor)) continue
       pending++
       submit({
@@ -239,7 +247,7 @@ export class WakeIndex {
     return new Map([[headerRow(this.#options.region.from), numberRecord.encode(version)]])
   }
 
-  /** Retries until the rows are committed. */
+  /** Writes rows, retries until they are committed, and then calls `next`. */
   #write(writes: RowWrites, next: () => void, countedVersion?: number): void {
     if (writes.size === 0) {
       next()
@@ -262,7 +270,10 @@ export class WakeIndex {
   }
 }
 
-/** An actor can have very many rows of one type, and so can the kinds' indexes of the region at `start`. */
+/**
+ * Returns where a scan for records should continue, given its next key. It skips the rest of an actor's rows of one
+ * type, and the search index entries of the region at `start`, because both can be very many.
+ */
 export function skipRows(key: KeyText, start: KeyText): KeyText {
   const row = parseRow(keyBytes(key))
   if (row.type === 'entry' && row.start === start) return afterType(key)

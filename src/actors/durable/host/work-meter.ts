@@ -1,6 +1,7 @@
 /**
- * Measures the time that a thread spends on each region's actors. FlareDB splits busy regions and spreads
- * their leaders by it. The threads of a node tell each other their totals, and pass regions to idler ones.
+ * Measures the time that a thread spends on each region's actors, and reports it to the region every second
+ * (`region-link.ts`). FlareDB uses the reports to split busy regions and to spread their leaders. The user threads of a
+ * node also tell each other their totals, and a busy thread moves hosts to the idlest thread.
  */
 
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
@@ -11,9 +12,12 @@ import { hostActor, hostedRegion, MAX_SAMPLED_KEYS } from '../protocol.ts'
 const REPORT_MS = 1000
 /** A move must gain this many milliseconds of work per second, so that noise causes none. */
 const MIN_GAIN_MS = 100
-/** A move shows in the other thread's total only after its next reports. */
+/** The pause after moving a host, because the move shows in the other thread's total only after its next reports. */
 const MOVE_PAUSE_MS = 3000
-/** Bounds the keys of all regions in one report. A region that is busy enough to split gets a full sample. */
+/**
+ * The least work per sampled key, which bounds the keys of all regions in one report. A region that is busy enough to
+ * split still gets a full sample.
+ */
 const MIN_STEP_US = 4000
 
 interface Work {

@@ -1,4 +1,8 @@
-/** Runs the matcher on the leader of the system group. On other nodes, it forwards to that. */
+/**
+ * The runtime actor that receives the matcher's requests on each node. On the leader of the system group, it runs the
+ * cluster's matcher (`matcher.ts`). On other nodes, it forwards requests to that leader. A forwarded request is never
+ * forwarded again.
+ */
 
 import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
 import {
@@ -18,7 +22,7 @@ import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { Matcher } from './matcher.ts'
 import { type MatcherRequests, matcherActor, matcherRequests } from './protocol.ts'
 
-/** Beyond the wait of a poll. */
+/** The timeout of a forwarded request, in addition to a poll's own wait. */
 const FORWARD_MS = 800
 
 const protocol = { ...matcherRequests, ...leadershipProtocol }
@@ -38,7 +42,10 @@ class MatcherActor implements Actor<Protocol> {
   readonly #context: Context<Protocol>
   readonly #locator: LeaderLocator
   readonly #leaseMs: number
-  /** Most clusters have no workers, so it waits for the first request. */
+  /**
+   * True if the actor has yet to subscribe to changes of leadership. Most clusters have no workers, so it does that at
+   * the first request.
+   */
   #mustSubscribe: boolean
   #matcher: Matcher | undefined
 

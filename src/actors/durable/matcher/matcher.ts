@@ -1,4 +1,11 @@
-/** Pairs polls with offers, for all queues of the cluster. It stores nothing and decides nothing, so it can be lost at any time. */
+/**
+ * Tells workers where work waits, for all task queues of the cluster. Hosts send *offers*, which name the partitions of
+ * their backlogs that have waiting effects, and workers send *polls*. The matcher answers a poll with a partition
+ * (`task-queue.ts`), whose host then leases the attempts.
+ *
+ * The matcher stores nothing and grants no leases, so it can be lost at any time. Repeated offers and polls fill its
+ * successor.
+ */
 
 import type { QueuedEffect, QueueStatus } from '../../../core/durable/task-queues.ts'
 import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
@@ -41,7 +48,7 @@ export class Matcher {
     this.#timer = context.createTimer(() => this.#sweep())
   }
 
-  /** Answers the polls, which then go to the next matcher. */
+  /** Ends all polls without work, so that their workers poll the next matcher, and removes the gauges. */
   close(): void {
     this.#timer.cancel()
     for (const [name, queue] of this.#queues) {
@@ -74,7 +81,7 @@ export class Matcher {
     queue.addPoll(waiting)
   }
 
-  /** Returns undefined if there is no space for a worker and its poll. */
+  /** Returns the task queue, or undefined if there is no memory for another worker and its poll. */
   #admit(name: string, entry: Entry): TaskQueue | undefined {
     return this.#memory.fits(name, entry) ? this.#queue(name) : undefined
   }
@@ -86,7 +93,10 @@ export class Matcher {
     return queue
   }
 
-  /** If there are too many, those that have waited longest. */
+  /**
+   * Returns the statuses of the declared and the active task queues, sorted by name. If there are too many, it keeps
+   * the queues whose work has waited longest.
+   */
   #list(declared: readonly QueuedEffect[]): QueueStatus[] {
     const byQueue = Map.groupBy(declared, ({ queue }) => queue)
     const statusOf = (name: string): QueueStatus => {
@@ -112,7 +122,7 @@ export class Matcher {
     if (this.#queues.size > 0) this.#timer.start(SWEEP_MS)
   }
 
-  /** Without a status, it removes the queue's series. */
+  /** Sets a task queue's gauges, or removes them if `status` is undefined. */
   #publish(queue: string, status: QueueStatus | undefined): void {
     const { meter } = this.#context
     const { workers = Number.NaN, backlog = Number.NaN, oldestWaitMs = Number.NaN } = status ?? {}

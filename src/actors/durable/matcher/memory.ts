@@ -24,7 +24,7 @@ const bytesOf = ({ effects }: Entry): number => ENTRY_BYTES + EFFECT_BYTES * eff
 
 export class MatcherMemory {
   readonly #credentials = new Holdings(TOTAL_BYTES, TOTAL_BYTES)
-  /** By credential. */
+  /** The memory that each task queue holds, by credential. */
   readonly #queues = new Map<string, Holdings>()
 
   /** Tells whether there is space for a worker and its poll. */

@@ -1,4 +1,4 @@
-/** Messages of the matcher, which tells workers' polls where work waits. */
+/** The messages of the matcher (`matcher.ts`), which pairs workers' polls with hosts' offers of waiting effects. */
 
 import { nodeNameSchema } from '../../../base/ids.ts'
 import {
@@ -22,7 +22,7 @@ import {
 import { epoch, region } from '../../../core/flaredb/region/types.ts'
 import { declareActor, type MessageOf, request } from '../../../runtime/index.ts'
 
-/** Of one request. */
+/** The most offers in one request. */
 export const MAX_OFFERS = 256
 export const MAX_LISTED_QUEUES = 2048
 export const MAX_LISTED_EFFECTS = 16
@@ -35,15 +35,18 @@ export const workerSchema = text(MAX_WORKER_BYTES)
 const queuedEffect = { queue: queueSchema, effect: nameSchema }
 const host = { node: nodeNameSchema, region, epoch }
 
-/** A line of a region's backlog. */
+/** Where work waits: a partition of a region's backlog, and the node that hosts the region. */
 export type Source = Infer<typeof source>
 const source = struct({ ...host, partition: partitionSchema })
 
+/**
+ * What waits for workers in one partition. `backlog` counts all waiting effects, and `available` those that a poll can
+ * get now.
+ */
 export type Offer = Infer<typeof offer>
 const offer = struct({
   ...queuedEffect,
   partition: partitionSchema,
-  /** The effects that can be taken now, and all that wait. */
   available: count,
   backlog: count,
   oldestWaitMs: count,
@@ -61,12 +64,15 @@ const status = struct<QueueStatus>({
 const error = oneOf('no-leader', 'overloaded')
 
 export const matcherRequests = {
-  /** Replaces the earlier offers of these lines. The reply has the number of workers for each. */
+  /** Replaces the earlier offers of these partitions. The reply has the number of workers for each offer's effect. */
   offer: request(
     { ...host, offers: list(offer, MAX_OFFERS) },
     { reply: list(count, MAX_OFFERS), error },
   ),
-  /** Waits for an offer. `failed` is the last one, if its host could not be asked. */
+  /**
+   * Waits up to `waitMs` for a matching offer, and replies with its source. `failed` is the source from the previous
+   * reply, if its host could not be asked. A `max` of 0 says that the worker is leaving.
+   */
   poll: request(
     {
       queue: queueSchema,
@@ -79,7 +85,7 @@ export const matcherRequests = {
     },
     { reply: optional(source), error },
   ),
-  /** A worker that has no room does not poll, but renews. */
+  /** Says that a worker has renewed a lease. This keeps a busy worker known, although it has no room and does not poll. */
   renewed: request({ ...queuedEffect, worker: workerSchema }, { reply: nothing, error }),
   list: request(
     { declared: list(struct<QueuedEffect>(queuedEffect), MAX_LISTED_QUEUES) },
@@ -89,5 +95,8 @@ export const matcherRequests = {
 export type MatcherRequests = typeof matcherRequests
 export type Poll = MessageOf<MatcherRequests, 'poll'>
 
-/** Each node has one, with the key of the system group. That of its leader serves, and the others forward. */
+/**
+ * The matcher's actor, which each node has under the key of the system group. The actor on that group's leader serves,
+ * and the others forward to it.
+ */
 export const matcherActor = declareActor('queue-matcher', matcherRequests)

@@ -1,4 +1,8 @@
-/** What the matcher knows of one queue: its workers, their polls, and the offers of hosts. All of it expires. */
+/**
+ * What the matcher (`matcher.ts`) knows of one task queue: its workers, their waiting polls, and the offers of hosts. A
+ * new poll gets the matching offer whose work has waited longest, and a new offer goes to the oldest matching polls.
+ * Workers and offers expire unless they are heard of again.
+ */
 
 import type { QueueStatus } from '../../../core/durable/task-queues.ts'
 import type { Entry, MatcherMemory } from './memory.ts'
@@ -7,15 +11,17 @@ import { MAX_LISTED_EFFECTS, OFFER_MS, type Offer, type Poll, type Source } from
 const OFFER_TTL_MS = 3.5 * OFFER_MS
 
 export interface WaitingPoll extends Entry, Pick<Poll, 'worker' | 'max'> {
-  /** Is called once. */
+  /** Is called once, with the partition to ask for attempts, or with undefined if there is no work. */
   answer(source: Source | undefined): void
 }
 
 interface KnownOffer extends Pick<Offer, 'effect' | 'backlog'> {
   readonly source: Source
-  /** Less what the polls that were sent there may take. */
+  /** The number of effects offered, less the most that the polls sent to the source since then may get. */
   available: number
+  /** When the oldest effect began to wait. */
   readonly sinceMs: number
+  /** When the offer arrived. */
   readonly atMs: number
 }
 
@@ -89,7 +95,7 @@ export class TaskQueue {
     }
   }
 
-  /** It gets no more polls until its host offers again. */
+  /** Sends no more polls to a source until its host offers it again. */
   suspend(source: Source): void {
     const offer = this.#offers.get(idOf(source))
     if (offer?.source.node === source.node) offer.available = 0

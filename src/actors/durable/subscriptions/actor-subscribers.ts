@@ -1,9 +1,13 @@
 /**
- * The members of one actor. After a commit, a *round* checks those whose grant or query may have changed. Only then
- * do the commit's events, broadcasts and chunks go out, so a user whom it has removed gets none of them.
+ * Decides what the subscribers of one actor receive. The invariant is that a user whose access a handler has revoked
+ * gets nothing from that commit or later ones.
  *
- * A round sees only the last state, although the next handler may have admitted a user again. So whatever `authorize`
- * has to say about one handler's changes is also asked before the next one runs.
+ * After a commit, a *round* checks each subscriber whose *grant* (its cached authorization) or watched query may have
+ * changed (`check.ts`). The commit's events, broadcasts and chunks are held until the round ends, and only then go to
+ * the send buffers. One round runs at a time, while the next collects whatever happens meanwhile.
+ *
+ * A round sees only the latest state, so it would not notice if one handler revoked a user's access and the next
+ * restored it. `checkBeforeChange` therefore also runs `authorize` between two handlers.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -33,7 +37,7 @@ import { SharedResults } from './shared-results.ts'
 import type { Stream, StreamView } from './stream.ts'
 import type { Grant, Subscriber } from './subscriber.ts'
 
-/** The members of one job. The actor's calls run between two of them. */
+/** The maximum number of subscribers that one work item checks. The actor's calls can run between two work items. */
 const SUBSCRIBERS_PER_ITEM = 256
 const BROADCAST_BYTES = 128
 
@@ -56,25 +60,28 @@ export interface SubscriberServices extends CheckServices {
 
 export interface OutgoingBroadcast {
   readonly data: string
-  /** The ID of the only connection that gets it, or the one that does not. */
+  /** `to` is the ID of the only connection that gets the broadcast. `except` is the ID of a connection that does not. */
   readonly to?: string | undefined
   readonly except?: string | undefined
 }
 
 interface HeldBroadcast extends OutgoingBroadcast {
-  /** The actor's when it was sent. */
+  /** The actor's step (see `changes.ts`) when the broadcast was sent. */
   readonly step: number
-  /** It was sent under a grant that awaits a check. */
+  /**
+   * Is set if a client sent the broadcast under an outdated grant. The renewed grant must allow it before it is
+   * delivered.
+   */
   readonly unchecked?: { readonly sender: Subscriber; readonly name: string } | undefined
 }
 
-/** What has happened since the round before. */
+/** Everything that has happened since the previous round began. */
 class Round {
   hasChanges = false
   lastEvent: number | undefined
   /** The new events, as far as there was memory. Subscribers read the others from the store. */
   readonly pages: EventPage[] = []
-  /** The members that are new, or whose request is. */
+  /** The subscribers that need a full check, because they are new or were added again. */
   readonly joined = new Set<Subscriber>()
   readonly broadcasts: HeldBroadcast[] = []
   bytes = 0
@@ -85,7 +92,7 @@ class Round {
 }
 
 export class ActorSubscribers {
-  /** By ID. */
+  /** The subscribers by ID. */
   readonly #subscribers = new Map<string, Subscriber>()
   /** The connections that are being stored. */
   readonly #expected = new Set<Subscriber>()
@@ -94,10 +101,11 @@ export class ActorSubscribers {
   /** Returns the latest views of the actor's streams. */
   readonly #views: () => readonly StreamView[]
   readonly #changes = new Changes()
-  /** Some member's decision may no longer hold. */
+  /** True if some subscriber's authorization may be outdated, so that `checkBeforeChange` has work to do. */
   #needsCheck = false
-  /** Of the present batch: those whom one of its handlers has shut out, and its broadcasts. */
+  /** The subscribers whose access a handler of the current batch has revoked. They are ended when the batch ends. */
   readonly #denied = new Map<Subscriber, Rejected>()
+  /** The broadcasts of the current batch's handlers. */
   #uncommitted: HeldBroadcast[] = []
   #running: Round | undefined
   #next: Round | undefined
@@ -116,14 +124,17 @@ export class ActorSubscribers {
     return this.#subscribers.get(subscriber.id) === subscriber
   }
 
-  /** Call it before `onConnect`. The member gets the broadcasts from now on, once it is added. */
+  /**
+   * Registers a connection before its `onConnect` runs. Once added, it gets the broadcasts that were sent from this
+   * point on.
+   */
   expect(subscriber: Subscriber): void {
     subscriber.since = this.#changes.step
     this.#expected.add(subscriber)
     this.#needsCheck = true
   }
 
-  /** Adds a member, or checks it again. */
+  /** Adds a subscriber, or has an existing subscriber checked again. */
   add(subscriber: Subscriber): void {
     this.#subscribers.set(subscriber.id, subscriber)
     this.#expected.delete(subscriber)
@@ -141,7 +152,10 @@ export class ActorSubscribers {
     this.#next?.joined.delete(subscriber)
   }
 
-  /** Runs within a job, before a handler. The rows that it misses are the job's. */
+  /**
+   * Runs `authorize` again for the subscribers that earlier handlers may have affected. It is called before a handler,
+   * in the same transaction, so a row that is not loaded discards that transaction.
+   */
   checkBeforeChange(tx: ActorTransaction): void {
     if (!this.#needsCheck) return
     tx.readEach([...this.#subscribers.values(), ...this.#expected], (subscriber) => {
@@ -156,14 +170,17 @@ export class ActorSubscribers {
     this.#needsCheck = false
   }
 
-  /** `parts` are those that a handler has changed. */
+  /** Records a handler's broadcasts and the `parts` that it has changed (see `changes.ts`). */
   onChange(parts: readonly string[] | undefined, broadcasts: readonly OutgoingBroadcast[]): void {
     const { step } = this.#changes
     for (const broadcast of broadcasts) this.#uncommitted.push({ ...broadcast, step })
     if (this.#changes.add(parts)) this.#needsCheck = true
   }
 
-  /** A denial may rest on a change that was not committed, so its client is then told to try again. */
+  /**
+   * Ends the subscribers that were denied during the batch. If the batch has failed, a denial may rest on a change that
+   * was never committed, so the client is told to try again.
+   */
   endBatch(isCommitted: boolean): void {
     if (!isCommitted) {
       this.#uncommitted = []
@@ -199,14 +216,18 @@ export class ActorSubscribers {
     this.#advance()
   }
 
-  /** Frees its memory. It must have no members. */
+  /** Releases the rounds' memory. All subscribers must have been removed. */
   close(): void {
     this.#services.pushBudget.bytes -= (this.#running?.bytes ?? 0) + (this.#next?.bytes ?? 0)
     this.#running = undefined
     this.#next = undefined
   }
 
-  /** A watch shows only states in which it is admitted, and nothing reaches the others before their first check. */
+  /**
+   * Returns whether a subscriber must be authorized again before the next handler. A watch need not be, because it
+   * shows only states in which it is authorized. Nor need a subscriber before its first check, since nothing reaches it
+   * yet, unless it is a connection.
+   */
   #mayBeShutOut(subscriber: Subscriber): boolean {
     const { request, grant, passed } = subscriber
     if (request.user === undefined || request.type === 'watch') return false
@@ -233,7 +254,7 @@ export class ActorSubscribers {
     return true
   }
 
-  /** Returns the member's grant, unless `authorize` must decide again. */
+  /** Returns the subscriber's grant, or undefined if `authorize` must decide again. */
   #keptGrant(subscriber: Subscriber, round: Round): Grant | undefined {
     const isNew = round.joined.has(subscriber) || this.#next?.joined.has(subscriber)
     return !isNew && this.#changes.holds(subscriber.grant) ? subscriber.grant : undefined
@@ -244,6 +265,7 @@ export class ActorSubscribers {
     return this.#next
   }
 
+  /** Starts the next round, unless a round is still running. */
   #advance(): void {
     const round = this.#next
     if (this.#running !== undefined || round === undefined) return
@@ -257,7 +279,7 @@ export class ActorSubscribers {
     this.#check(round, [...round.checked])
   }
 
-  /** Checks the last of the members in one job, and then the others. */
+  /** Checks the subscribers from the end of the list, a slice per work item, and then finishes the round. */
   #check(round: Round, subscribers: Subscriber[]): void {
     if (this.#running !== round) return
     if (subscribers.length === 0) {
@@ -265,7 +287,8 @@ export class ActorSubscribers {
       return
     }
     const verdicts = new Map<Subscriber, Verdict>()
-    // The members share the loads, so a run counts only if it has finished no further member.
+    // The work item reruns whenever any subscriber misses rows. A run counts towards `MAX_RUNS` only if it has reached
+    // no additional verdict.
     let [runs, mostDone] = [0, 0]
     const run: WorkItem['run'] = (actor) => {
       if (verdicts.size > mostDone) [runs, mostDone] = [0, verdicts.size]
@@ -291,7 +314,10 @@ export class ActorSubscribers {
     this.#services.submit({ actor: this.#row, bytes: 0, isQuery: true, run, done })
   }
 
-  /** The rows that all of them miss are loaded together. `givesUp` ends those that still miss some. */
+  /**
+   * Adds the subscribers' verdicts to `verdicts`, as far as time allows. The rows that the checks miss are loaded
+   * together. With `givesUp`, a subscriber whose check still misses rows is ended instead.
+   */
   #judge(
     actor: Transactor,
     round: Round,
@@ -301,7 +327,8 @@ export class ActorSubscribers {
   ): void {
     let isOutOfTime = false
     const judge = (tx: ActorTransaction, subscriber: Subscriber): void => {
-      // A result may be of no use after the next handler, so a slow query is not left to run once per member.
+      // A subscriber with a shared result is checked even when time is up. The next handler may make that result
+      // unusable, and a slow query would then run once per subscriber.
       const hasResult = round.results.get(subscriber, this.#changes) !== undefined
       isOutOfTime ||= subscriber !== subscribers.at(-1) && !actor.hasBudget && !hasResult
       if (isOutOfTime) return
@@ -319,7 +346,8 @@ export class ActorSubscribers {
   #apply(round: Round, subscriber: Subscriber, verdict: Verdict): void {
     if (!this.has(subscriber)) return
     subscriber.grant = verdict.grant
-    // A value would make a subscriber read the events that it is about to get.
+    // The value of an event subscription is the last event's number. Sending it to an existing subscriber would make
+    // that subscriber read the events that are about to be pushed.
     const needsValue = subscriber.request.type !== 'subscribe' || round.joined.has(subscriber)
     if (verdict.grant === undefined) this.#services.end(subscriber, verdict.outcome)
     else if (verdict.value !== undefined && needsValue) this.#setValue(subscriber, verdict.value)
@@ -343,8 +371,12 @@ export class ActorSubscribers {
     this.#advance()
   }
 
+  /**
+   * Pushes the round's events. If the last page is dropped, subscribers get the last event's number and read the events
+   * themselves.
+   */
   #pushEvents({ pages, joined }: Round, lastEvent: number): void {
-    // One that has just joined has a value that is at least as new.
+    // A subscriber that joined in this round already has an event number that is at least as new.
     const earlier = this.#admitted('subscribe').filter((subscriber) => !joined.has(subscriber))
     for (const [sendBuffer, subscribers] of Map.groupBy(earlier, ({ sendBuffer }) => sendBuffer)) {
       const pushed = pages.filter((page) =>
@@ -393,6 +425,9 @@ export class ActorSubscribers {
   }
 }
 
-/** An effect of a former life goes on, but its chunks are not for the users of the new one. */
+/**
+ * Returns whether a subscriber gets a stream's chunks. An effect keeps running after its actor is deleted, but the
+ * users of the actor's next generation must not see its chunks.
+ */
 const receives = ({ request, grant }: Subscriber, { name, task }: Stream): boolean =>
   name === request.name && task > (grant?.lastPreviousTask ?? 0)

@@ -1,4 +1,10 @@
-/** Runs users' code for a member: whether it may stay, what its value is, and whether its broadcast is valid. */
+/**
+ * Runs users' code on behalf of one subscriber: `authorize`, the query of a watch, and the schema of a client's
+ * broadcast. `actor-subscribers.ts` decides when a subscriber is checked, and the time is charged to its end user.
+ *
+ * A check also yields the subscriber's *value*: the ID of a connection, the result of a watch, the reply of a wait, or
+ * otherwise the number of the actor's last event.
+ */
 
 import { sha256OfText } from '../../../base/crypto.ts'
 import { runQuery } from '../../../core/durable/apply-call.ts'
@@ -32,7 +38,7 @@ import type { SharedResults } from './shared-results.ts'
 import type { Grant, Subscriber } from './subscriber.ts'
 import type { Waits } from './waits.ts'
 
-/** Only a member that stays has a grant. */
+/** The result of a check: a grant if the subscriber may stay, or else the outcome with which its subscription ends. */
 export type Verdict =
   | { readonly grant: Grant; readonly value?: Value }
   | { readonly grant?: undefined; readonly outcome: CallOutcome }
@@ -43,11 +49,12 @@ export interface CheckServices {
   readonly waits: Pick<Waits, 'follow' | 'replyFor'>
 }
 
-/** What the threads of nodes spend on passing a result on. */
+/** The estimated time that nodes spend on forwarding a result, in microseconds per byte. */
 const PUSH_US_PER_BYTE = 0.02
 
 const DELETED = rejected('not-found', 'the actor was deleted, and its connections with it')
 
+/** Returns a value whose text is short enough to be its own digest. */
 export const shortValue = (text: string): Value => ({ text, digest: text })
 
 /** The actor as a check finds it. */
@@ -58,8 +65,10 @@ export interface Checked {
 }
 
 /**
- * `grant` is the member's, if that still holds. A user without time left
- * loses what is new, her watches, and whatever has a large input. She keeps the rest, whose checks cost little.
+ * Checks whether a subscriber may stay, and computes its value. Pass the subscriber's `grant` if it still holds.
+ *
+ * An end user whose time budget is exhausted loses new subscriptions, watches, and subscriptions with a large input.
+ * The user keeps the other subscriptions, whose checks cost little.
  */
 export function checkSubscriber(
   subscriber: Subscriber,
@@ -77,7 +86,10 @@ export function checkSubscriber(
   return 'code' in verdict ? { outcome: verdict } : verdict
 }
 
-/** Charges a repeated check to the member's user. Each check parses the input again, so one with a large input needs time left. */
+/**
+ * Runs a repeated check at the expense of the subscriber's user. Each check parses the input again, so a check with a
+ * large input is refused if the user has no time left.
+ */
 export const withinBudget = <T>(
   { request }: Subscriber,
   { usage }: HostEnvironment,
@@ -103,7 +115,10 @@ function judge(
   return 'digest' in result ? { grant: granted, value: result } : { outcome: result }
 }
 
-/** The member follows the wait from this job on, so that no later end of it is missed. */
+/**
+ * Checks whether a deferred call has its reply. If not, the subscriber starts to follow the wait within this work item,
+ * so that it cannot miss a later reply.
+ */
 function checkWait(
   subscriber: Subscriber,
   grant: Grant,
@@ -119,7 +134,7 @@ function checkWait(
   return { grant }
 }
 
-/** Asks `authorize` whether the member may stay, or else whether it may send this broadcast. */
+/** Asks `authorize` whether the subscriber may stay or, if `broadcast` is given, whether it may send that broadcast. */
 export function decide(
   tx: ActorTransaction,
   { request }: Subscriber,
@@ -190,7 +205,10 @@ function checkPermission(definition: DurableActor, { request }: Subscriber) {
   return isSame ? undefined : otherPermission(definition.kind)
 }
 
-/** Charges the member its part of the query, and of sending a result that has changed. */
+/**
+ * Returns the result of a watched query, reusing a shared result if possible. The subscriber is charged its share of
+ * the time for the query, and for sending a result that has changed.
+ */
 function watch(
   subscriber: Subscriber,
   grant: Grant,
@@ -204,7 +222,7 @@ function watch(
     : usage.measure(() => query(tx, subscriber))
   const { value, isShared } = result
   const isValue = 'digest' in value
-  // An exception is concealed from end users only.
+  // An exception is never shared, because it is concealed from end users but not from other callers.
   if (isShared && isValue) results.set(subscriber, known ?? { value, step: changes.step, us })
   const bytes =
     isValue && !subscriber.sendBuffer.hasValue(subscriber, value) ? value.text.length : 0
@@ -227,7 +245,10 @@ function query(tx: ActorTransaction, { request }: Subscriber) {
   return { value, isShared }
 }
 
-/** Returns what the schema lets through of a client's broadcast. A schema is users' code too. */
+/**
+ * Parses a client's broadcast, and returns the JSON text of the schema's output. A schema is users' code, so it runs
+ * under the same supervision as a handler.
+ */
 export function checkBroadcast(
   { request: { actor, user } }: Subscriber,
   name: string,

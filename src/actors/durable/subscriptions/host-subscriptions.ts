@@ -1,6 +1,11 @@
 /**
- * The attachments of one host. Those that routers have declared are the truth, and the stored connections follow
- * them: one that lacks a row gets `onConnect`, and a row that lacks one gets `onDisconnect`. Waits follow them too.
+ * Manages the subscriptions at one host: connections, event subscriptions, watches, streams and waits. The *routers*,
+ * which serve the clients, declare them under a lease (`leases.ts`). This file groups them by actor, and
+ * `actor-subscribers.ts` decides what each receives.
+ *
+ * The declarations are the source of truth, and the stored connections are made to match: a declared connection without
+ * a row gets `onConnect`, and a row without a declaration gets `onDisconnect`. Likewise, a stored wait that no
+ * subscriber follows is eventually withdrawn.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -35,6 +40,7 @@ import { Streams } from './streams.ts'
 import type { Subscriber } from './subscriber.ts'
 import { Waits } from './waits.ts'
 
+/** The estimated memory of a subscriber, without the strings of its request. */
 const MEMBER_BYTES = 768
 const RETRY_MS = 200
 const NO_SPACE = rejected('no-space', 'a disk or the quota is full, so no connection can be stored')
@@ -60,10 +66,10 @@ export class HostSubscriptions implements SubscriptionHooks {
   readonly #options: HostSubscriptionsOptions
   readonly #services: SubscriberServices
   readonly #streams: Streams
-  /** By ID. A connection enters its audience once it is stored. */
+  /** All subscribers by ID. A connection is added to its actor's group only once it is stored. */
   readonly #subscribers = new Map<string, Subscriber>()
   readonly #byActor = new Map<KeyText, ActorSubscribers>()
-  /** Those whose actors the present batch has changed. */
+  /** The groups of the actors that the current batch has changed. */
   readonly #batch = new Set<ActorSubscribers>()
   #isClosed = false
 
@@ -91,11 +97,12 @@ export class HostSubscriptions implements SubscriptionHooks {
     return this.#subscribers.has(id)
   }
 
-  /** Whether a client is attached to the actor. */
+  /** Returns whether the actor has any subscribers. */
   attends(row: KeyText): boolean {
     return this.#byActor.has(row)
   }
 
+  /** Applies a change from a router, unless the subscriber has already moved to a newer lease. */
   change(router: bigint, sendBuffer: SendBuffer<Subscriber>, change: SubscriptionChange): void {
     const id = subscriptionId(router, change.id)
     const subscriber = this.#subscribers.get(id)
@@ -109,20 +116,20 @@ export class HostSubscriptions implements SubscriptionHooks {
     else this.#relay(subscriber, change.name, change.data)
   }
 
-  /** Ends the attachments of a router that is gone. */
+  /** Ends the subscriptions of a lease that has ended. */
   closeSendBuffer(sendBuffer: SendBuffer<Subscriber>): void {
     for (const subscriber of sendBuffer.subscribers) this.#detach(subscriber)
     sendBuffer.close()
   }
 
-  /** Ends a stored connection, unless it is attached by then. */
+  /** Ends a stored connection, unless a router has declared it by the time that the work item runs. */
   disconnect(row: KeyText, id: string, user?: VerifiedUser): void {
     this.#remove(row, user, (tx) => {
       if (!this.has(id)) applyDisconnect(tx, id)
     })
   }
 
-  /** Returns false if the host lacks the chunks before these. */
+  /** Passes an effect's chunks on to the subscribers of its stream. Returns false if the host lacks earlier chunks. */
   publish(report: ChunkReport): boolean {
     const view = report.chunks && this.#streams.add(report, report.chunks)
     if (typeof view === 'object') this.#byActor.get(actorRow(report.actor))?.publish(view)
@@ -162,7 +169,10 @@ export class HostSubscriptions implements SubscriptionHooks {
       this.#byActor.get(actor.row)?.onCommit(record, actor.record, batch)
   }
 
-  /** The stored connections stay, and the routers declare them to the next host. Each outlet must be closed too. */
+  /**
+   * Shuts down without ending the stored connections, which the routers declare to the next host. The caller must also
+   * close each send buffer.
+   */
   close(): void {
     this.#isClosed = true
     this.#streams.close()
@@ -182,7 +192,11 @@ export class HostSubscriptions implements SubscriptionHooks {
     })
   }
 
-  /** Removes a row, and runs the task that this leaves, at the user's expense. After a failure the task runs later, since that may need space. */
+  /**
+   * Removes the row of a connection or a wait, and runs the resulting `onDisconnect` or `onWithdraw` task at the user's
+   * expense. After a failure, the retry only removes the row and leaves the task for later, because the task may need
+   * disk space.
+   */
   #remove(
     row: KeyText,
     user: VerifiedUser | undefined,
@@ -204,7 +218,7 @@ export class HostSubscriptions implements SubscriptionHooks {
     })
   }
 
-  /** Returns the audience of an actor that the present batch changes. */
+  /** Returns the actor's subscribers, if it has any, and remembers them for `endBatch`. */
   #inBatch({ row }: ActiveActor): ActorSubscribers | undefined {
     const group = this.#byActor.get(row)
     if (group !== undefined) this.#batch.add(group)
@@ -234,7 +248,7 @@ export class HostSubscriptions implements SubscriptionHooks {
     else this.#ensureGroup(subscriber).add(subscriber)
   }
 
-  /** Its router has a new lease, or its user a new token. */
+  /** Updates a subscriber that was declared again, because its router has a new lease or its user a new token. */
   #update(
     subscriber: Subscriber,
     sendBuffer: SendBuffer<Subscriber>,
@@ -261,7 +275,7 @@ export class HostSubscriptions implements SubscriptionHooks {
     const connect = (tx: ActorTransaction): void => {
       if (!isAttached()) return
       this.#ensureGroup(subscriber).expect(subscriber)
-      // A new host must not drop a connection for lack of time.
+      // A stored connection that is declared to a new host must stay, even if its user's time budget is exhausted.
       const isStored = readConnection(tx.record, tx.rows, subscriber.id) !== undefined
       outcome = environment.usage[isStored ? 'charge' : 'run'](subscriber.request, () =>
         applyConnect(tx, subscriber.id, subscriber.request),
@@ -278,7 +292,6 @@ export class HostSubscriptions implements SubscriptionHooks {
     submit({ actor: actorRow(subscriber.request.actor), bytes: 0, run, done })
   }
 
-  /** Creates it if necessary. */
   #ensureGroup(subscriber: Subscriber): ActorSubscribers {
     const row = actorRow(subscriber.request.actor)
     const group =

@@ -1,6 +1,9 @@
 /**
- * The pushes that wait for one router. A slow router costs little: a member's value replaces the one before it, chunks
- * stay in their stream, and broadcasts and events are dropped. Members that get the same text share one push.
+ * Buffers the pushes for one router until its long poll fetches them (`leases.ts`).
+ *
+ * A slow router costs little memory: a subscriber's new value replaces its unsent value, chunks stay in their stream
+ * until they are fetched, and broadcasts and events are dropped when the buffer is full. Subscribers that get the same
+ * text share one push.
  */
 
 import { Fifo } from '../../../base/fifo.ts'
@@ -13,35 +16,43 @@ import type { Stream, StreamView } from './stream.ts'
 
 /** A reply ends with the push that reaches this size. */
 const REPLY_BYTES = 256 * 1024
-/** So that a dead router does not take the whole budget before its lease ends. */
+/**
+ * The limit on one buffer's broadcasts and events, so that a dead router does not take the whole budget before its
+ * lease ends.
+ */
 const MAX_PENDING_BYTES = 4 * 1024 * 1024
 const PUSH_BYTES = 128
 const RECEIVER_BYTES = 8
 
-/** The text of a query's result, and what tells it from other results. */
+/** A subscriber's current value, such as a query's result. The digest tells whether the value has changed. */
 export interface Value {
   readonly text: string
   readonly digest: string
 }
 
-/** What a member has got through this outlet, and what it has yet to get. */
+/** What a subscriber has received through this buffer, and what it has yet to receive. */
 interface Progress {
+  /** The digest of the latest value, whether or not it was sent. */
   digest: string | undefined
   unsent: string | undefined
+  /** The position of the next chunk to send, for each stream. */
   positions: WeakMap<Stream, number> | undefined
 }
 
 const bytesOf = ({ to, data, page }: Push): number =>
   PUSH_BYTES + RECEIVER_BYTES * to.length + data.length + (page ? pageBytes(page) : 0)
 
-/** `number` is a member's ID at its router. */
+/** The buffer of one lease. Pushes address a subscriber by `number`, which is its ID at the router. */
 export class SendBuffer<Subscriber extends { readonly number: number }> {
-  /** The number of the router's lease. A member never moves to an earlier one. */
+  /** The number of the router's lease. A subscriber never moves to an earlier lease. */
   readonly lease: number
   readonly #budget: Budget
   readonly #onPush: () => void
   readonly #subscribers = new Map<Subscriber, Progress>()
-  /** By text: the members that have yet to get it, and the user of the first, who pays for it. */
+  /**
+   * The unsent values by text, each with the subscribers that await it. The first subscriber's user pays for the
+   * memory.
+   */
   readonly #values = new Map<
     string,
     { subscribers: Set<Subscriber>; payer: VerifiedUser | undefined }
@@ -50,7 +61,7 @@ export class SendBuffer<Subscriber extends { readonly number: number }> {
   readonly #pending = new Fifo<Push>()
   #pendingBytes = 0
 
-  /** `onPush` must not take the pushes before it returns. */
+  /** `onPush` is called whenever there is something new to send. It must not call `take` synchronously. */
   constructor(lease: number, budget: Budget, onPush: () => void) {
     this.lease = lease
     this.#budget = budget
@@ -83,7 +94,7 @@ export class SendBuffer<Subscriber extends { readonly number: number }> {
     return this.#subscribers.get(subscriber)?.digest === digest
   }
 
-  /** Does nothing if the member has this value already. Returns false if there is no memory for it. */
+  /** Buffers a value, unless it equals the subscriber's latest value. Returns false if there is no memory for it. */
   setValue(subscriber: Subscriber, { text, digest }: Value, payer?: VerifiedUser): boolean {
     const progress = this.#subscribers.get(subscriber)
     if (progress === undefined || progress.digest === digest) return true
@@ -106,7 +117,7 @@ export class SendBuffer<Subscriber extends { readonly number: number }> {
     this.#onPush()
   }
 
-  /** Returns false if it was dropped for some, because memory is short. */
+  /** Buffers a push that may be lost. Returns false if it was dropped for some subscribers, because memory is short. */
   offer(subscribers: readonly Subscriber[], content: Omit<Push, 'to'>): boolean {
     for (let start = 0; start < subscribers.length; start += MAX_RECEIVERS) {
       const to = subscribers.slice(start, start + MAX_RECEIVERS).map(({ number }) => number)
@@ -118,6 +129,7 @@ export class SendBuffer<Subscriber extends { readonly number: number }> {
     return true
   }
 
+  /** Buffers the notice that a subscription has ended, even if memory is short. */
   end(number: number, outcome: CallOutcome): void {
     this.#enqueue({ type: 'ended', to: [number], data: JSON.stringify(outcome) })
   }
@@ -133,12 +145,12 @@ export class SendBuffer<Subscriber extends { readonly number: number }> {
     return pushes
   }
 
-  /** Frees its memory. It must have no members. */
+  /** Releases the buffer's memory. All subscribers must have been removed. */
   close(): void {
     while (this.#pending.size > 0) this.#dequeue()
   }
 
-  /** Values come first, because one tells a client that it has joined. */
+  /** Removes and yields the pushes. Values come first, because the first value tells a client that it has joined. */
   *#drain(): Generator<Push> {
     for (const [data, group] of this.#values) {
       const subscribers = group.subscribers.values().take(MAX_RECEIVERS).toArray()

@@ -1,13 +1,16 @@
-/** The results of one round's queries that do not depend on their caller. Their watchers share them, and their cost. */
+/**
+ * Caches the results of watched queries during one round of checks (`actor-subscribers.ts`). If a query does not read
+ * its caller, all watchers with the same query, input and permission share one run of it, and split the cost.
+ */
 
 import type { Value } from './send-buffer.ts'
 import type { Grant, Subscriber } from './subscriber.ts'
 
 export interface SharedResult {
   readonly value: Value
-  /** The step of the state that it shows. */
+  /** The actor's step (see `changes.ts`) when the query ran. */
   readonly step: number
-  /** The time of the query. */
+  /** The duration of the query, in microseconds. */
   readonly us: number
 }
 
@@ -26,7 +29,10 @@ export class SharedResults {
     }
   }
 
-  /** Handlers run between a round's jobs, so a member with a later grant may have been shut out of the state shown. */
+  /**
+   * Returns the cached result for a watcher, unless the result is older than the watcher's grant. Handlers run between
+   * a round's work items, so an older result may show a state that the watcher was not allowed to see.
+   */
   get(subscriber: Subscriber, { step }: Pick<Grant, 'step'>): SharedResult | undefined {
     const result =
       subscriber.request.type === 'watch' ? this.#results.get(keyOf(subscriber)) : undefined
@@ -37,7 +43,7 @@ export class SharedResults {
     this.#results.set(keyOf(subscriber), result)
   }
 
-  /** The number of members with this one's query and input. */
+  /** Returns the number of watchers that can share this subscriber's result, including the subscriber itself. */
   watchersOf(subscriber: Subscriber): number {
     return this.#watchers.get(keyOf(subscriber)) ?? 1
   }

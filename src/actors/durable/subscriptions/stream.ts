@@ -1,8 +1,11 @@
-/** A host's copy of the chunks of one attempt. It is rebuilt from the attempt's own log if the host is lost. */
+/**
+ * A *stream* is a host's in-memory copy of the chunks that one attempt of an effect has published. If the host is lost,
+ * the next host rebuilds the stream from the attempt's own log. `streams.ts` holds all streams of a host.
+ */
 
 import { ChunkLog, type ChunkRange } from '../../../core/durable/chunk-log.ts'
 
-/** A stream as it was at some moment. */
+/** A stream as it was at some moment: the view covers only the chunks before position `end`. */
 export interface StreamView {
   readonly stream: Stream
   readonly end: number
@@ -14,7 +17,7 @@ export class Stream {
   readonly task: number
   readonly attempt: number
   #log = new ChunkLog()
-  /** Most members are at the same position. */
+  /** The last result of `render`, which is cached because most subscribers are at the same position. */
   #rendered: { readonly view: StreamView; readonly from: number; readonly text: string } | undefined
 
   constructor(name: string, task: number, attempt: number) {
@@ -27,7 +30,10 @@ export class Stream {
     return this.#log.bytes
   }
 
-  /** Returns undefined if chunks before these are missing. */
+  /**
+   * Appends the chunks that are new, and returns the resulting view. Returns undefined if earlier chunks are missing,
+   * unless the range is all that the attempt still has (`isWhole`).
+   */
   merge({ from, texts, isWhole, isDone }: ChunkRange): StreamView | undefined {
     if (from > this.#log.end && !isWhole) return undefined
     if (from > this.#log.end) this.#log = new ChunkLog(from)
@@ -35,7 +41,7 @@ export class Stream {
     return { stream: this, end: this.#log.end, isDone }
   }
 
-  /** The `data` of a push with the view's chunks from `position` on. */
+  /** Returns the `data` of a push with the view's chunks from `position` on. */
   render(view: StreamView, position: number): string {
     const known = this.#rendered
     if (known?.view === view && known.from === position) return known.text

@@ -1,4 +1,7 @@
-/** The streams of one host's actors. Each lasts until its attempt has ended, or has been silent for a lease. */
+/**
+ * Holds the streams (`stream.ts`) of one host's running effects, so that a client that subscribes late gets the earlier
+ * chunks too. A stream is dropped when its attempt ends, is replaced by a later attempt, or is silent for `leaseMs`.
+ */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { ChunkRange } from '../../../core/durable/chunk-log.ts'
@@ -21,7 +24,7 @@ export class Streams {
   readonly #context: HostContext
   readonly #budget: Budget
   readonly #leaseMs: number
-  /** By actor and task. */
+  /** The streams by their actor's row and their effect's task ID. */
   readonly #entries = new Map<KeyText, Map<number, Entry>>()
 
   constructor(context: HostContext, budget: Budget, leaseMs: number) {
@@ -34,7 +37,10 @@ export class Streams {
     return Array.from(this.#entries.get(row)?.values() ?? [], ({ view }) => view)
   }
 
-  /** Returns the stream with these chunks, or `gap` if earlier ones are missing, or undefined if nothing is new. */
+  /**
+   * Adds reported chunks, and returns the new view of their stream. Returns `gap` if earlier chunks are missing, and
+   * undefined if nothing is new or memory is short.
+   */
   add({ actor, task, attempt }: ChunkReport, chunks: ChunkRange): StreamView | 'gap' | undefined {
     const row = actorRow(actor)
     const known = this.#entries.get(row)?.get(task)?.view

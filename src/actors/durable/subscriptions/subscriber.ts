@@ -1,29 +1,35 @@
-/** An attachment, as its host keeps it. */
+/**
+ * A *subscriber* is a host's in-memory record of one subscription: a client's connection, event subscription, watch,
+ * stream or wait. `host-subscriptions.ts` creates subscribers, and `check.ts` gives them their grants.
+ */
 
 import type { SubscriptionRequest } from '../../../core/durable/subscriptions.ts'
 import type { Basis } from './changes.ts'
 import type { SendBuffer } from './send-buffer.ts'
 
-/** What a member may do, until something that `authorize` has read changes. */
+/** A subscriber's cached authorization. It holds until something that `authorize` has read changes. */
 export interface Grant extends Basis {
   /** The broadcasts that a connection may send. */
   readonly broadcasts: readonly string[]
-  /** The last ID that a task of the actor's former life can have. */
+  /** The highest ID that a task of the actor's previous generation can have, or 0. */
   readonly lastPreviousTask: number
 }
 
 export interface Subscriber {
   /** The result of `subscriptionId`. */
   readonly id: string
-  /** Its ID at its router. */
+  /** The ID of the subscription at its router. */
   readonly number: number
-  /** Both change when its router declares it again. */
+  /** `request` and `sendBuffer` are replaced when the router declares the subscription again. */
   request: SubscriptionRequest
   sendBuffer: SendBuffer<Subscriber>
-  /** Undefined until its first check. It gets nothing before that. */
+  /**
+   * The grant from the latest check. It is undefined before the first check, and the subscriber receives nothing until
+   * then.
+   */
   grant: Grant | undefined
-  /** The last decision between two handlers, which has let it stay. */
+  /** The basis of the last decision by which `checkBeforeChange` let the subscriber stay. */
   passed: Basis | undefined
-  /** It gets no broadcast from before this step of its actor. */
+  /** The actor's step (see `changes.ts`) when the client connected. The subscriber gets no earlier broadcast. */
   since: number
 }

@@ -1,6 +1,7 @@
 /**
- * The waits of one host's actors, and the members that follow them. A wait that no member follows is withdrawn after a
- * while, which is long enough for its client to reconnect.
+ * Tracks which waits at one host still have a client. A *wait* is a client's call whose reply the actor has deferred
+ * (`core/durable/waits.ts`), and the client *follows* it with a subscription. A wait without a follower is
+ * *unattended*, and is withdrawn after a grace period that is long enough for its client to reconnect.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -11,7 +12,7 @@ import type { Timer } from '../../../runtime/index.ts'
 import type { HostContext } from '../host/host-context.ts'
 import type { Subscriber } from './subscriber.ts'
 
-/** Beyond this, the oldest are withdrawn at once. */
+/** The maximum number of unattended waits. Beyond it, the oldest are withdrawn at once. */
 const MAX_UNATTENDED = 50_000
 
 interface Wait {
@@ -31,9 +32,12 @@ export class Waits {
   readonly #graceMs: number
   readonly #withdraw: (row: KeyText, id: string) => void
   readonly #followers = new Map<string, Set<Subscriber>>()
-  /** Oldest first. */
+  /** The waits without a follower, oldest first. */
   readonly #unattended = new Map<string, Wait & { readonly dueMs: number }>()
-  /** Those whose waits have ended, so that their leaving means nothing. The reply may be too costly to store. */
+  /**
+   * The subscribers whose waits have ended, and whose leaving therefore starts no grace period. Their replies are kept
+   * here, because a reply beyond its user's budget is not stored.
+   */
   readonly #answered = new WeakMap<Subscriber, CallResult | undefined>()
   readonly #timer: Timer
 
@@ -48,7 +52,7 @@ export class Waits {
     return this.#followers.has(keyOf({ row, id }))
   }
 
-  /** Call it only for a member that was admitted to the wait. */
+  /** Makes a subscriber a follower of its wait. The subscriber must already be authorized for that wait. */
   follow(subscriber: Subscriber): void {
     const key = keyOf(waitOf(subscriber))
     this.#followers.set(key, (this.#followers.get(key) ?? new Set<Subscriber>()).add(subscriber))
@@ -67,7 +71,10 @@ export class Waits {
     if (!this.#answered.has(subscriber)) this.expect(wait.row, wait.id)
   }
 
-  /** Call it for a wait that has begun, or that an earlier host has left. */
+  /**
+   * Starts a wait's grace period, unless it has a follower. Call this for a new wait, and for a wait that an earlier
+   * host has left.
+   */
   expect(row: KeyText, id: string): void {
     const key = keyOf({ row, id })
     if (this.#followers.has(key) || this.#unattended.has(key)) return
@@ -76,7 +83,7 @@ export class Waits {
     else if (!this.#timer.pending) this.#timer.start(this.#graceMs)
   }
 
-  /** Call it once the end of a wait is committed. Returns the members that must learn of it. */
+  /** Records that the end of a wait is committed, and returns the subscribers to notify. */
   end(row: KeyText, { id, reply }: WaitChange): Subscriber[] {
     const key = keyOf({ row, id })
     const subscribers = [...(this.#followers.get(key) ?? [])]

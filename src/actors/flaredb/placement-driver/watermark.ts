@@ -1,4 +1,8 @@
-/** Tells the regions of the reserved namespace the cluster's low watermark, and operators what holds it back. */
+/**
+ * Serves the cluster's low watermark to the regions that hold durable actors, which need it to collect garbage.
+ * `core/flaredb/placement/watermark.ts` defines and computes the watermark. This file also publishes its age as a
+ * gauge, and tells operators the reason once the watermark is a day old.
+ */
 
 import { clusterWatermark } from '../../../core/flaredb/placement/watermark.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'

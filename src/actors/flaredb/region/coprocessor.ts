@@ -1,6 +1,7 @@
 /**
- * The interface for things that live with a region, like TiKV's coprocessors. A coprocessor adds messages to
- * the region's actor, and follows its leadership and its range. FlareDB knows nothing else about it.
+ * The interface by which another layer runs code beside a region, like TiKV's coprocessors. A coprocessor adds messages
+ * to the region's actor, and follows the region's leadership and key range. Durable actors implement the interface
+ * (`actors/durable/host/region-link.ts`), so that FlareDB imports nothing from them.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'

@@ -1,6 +1,8 @@
 /**
- * A node's audit chain in its local store. It shrinks only at its start, so that it has no gaps. A record
- * there that must be kept is appended again.
+ * Appends to, queries and trims a node's audit log, which is a hash chain in the node's local store.
+ *
+ * A gap would break the chain, so trimming deletes only the oldest records. An old record that must be kept is appended
+ * again at the end. `core/iam/audit/shares.ts` decides which records are kept.
  */
 
 import { assert } from '../../../base/assert.ts'

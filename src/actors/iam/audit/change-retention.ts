@@ -1,8 +1,9 @@
 /**
- * Bounds the chain of administrative changes. Any tenant can push records out of it, so each member
- * first copies them to its own audit log, whose space is divided into shares.
+ * Limits the size of the hash chain of administrative changes in the system group, by deleting its oldest records.
  *
- * The transaction that appends a change cannot delete old ones: it does not know whether they have a copy.
+ * A tenant could push other tenants' records out of that chain by making many changes. So each member first copies the
+ * records to its own audit log (`chain.ts`), where every tenant has its own share of the space. The transaction that
+ * appends a change cannot do the deleting, because it does not know whether the old records have been copied.
  */
 
 import type { ChainHead } from '../../../core/iam/audit/chain.ts'

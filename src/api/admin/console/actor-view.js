@@ -1,4 +1,4 @@
-/** One actor or run. */
+/** The page of one actor or workflow run: its state, history, tasks, timers, collections and dead letters. */
 
 import { html } from 'htm/preact'
 import { codeOf, get, messageOf } from './actor-api.js'

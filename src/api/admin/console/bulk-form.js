@@ -1,4 +1,7 @@
-/** Starts a job on the chosen runs, or on all that match. It first says how many those are. */
+/**
+ * The form that starts a bulk job on the selected runs, or on all runs that match the filters. It shows the number of
+ * affected runs before the operator confirms.
+ */
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'

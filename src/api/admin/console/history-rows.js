@@ -1,4 +1,4 @@
-/** Makes the rows of a timeline of an actor's history and a workflow's steps. */
+/** Converts an actor's history and a workflow's steps into the rows that `timeline.js` draws. */
 
 import { formatDate } from './display.js'
 import { stacksOf } from './run-panel.js'

@@ -1,4 +1,7 @@
-/** What needs attention. */
+/**
+ * The overview page. It lists what needs an operator's attention: cluster problems, parked and failed runs, dead
+ * letters and backlogs.
+ */
 
 import { html } from 'htm/preact'
 import { codeOf, get, getPage } from './actor-api.js'

@@ -1,4 +1,7 @@
-/** What the views are made of. Data from a node is hostile, and Preact only ever inserts it as text. */
+/**
+ * The components that the console's views share, such as sections, tables and form fields. Data from a node is
+ * untrusted, and Preact only ever inserts it as text.
+ */
 
 import { html } from 'htm/preact'
 import { messageOf, signIn } from './actor-api.js'

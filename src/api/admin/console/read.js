@@ -1,4 +1,4 @@
-/** Reads from the node for a component, and again while the page is visible. */
+/** Hooks that fetch a component's data from the node, and keep refreshing it while the page is visible. */
 
 import { useState } from 'preact/hooks'
 import { codeOf } from './actor-api.js'

@@ -1,4 +1,8 @@
-/** etcd's users for backups: those of `AuthCache`, or without a quorum the latest that the node can reach. */
+/**
+ * Supplies etcd's users and roles for authorizing a backup, which must also work without a quorum. They normally come
+ * from `AuthCache`. If no quorum confirms that cache in time, the newest state that this node can reach is used
+ * instead.
+ */
 
 import { rangeOf } from '../../../actors/chainfire/system/requests.ts'
 import { AccessTable } from '../../../core/chainfire/auth/access.ts'

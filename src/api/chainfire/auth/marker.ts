@@ -1,6 +1,9 @@
 /**
- * The entry in Chainfire's log that follows `AuthEnable`. A node that missed the change in the system
- * group finds it before any later data. See docs/internals/chainfire.md#etcds-users.
+ * Writes and tracks the *marker*: an entry in Chainfire's log which says that etcd's authentication has been enabled.
+ *
+ * `AuthEnable` itself commits in the system group, where a node can miss it. Such a node still applies the marker
+ * before any later Chainfire data, so it never serves that data without authentication. See
+ * docs/internals/chainfire.md#etcds-users.
  */
 
 import { encodeCommand } from '../../../actors/chainfire/command.ts'

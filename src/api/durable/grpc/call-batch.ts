@@ -1,4 +1,8 @@
-/** `plasma.v1.ActorBatches`. Each call is authenticated, authorized, limited and counted like one that comes alone. */
+/**
+ * Serves `plasma.v1.ActorBatches`, which carries many actor calls in one gRPC request and streams their results back as
+ * they finish. Each call goes through `../port.ts`, so it is authenticated, authorized, limited and counted like a call
+ * that comes alone.
+ */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { ServiceOutcome, ServiceProblem } from '../../../core/durable/operations.ts'
@@ -40,7 +44,10 @@ export class CallBatch implements StreamReceiver {
   #calls: readonly Bytes[] = []
   #started = 0
   #unsent: CallBatchResult[] = []
-  /** Results cannot wait for a slow reader, so they are charged to its connection. */
+  /**
+   * The size of the results that the client has yet to read. Results cannot wait for a slow reader, so they are charged
+   * to its connection.
+   */
   #unreadBytes = 0
   #hasSentHeaders = false
   #wasAdmitted = false
@@ -53,7 +60,10 @@ export class CallBatch implements StreamReceiver {
     this.#deframer = new MessageDeframer(MAX_BATCH_BYTES, stream.fields['grpc-encoding'])
   }
 
-  /** A call is charged like a stream of its own, which is free while it runs for a trusted peer. */
+  /**
+   * The memory that is charged to the connection. Each call counts like a stream of its own, and is free once it has
+   * been admitted for a trusted peer.
+   */
   get heldBytes(): number {
     const { account } = this.#stream.peer
     let bytes = this.#deframer.heldBytes + (this.#message?.length ?? 0) + this.#unreadBytes
@@ -106,7 +116,7 @@ export class CallBatch implements StreamReceiver {
     this.#stream.sendTrailersOnly(status.trailersOnly())
   }
 
-  /** A batch gets no more of a turn than the same calls would get singly. */
+  /** Starts the calls one by one under the input pacer, so that a batch gets no more time than separate calls would. */
   readonly #startCalls = (): void => {
     while (!this.#isDone && this.#started < this.#calls.length) {
       if (!runPaced(this.#stream.peer, this.#startCall, this.#startCalls)) return
@@ -132,7 +142,7 @@ export class CallBatch implements StreamReceiver {
     if (!hasResult) this.#running.set(index, call)
   }
 
-  /** The results of one commit arrive together, and share a message. */
+  /** Queues a result until the next tick. The results of one commit arrive together, and so share a message. */
   readonly #onResult = (result: CallBatchResult): void => {
     this.#wasAdmitted ||= this.#running.get(result.index)?.isAdmitted === true
     this.#running.delete(result.index)
@@ -153,7 +163,7 @@ export class CallBatch implements StreamReceiver {
   }
 }
 
-/** Returns none if the message is malformed. */
+/** Returns the encoded calls of a batch, or an empty list if the message is malformed. */
 function callsIn(message: Bytes): readonly Bytes[] {
   try {
     return decodeMessage(CallBatchRequest, message).calls

@@ -1,4 +1,7 @@
-/** The `Export` method. A stream reads its next page only when the client has taken the last. */
+/**
+ * Serves the gRPC method `Export` by streaming the pages of `../export-reader.ts`. The next page is read only when the
+ * stream has room for it, so pages do not pile up for a slow client.
+ */
 
 import type { ActorOutcome } from '../../../core/durable/types.ts'
 import type { StreamingCall, StreamingHandler } from '../../../rpc/grpc/service.ts'

@@ -1,4 +1,7 @@
-/** `plasma.v1.Actors`: the gRPC codec of the service. */
+/**
+ * Serves `plasma.v1.Actors`, the gRPC codec of `../service.ts`. Each method converts between protobuf messages and the
+ * service's requests and replies. The gRPC server has authorized a request before its method runs.
+ */
 
 import type {
   CallRequest,
@@ -96,6 +99,9 @@ export function actorMethods(deps: ActorMethodDeps): readonly Method[] {
 
 const CLIENT_GONE = statusOf('undetermined', 'the client has gone')
 
-/** The call's own `traceparent` replaces that of the metadata, which the calls of a batch share. */
+/**
+ * Converts a gRPC call to the service's request. The call's own `traceparent` takes precedence over the one in the
+ * metadata, which all calls of a batch share.
+ */
 export const tracedCall = (message: CallActorRequest, fields: HeaderFields): CallRequest =>
   callRequestOf(message.traceparent ? message : { ...message, traceparent: fields.traceparent })

@@ -1,4 +1,8 @@
-/** The methods `Subscribe` and `Attach`, whose responses are the pushes of one attachment. */
+/**
+ * Serves the gRPC methods `Subscribe` (events) and `Attach` (watches, streams, connections and waits). Each gRPC stream
+ * carries the pushes of one subscription (`../client-subscription.ts`), and heartbeats. The first request of an
+ * `Attach` stream opens the subscription, and later requests are broadcasts.
+ */
 
 import { must } from '../../../base/assert.ts'
 import type { AttachRequest, ClientPush } from '../../../core/durable/operations.ts'
@@ -20,7 +24,10 @@ import type { ActorPort } from '../port.ts'
 import { attachRequestOf } from '../requests.ts'
 import { statusFor, statusOf } from '../status.ts'
 
-/** Of the values and chunks that were sent since the client fell behind. It gets the latest when it attaches again. */
+/**
+ * The limit on the values and chunks that are sent to a congested client. Beyond it the stream ends, and the client
+ * gets the latest data when it attaches again.
+ */
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024
 
 const UNREAD = statusOf('overloaded', 'too many pushes wait for this client; read faster')
@@ -33,7 +40,7 @@ const NO_TYPE = statusOf(
 const encodeEvents = encoderOf(ActorsDefinition.methods.subscribe)
 const encodePush = encoderOf(ActorsDefinition.methods.attach)
 
-/** Subscribers at the same position get the same page. */
+/** Caches the encoding of each page, because subscribers at the same position share the page object. */
 const frames = new WeakMap<EventPage, Frame>()
 
 class PushStream<Response> implements Sink {

@@ -1,4 +1,8 @@
-/** Writes the pushes of a subscription as server-sent events. It holds nothing. */
+/**
+ * Writes the pushes of an event subscription as server-sent events. Each event's ID is its number, so an `EventSource`
+ * resumes at the right position. The writer buffers nothing: while it is congested, `../event-subscription.ts` sends it
+ * no events.
+ */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { ClientPush } from '../../../core/durable/operations.ts'
@@ -14,11 +18,11 @@ import { detailsOf, type Problem, problemResponse } from './problems.ts'
 /** The last header stops nginx from buffering. */
 const HEADERS = { ':status': '200', 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
 const COMMENT = Buffer.from(':\n\n')
-/** The last ID of a stream that fell behind. A request with it gets 410, which stops an `EventSource`. */
+/** The last event ID of a stream that fell behind. Reconnecting with this ID gets 410, which stops an `EventSource`. */
 export const FELL_BEHIND_ID = 'fell-behind'
 const RETRY_MS = 1000
 
-/** Subscribers at the same position get the same page. */
+/** Caches the text of each page, because subscribers at the same position share the page object. */
 const texts = new WeakMap<EventPage, Bytes>()
 
 function render(page: EventPage): Bytes {
@@ -31,7 +35,10 @@ function render(page: EventPage): Bytes {
   return text
 }
 
-/** The name of an actor's event starts with a letter. Without an `id`, the client keeps its position. */
+/**
+ * Formats a problem as the event `$error`, which cannot clash with an actor's events, whose names start with a letter.
+ * Without an `id`, the client keeps its position.
+ */
 function errorEvent(details: Problem, position?: string): string {
   const id = details.code === 'fell-behind' ? FELL_BEHIND_ID : position
   const fields = `retry: ${RETRY_MS}\nevent: $error\ndata: ${JSON.stringify(details)}\n\n`
@@ -39,9 +46,9 @@ function errorEvent(details: Problem, position?: string): string {
 }
 
 /**
- * The response to a subscription that fails before its first page. After any status but 200, an `EventSource` gives
- * up, and cannot show the body. So a failure that may pass is a stream with only its error, and so is the first
- * `fell-behind`.
+ * Returns the response to a subscription that fails before its first page. After any status but 200, an `EventSource`
+ * gives up, and cannot show the body. So a transient failure, and the first `fell-behind`, are sent with status 200, as
+ * a stream that has only an error event.
  */
 export function failureResponse(
   details: Problem,
@@ -53,7 +60,8 @@ export function failureResponse(
   const mayPass = code === 'overloaded' || (status >= 500 && code !== 'disabled')
   const isNews = code === 'fell-behind' && position !== FELL_BEHIND_ID
   if (!mayPass && !isNews) return problemResponse(details, headers)
-  // By the standard, an event sets the position to the last ID of its own stream, even if there was none.
+  // Repeat the client's position. By the standard, an event sets the position to the last ID of its own stream, even if
+  // that stream had no ID.
   const body = errorEvent(details, position)
   return { status: 200, type: HEADERS['content-type'], body, headers }
 }
@@ -62,7 +70,7 @@ export class EventWriter implements Sink {
   isCongested = false
   readonly #http: TransportStream
   readonly #headers: HeaderFields
-  /** Set by the first page. */
+  /** The heartbeat timer. Undefined until the first page, which also sends the response headers. */
   #heartbeat: NodeJS.Timeout | undefined
 
   constructor(http: TransportStream, headers: HeaderFields) {

@@ -1,4 +1,8 @@
-/** The OpenAPI 3.1 document of the durable kinds that a node has loaded. */
+/**
+ * Builds the OpenAPI 3.1 document at `/v1/openapi.json`. `describeKind` and `describeEffects` convert a kind's zod
+ * schemas when its manifest is made. `openApiDocument` later merges the manifests with the fixed paths of `routes.ts`
+ * and `queue-routes.ts`, and needs no user code.
+ */
 
 import { hasProperties, propertiesOf } from '../../../base/properties.ts'
 import type { KindManifest } from '../../../core/durable/deployments.ts'
@@ -24,7 +28,7 @@ import {
 /** Whether a value is described as the schema takes it, or as it returns it. */
 type Io = 'input' | 'output'
 
-/** A zod schema converts itself, because an actor file may have its own copy of zod. */
+/** The part of a zod schema that is used here. A schema converts itself, because an actor file may have its own zod. */
 interface Schema {
   readonly def: { readonly type: string }
   toJSONSchema(options: { io: Io; unrepresentable: 'any' }): object
@@ -151,7 +155,7 @@ export function describeKind(definition: DescribedKind): KindManifest['openApi']
   const base = `/v1/actors/${kind}/{key}`
   for (const name of callableHandlers(definition)) {
     const { input } = handlers[name] as { input: Schema }
-    // Its schema would allow any body, and the handler accepts none.
+    // The JSON Schema of a void input would allow any body, although the handler accepts none.
     const takesNothing = attempt(() => ['void', 'undefined'].includes(input.def.type))
     const body = () => ({
       required: !attempt(() => input.isOptional()),
@@ -186,7 +190,7 @@ export function describeKind(definition: DescribedKind): KindManifest['openApi']
     parameters: [KEY, AFTER, LAST_EVENT_ID],
     responses: { 200: { description: 'Server-sent events', ...stream }, default: FAILED },
   }
-  // A handler may have this name too.
+  // A handler may also be named `events`, so keep its POST operation.
   paths[`${base}/events`] = { ...paths[`${base}/events`], get }
   return { paths, schemas }
 }
@@ -219,7 +223,7 @@ export function describeEffects({
   return schemas
 }
 
-/** zod writes an empty list for a union or a tuple without members, which JSON Schema forbids. */
+/** A JSON replacer that rewrites zod's empty lists for unions and tuples without members, which JSON Schema forbids. */
 function withoutEmptyLists(_key: string, value: unknown): unknown {
   const isEmpty = (name: string) =>
     hasProperties(value) && Array.isArray(value[name]) && value[name].length === 0
@@ -243,7 +247,10 @@ export function openApiDocument(manifests: Iterable<KindManifest>, isOpen: boole
   }
 }
 
-/** What JSON Schema cannot express allows any value. zod's references start at the schema, which is now at `place`. */
+/**
+ * Converts a zod schema to JSON Schema. A part that cannot be expressed allows any value. zod's references are relative
+ * to the schema, so they are rebased to `place`, the schema's location in the document.
+ */
 function jsonSchemaOf(schema: Schema, io: Io, place: string): object {
   const moved = (key: string, value: unknown): unknown =>
     key === '$ref' && typeof value === 'string' ? value.replace(/^#/, place) : value
@@ -252,7 +259,7 @@ function jsonSchemaOf(schema: Schema, io: Io, place: string): object {
   return json
 }
 
-/** Schemas are users' code. */
+/** Returns the result of `run`, or undefined if it throws. Schemas are users' code, so any use of one may throw. */
 function attempt<T>(run: () => T): T | undefined {
   try {
     return run()

@@ -1,6 +1,7 @@
 /**
- * Decides which web pages may use the actors' HTTP API, and a node's other endpoints. A browser sends some requests
- * without asking first, so those of other origins are rejected, not only denied their CORS headers.
+ * Decides which web pages may use the actors' HTTP API, and a node's other endpoints. A browser sends some cross-origin
+ * requests without a preflight, so withholding the CORS headers is not enough, and such requests are rejected. A node
+ * that needs no credentials also checks the Host header, against DNS rebinding.
  */
 
 import { isIP } from 'node:net'
@@ -34,19 +35,26 @@ const EMBEDDED = new Status(
   'a web page must use CORS, as fetch and EventSource do by default',
 )
 
-/** An image, a frame or a `no-cors` fetch has no Origin. It could hold a stream open, and time its events. */
+/**
+ * Returns whether another origin's page has made the request for an image, a frame or a `no-cors` fetch. Such a request
+ * has no Origin header, but could hold a stream open and time its events.
+ */
 const isEmbedded = (headers: HeaderFields): boolean =>
   /^(cross|same)-site$/.test(headers['sec-fetch-site'] ?? '') &&
   headers['sec-fetch-dest'] !== 'document'
 
-/** The origin of the console. A browser that sends Sec-Fetch-Site has compared the schemes too. */
+/**
+ * Returns whether the page has this node's own origin, as the console does. Only the hosts are compared here, but a
+ * browser that sends Sec-Fetch-Site has compared the schemes too.
+ */
 const isOwnOrigin = (headers: HeaderFields): boolean =>
   headers.origin?.replace(/^https?:\/\//, '') === hostOf(headers) &&
   (headers['sec-fetch-site'] ?? 'same-origin') === 'same-origin'
 
 /**
- * A name can be rebound only without TLS, where browsers send no Sec-Fetch headers. A page can change Accept-Language,
- * and in some browsers User-Agent, but not remove them.
+ * Returns whether the request may come from a browser that is subject to DNS rebinding. Rebinding works only without
+ * TLS, where browsers send no Sec-Fetch headers. Accept-Language and User-Agent identify a browser: a page may be able
+ * to change those headers, but cannot remove them.
  */
 const mayBeRebound = (headers: HeaderFields): boolean =>
   !('sec-fetch-mode' in headers) &&
@@ -56,7 +64,7 @@ const hostOf = (headers: HeaderFields): string => headers.host ?? headers[':auth
 
 export class Origins {
   readonly #origins: ReadonlySet<string>
-  /** Undefined if any is accepted. */
+  /** The accepted host names, besides IP addresses. Undefined if any host is accepted. */
   readonly #hosts: ReadonlySet<string> | undefined
 
   constructor({ allowedOrigins, isOpen }: OriginOptions) {
@@ -65,7 +73,7 @@ export class Origins {
     this.#hosts = isOpen ? new Set(['localhost', ...hosts]) : undefined
   }
 
-  /** For the actors' API. */
+  /** Returns the rejection of a request to the actors' API, or undefined if the request is allowed. */
   check(headers: HeaderFields): Status | undefined {
     const { origin } = headers
     if (origin === undefined) {
@@ -76,20 +84,23 @@ export class Origins {
     return isOwnOrigin(headers) ? this.#checkHost(headers) : FOREIGN_ORIGIN
   }
 
-  /** For the other endpoints, which have no CORS headers, and which probes and scrapers reach by any name. */
+  /** Like `check`, for the other endpoints, which have no CORS headers, and which probes and scrapers reach by any name. */
   checkPage(headers: HeaderFields): Status | undefined {
     if (headers[':method'] !== 'GET' && 'origin' in headers) return this.check(headers)
     return mayBeRebound(headers) ? this.#checkHost(headers) : undefined
   }
 
-  /** A page can make its own host name resolve to this node (DNS rebinding), and then has the node's origin. */
+  /**
+   * Rejects an unknown host name. A page can make its own host name resolve to this node (DNS rebinding), and would
+   * then pass as the node's own origin.
+   */
   #checkHost(headers: HeaderFields): Status | undefined {
     if (this.#hosts === undefined) return undefined
     const name = hostOf(headers).replace(/:\d*$/, '').toLowerCase()
     return this.#hosts.has(name) || isIP(name.replace(/^\[|\]$/g, '')) ? undefined : FOREIGN_HOST
   }
 
-  /** The headers of every response to a request. None is cached, so none needs Vary. */
+  /** Returns the headers that every response to the request has. Responses are never cached, so they need no Vary. */
   responseHeaders({ origin = '' }: HeaderFields): HeaderFields {
     return this.#origins.has(origin) ? { ...COMMON, 'access-control-allow-origin': origin } : COMMON
   }

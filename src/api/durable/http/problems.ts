@@ -6,7 +6,7 @@ import type { ServiceProblem } from '../../../core/durable/operations.ts'
 import type { Exception } from '../../../core/durable/types.ts'
 import type { HttpResponse } from '../../../rpc/http.ts'
 
-/** By the code that clients see. An `ApplicationError` has 422. */
+/** The HTTP status of each problem code. As an exception, a thrown `ApplicationError` gets 422. */
 export const HTTP_STATUSES: Readonly<Record<ProblemCode, number>> = {
   invalid: 400,
   unauthenticated: 401,
@@ -44,7 +44,7 @@ const HEADERS: Partial<Record<ProblemCode, Record<string, string>>> = {
   unavailable: { 'retry-after': '1' },
 }
 
-/** A text may quote the request. */
+/** The limit on `detail`, which may quote the request and so could be of any length. */
 const MAX_DETAIL_LENGTH = 1000
 
 export const problem = (
@@ -65,7 +65,7 @@ export function thrownProblem({ name, message, code, data = '' }: Exception): Pr
   return { ...problem('threw', message, 422), thrown: { name, message, code }, data }
 }
 
-/** As JSON text. */
+/** Returns the problem as JSON text. `data` is spliced into `thrown` without being parsed. */
 export function problemText({ thrown, data, ...details }: Problem): string {
   const text = JSON.stringify({ ...details, thrown })
   return data ? `${text.slice(0, -2)},"data":${data}}}` : text

@@ -1,4 +1,7 @@
-/** The routes of workers, and their part of the OpenAPI document. Values pass through as JSON text. */
+/**
+ * The HTTP routes by which workers poll task queues and report on attempts, and their part of the OpenAPI document.
+ * Users' values pass through as JSON text. `../queue-router.ts` carries out the requests.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import {
@@ -22,7 +25,7 @@ import {
   STRING,
 } from './schemas.ts'
 
-/** The node's own thread parses it. */
+/** The limit on a poll's body, which is small because the node's own thread parses it. */
 const MAX_POLL_BYTES = 32 * 1024
 const NO_POLL = problem(
   'invalid',
@@ -53,7 +56,7 @@ export const QUEUE_ROUTES: readonly Route[] = [
   }),
 ]
 
-/** The service checks the members. */
+/** Parses the body of a poll. The service validates the fields. */
 function pollRequest({ parts: [queue = ''], body }: HttpRequest): PollRequest | Problem {
   try {
     if (body.length > MAX_POLL_BYTES) return NO_POLL

@@ -1,4 +1,7 @@
-/** One route of the actors' HTTP API. */
+/**
+ * Defines a route of the actors' HTTP API, which parses an HTTP request into a request of the service, and renders the
+ * reply. `routes.ts` lists the routes, and `server.ts` matches them.
+ */
 
 import type { Replies, RequestName, Requests } from '../../../core/durable/operations.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
@@ -6,7 +9,7 @@ import type { Problem } from './problems.ts'
 
 /** A request whose path a route has matched. */
 export interface HttpRequest {
-  /** What the route's pattern has captured, decoded. So a key may have slashes in either form. */
+  /** The captures of the route's pattern, percent-decoded. A slash in a key may therefore be literal or `%2F`. */
   readonly parts: readonly string[]
   readonly headers: HeaderFields
   readonly body: Buffer
@@ -17,7 +20,7 @@ export type Rendered = string | Problem
 
 export interface Route<Name extends RequestName = RequestName> {
   readonly verb: string
-  /** After `/v1/`. The first route that matches is taken. */
+  /** The pattern of the path after `/v1/`. The first route that matches is taken. */
   readonly path: RegExp
   readonly name: Name
   parse(request: HttpRequest): Requests[Name] | Problem

@@ -1,4 +1,7 @@
-/** The routes of the actors' HTTP API. Inputs, replies and events pass through as JSON text. */
+/**
+ * The routes of the actors' HTTP API, which `server.ts` serves, and the parsers of their requests. Inputs, replies and
+ * events pass through as JSON text.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
@@ -106,7 +109,10 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
   }),
 ]
 
-/** Any type of content is taken as JSON: the origin tells a page from a program. */
+/**
+ * Parses a call. The body is taken as JSON whatever its Content-Type, because `origins.ts` already rejects requests
+ * from foreign web pages.
+ */
 function callRequest({ parts, headers, body }: HttpRequest): CallRequest | Problem {
   const [kind = '', key = '', handler = ''] = parts
   if (!isUtf8(body)) return invalid('the body is not valid UTF-8')
@@ -128,7 +134,6 @@ export function subscribeRequest({ parts, headers }: HttpRequest): AttachRequest
   return attachRequestOf({ kind, key, type: 'subscribe', after, isResumed: !!resumed })
 }
 
-/** The service checks the members. */
 function pauseRequest({ body }: HttpRequest): Requests['pause'] | Problem {
   const {
     scope,
@@ -170,7 +175,7 @@ function searchRequest({ parts, headers }: HttpRequest): SearchRequest | Problem
   return { kind, index, options, limit: Number(limit), countOnly: count === 'true' }
 }
 
-/** `URLSearchParams` would replace the bytes that are not UTF-8. */
+/** Rejects a path or query that is not percent-encoded UTF-8. `URLSearchParams` would silently replace invalid bytes. */
 export function checkTarget({ ':path': target = '' }: HeaderFields): Problem | undefined {
   try {
     decodeURIComponent(target)
@@ -179,7 +184,7 @@ export function checkTarget({ ':path': target = '' }: HeaderFields): Problem | u
   return invalid('the path and the query must be percent-encoded UTF-8')
 }
 
-/** Only `equals` takes several values. A call ignores its query. */
+/** Rejects a GET request that repeats a query parameter other than `equals`, which takes several values. */
 export function checkRepeats(headers: HeaderFields): Problem | undefined {
   if (headers[':method'] !== 'GET') return undefined
   const names = [...queryOf(headers).keys()].sort()
@@ -187,7 +192,7 @@ export function checkRepeats(headers: HeaderFields): Problem | undefined {
   return repeated ? invalid(`"${repeated}" may be given only once`) : undefined
 }
 
-/** The IETF's draft has the key in quotes, and most clients send it without. */
+/** Parses the Idempotency-Key header. The IETF's draft has the key in quotes, but most clients omit them, so both work. */
 function idempotencyKeyOf(header: string | undefined): string | Problem | undefined {
   if (header === undefined) return undefined
   const key = /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replace(/\\(.)/g, '$1') ?? header

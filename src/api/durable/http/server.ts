@@ -1,4 +1,7 @@
-/** The HTTP codec of the service, for HTTP/1.1 and HTTP/2. */
+/**
+ * Serves the actors' HTTP API under `/v1/`, over HTTP/1.1 and HTTP/2. For each request, it checks the origin, finds a
+ * route in `routes.ts`, reads the body, and passes the parsed request to `../port.ts`, which authorizes and runs it.
+ */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { MAX_INPUT_BYTES } from '../../../core/durable/limits.ts'
@@ -31,7 +34,7 @@ import { checkRepeats, checkTarget, EVENTS_PATH, routesOf, subscribeRequest } fr
 export interface HttpApiOptions extends OriginOptions {
   readonly port: ActorPort
   readonly catalog: Catalog
-  /** Whether the port has the gRPC method with this name. It has no routes for the others. */
+  /** Returns whether this port serves the gRPC method with this name. Only such methods get HTTP routes. */
   serves(name: RequestName): boolean
 }
 
@@ -82,7 +85,7 @@ export class HttpApi {
   #request(route: Route, request: HttpRequest, client: Client, stream: TransportStream) {
     const { port } = this.#options
     const parsed = route.parse(request)
-    // The response may take long, and must not keep the body.
+    // The response may take long, so its callback must not keep the request's body in memory.
     const head = { ...request, body: Buffer.alloc(0) }
     const done: Answer<Replies[RequestName]> = (outcome) =>
       this.#respond(
@@ -151,7 +154,7 @@ function noRoute(
 
 type Running = Exchange & { drained?(): void }
 
-/** Reads the body of one request, and then starts it. */
+/** Reads the body of one request, and then starts the request. */
 class HttpCall implements StreamReceiver {
   isIncomplete = true
   readonly #stream: TransportStream

@@ -1,4 +1,8 @@
-/** One WebSocket of a node. What it reads and writes takes turns with other connections, and is counted in their memory. */
+/**
+ * Does the I/O of one client's WebSocket, whose messages `session.ts` interprets. Reads and writes are paced, so that
+ * other connections get their share of the thread, and all buffered bytes are charged to the connections' memory
+ * budget. Outgoing messages are collected, and sent as one JSON array per frame.
+ */
 
 import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
@@ -19,16 +23,19 @@ export interface ClientSocketOptions {
   readonly slots: ConnectionSlots
 }
 
-/** Above this, a client gets no broadcasts, and its events and results wait. */
+/** With more unsent bytes than this, a client gets no broadcasts, and its events and results wait. */
 const CONGESTED_BYTES = 256 * 1024
-/** Above this, it is disconnected. */
+/** With more unsent bytes than this, a client is disconnected. */
 const MAX_UNSENT_BYTES = 16 * 1024 * 1024
-/** The header of a short frame from a client. */
+/** The size of the header of a short frame from a client. */
 const FRAME_BYTES = 6
-/** The memory of a message that waits for its turn, besides its bytes. */
+/** The memory of a received message that waits to be handled, besides its bytes. */
 const INPUT_BYTES = 256
 const POLICY_VIOLATION = 1008
-/** A client leaves a node that stays silent after a request. One that is only busy must not wait for its deadline. */
+/**
+ * An empty frame is sent if nothing else was sent this long after a client's message. A client leaves a node that stays
+ * silent after a request, so a node that is merely busy must show that it is alive.
+ */
 const SIGN_OF_LIFE_MS = 1000
 
 const BINARY = { code: 'invalid', text: 'messages must be text' } as const
@@ -53,14 +60,15 @@ export class ClientSocket implements SocketOutput, Holder {
   readonly #session: SocketSession
   #slot: Slot | undefined
   #signOfLife: NodeJS.Timeout | undefined
-  /** The messages of this turn, which share a frame. */
+  /** The outgoing messages that will share the next frame. */
   #unsent: string[] = []
   #unsentBytes = 0
-  /** Of a message that is not complete yet. */
+  /** The bytes received so far of an incomplete message. */
   #partialBytes = 0
   readonly #inputs = new Fifo<Input>()
   #inputBytes = 0
   #isReading = false
+  /** Whether the client has sent anything since the last ping. */
   #isHeard = true
   #isReleased = false
 
@@ -89,7 +97,7 @@ export class ClientSocket implements SocketOutput, Holder {
     )
     webSocket.on('ping', (data) => this.#onInput('ping', data))
     webSocket.on('pong', (data) => this.#onInput('pong', data))
-    // The library has told the client, with the close code for a frame that is malformed or too long.
+    // On a malformed or oversized frame, `ws` has already sent the client the matching close code.
     webSocket.on('error', () => this.#release())
     webSocket.on('close', () => this.#release())
   }
@@ -120,7 +128,10 @@ export class ClientSocket implements SocketOutput, Holder {
     else this.#ping()
   }
 
-  /** A browser answers a ping by itself, even in a hidden page, but does not show it. So an empty message follows. */
+  /**
+   * Sends a ping and an empty message. A browser answers the ping by itself, even in a hidden page, but does not tell
+   * the page. The empty message shows the page that the node is alive.
+   */
   #ping(): void {
     this.#isHeard = false
     this.#socket.cork()
@@ -175,7 +186,10 @@ export class ClientSocket implements SocketOutput, Holder {
     this.#read()
   }
 
-  /** While anything waits, the client cannot send more than the library has already read. */
+  /**
+   * Handles received messages as far as the pacer allows. The socket is paused while any message waits, so the backlog
+   * is limited to what `ws` has already read.
+   */
   readonly #read = (): void => {
     if (this.#isReading) return
     this.#isReading = true
@@ -196,7 +210,7 @@ export class ClientSocket implements SocketOutput, Holder {
     else if (type === 'ping') this.#webSocket.pong(data)
   }
 
-  /** One push can be for thousands of sockets, and one user can have many of those. */
+  /** Flushes when the pacer allows. One push can go to thousands of sockets, and one user can own many of them. */
   readonly #write = (): void => {
     runPaced(this.#peer, () => this.#flush(), this.#write)
   }
@@ -209,7 +223,7 @@ export class ClientSocket implements SocketOutput, Holder {
     this.#unsent = []
     this.#unsentBytes = 0
     this.#account()
-    // A socket that has taken it all at once emits no `drain`.
+    // A socket that has accepted the whole frame at once emits no `drain`.
     if (wasCongested && !this.isCongested) this.#session.drained()
   }
 

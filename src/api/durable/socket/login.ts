@@ -1,4 +1,8 @@
-/** The token of one WebSocket. Its operations go to the port with the latest that the gate has admitted. */
+/**
+ * Authenticates one WebSocket, and passes the operations of `session.ts` to `../port.ts` with the latest token that the
+ * gate has admitted. The gate sees a login as a long-lived stream, which it aborts when the token is no longer valid. A
+ * client can renew its token on the open socket, but only for the same caller.
+ */
 
 import { must } from '../../../base/assert.ts'
 import { clientNameOf } from '../../../core/durable/end-users.ts'
@@ -25,9 +29,9 @@ const IGNORED_TOKEN: ServiceProblem = {
 }
 
 export interface SocketClient extends Client {
-  /** Must close the socket. */
+  /** Called when the gate revokes the login. Must close the socket. */
   onRevoked(problem: ServiceProblem): void
-  /** `isAuthenticating` has become false. */
+  /** Called when `isAuthenticating` has become false, whether or not the login succeeded. */
   onAuthenticated(): void
 }
 
@@ -35,9 +39,9 @@ export class SocketLogin implements SocketServices {
   readonly #port: ActorPort
   readonly #client: SocketClient
   readonly #streams = new Set<GatedStream>()
-  /** Has the token that the gate has last admitted. */
+  /** The login with the token that the gate has last admitted. */
   #socket: GatedStream | undefined
-  /** Has a token that the gate is looking at. */
+  /** The login whose token the gate is still checking. */
   #pending: GatedStream | undefined
 
   constructor(port: ActorPort, client: SocketClient) {
@@ -45,7 +49,7 @@ export class SocketLogin implements SocketServices {
     this.#client = client
   }
 
-  /** While it is true, the session must get no message. So a socket has one pending login at most. */
+  /** Whether the gate is checking a token. The session must get no message meanwhile, so at most one login is pending. */
   get isAuthenticating(): boolean {
     return this.#pending !== undefined
   }
@@ -61,12 +65,12 @@ export class SocketLogin implements SocketServices {
       answer(outcome)
       onAuthenticated()
     }
-    // Otherwise a user at its limit of connections could not renew.
+    // Close the previous login first. Otherwise a user at the limit of connections could not renew a token.
     if (before !== undefined) before.isClosed = true
     this.#pending = socket
     this.#port.ask(socket, {}, (rejection) => {
       if (rejection !== undefined) return done({ ok: false, problem: problemOf(rejection) })
-      // So that `close` ends it.
+      // Keep the login even if a check below fails, so that `close` ends it.
       this.#socket = socket
       if (before && clientNameOf(identityOf(before)) !== clientNameOf(identityOf(socket)))
         return done(OTHER_CALLER)

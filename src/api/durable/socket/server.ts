@@ -1,4 +1,7 @@
-/** Serves the actors' WebSocket (RFC 6455) on the client port, within the thread's budgets of memory and connections. */
+/**
+ * Serves the actors' WebSocket (RFC 6455) on the client port. It checks the origin of each upgrade request, hands the
+ * socket to `client-socket.ts`, and drives the heartbeats of all sockets from one timer wheel.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
@@ -77,7 +80,8 @@ export class SocketServer {
         { peer, fields: callerFields(fields) },
         this.#options,
       )
-      // Its first heartbeat is at least half an interval away, and a burst of sockets is spread.
+      // Delay the first heartbeat by at least half an interval, which gives the client time to authenticate. The random
+      // part spreads out a burst of new sockets.
       const delay = TICKS / 2 + Math.floor((Math.random() * TICKS) / 2)
       const clients = this.#wheel[(this.#ticks + delay) % TICKS] as Set<ClientSocket>
       clients.add(client)

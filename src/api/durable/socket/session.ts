@@ -1,6 +1,10 @@
 /**
- * The WebSocket codec of the service: the requests and attachments of one socket, for any number of actors. It has no
- * clock and no socket, so the simulator runs it too.
+ * Implements the actors' WebSocket protocol for one socket. After authenticating, a client runs operations on any
+ * number of actors. An operation is a request or a subscription, with an ID that the client chooses. This socket
+ * session is unrelated to the sessions that number calls.
+ *
+ * `client-socket.ts` does the I/O, and `login.ts` leads to the service. This file has no clock and no socket, so the
+ * simulator runs it too.
  */
 
 import type {
@@ -22,19 +26,19 @@ import type { ClientMessage } from './messages.ts'
 import { parseMessage } from './messages.ts'
 
 const MAX_OPERATIONS = 1024
-/** What the work of `authorize` for one operation counts as. */
+/** The bytes charged to a user's rate for running `authorize` again for one operation, after a token renewal. */
 const RENEWAL_BYTES = 4096
-/** The results of watches that wait for a slow client. */
+/** The limit on the results of watches that wait for a slow client. */
 const MAX_POSTPONED_BYTES = 8 * 1024 * 1024
-/** A client that has no answer soon after this time takes its node for dead. */
+/** The timeout of a request. A client that has no answer soon after this time takes its node for dead. */
 export const REQUEST_MS = 4000
 
 export type AttachMessage = ClientMessage<AttachRequest['type']>
 type RequestMessage = ClientMessage<RequestName & ClientMessage['type']>
 
-/** What a session needs of its node. Each method answers once, perhaps before it returns. */
+/** What a session needs of its node. Each `done` is called once, perhaps synchronously. */
 export interface SocketServices {
-  /** A later token replaces the earlier one, and must be of the same caller. */
+  /** Logs the socket in. A later token replaces the earlier one, and must belong to the same caller. */
   authenticate(
     token: string | undefined,
     done: Answer<{ readonly user?: VerifiedUser | undefined; readonly expiresInMs?: number }>,
@@ -46,18 +50,18 @@ export interface SocketServices {
     done: Answer<Replies[Name]>,
   ): Pick<Exchange, 'close'>
   attach(request: AttachRequest, sink: Sink): Attached
-  /** Returns false if the caller has used up its rate. */
+  /** Charges bytes to the caller's rate. Returns false if the rate is used up. */
   spend(bytes: number): boolean
 }
 
 export interface SocketOutput {
-  /** Takes one JSON object. */
+  /** Sends one message, which is the text of a JSON object. */
   send(text: string): void
-  /** The client is behind. `drained` follows once it has caught up. */
+  /** Whether the client reads too slowly. The output calls the session's `drained` once the client has caught up. */
   readonly isCongested: boolean
-  /** `postponedBytes` has grown. */
+  /** Called when the session's `postponedBytes` has grown. */
   onPostponed?(): void
-  /** Sends what it has, and closes the socket. */
+  /** Sends any buffered messages, and closes the socket. */
   close(): void
 }
 
@@ -73,7 +77,7 @@ const UNREAD = overloaded('too many results wait for this client; read faster, o
 const RENEWED_TOO_FAST = overloaded('this user sends too much to renew its token')
 const SUBSCRIPTIONS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect', 'wait']
 
-/** Subscribers at the same position get the same page. */
+/** Caches the text of each page, because subscribers at the same position share the page object. */
 const renderedPages = new WeakMap<EventPage, string>()
 
 export const isAttachMessage = (message: ClientMessage): message is AttachMessage =>
@@ -83,9 +87,9 @@ export class SocketSession {
   readonly #services: SocketServices
   readonly #output: SocketOutput
   readonly #operations = new Map<number, Operation>()
-  /** The latest value of each operation, until the client has caught up. */
+  /** The latest value of each operation that could not be sent because the client is congested. */
   readonly #postponed = new Map<Operation, string>()
-  /** The subscriptions that have found the client behind, in the order in which they go on. */
+  /** The event subscriptions that have found the client congested, in the order in which they will resume. */
   readonly #stalled = new Set<Operation>()
   #postponedBytes = 0
   #status: 'new' | 'ready' | 'closed' = 'new'
@@ -127,7 +131,7 @@ export class SocketSession {
     }
   }
 
-  /** Tells the client why, and closes the socket. */
+  /** Sends the problem to the client, and closes the socket. */
   fail(problem: ServiceProblem): void {
     if (this.#status === 'closed') return
     this.#output.send(JSON.stringify({ type: 'error', problem: detailsOf(problem) }))
@@ -135,7 +139,7 @@ export class SocketSession {
     this.#output.close()
   }
 
-  /** Call it when the socket has closed. */
+  /** Ends all operations. The socket's owner calls this when the socket has closed. */
   close(): void {
     this.#status = 'closed'
     for (const operation of this.#operations.values()) this.#release(operation)
@@ -156,7 +160,7 @@ export class SocketSession {
     })
   }
 
-  /** Each operation is sent to its host again, which the user's rate pays for. */
+  /** Sends each subscription to its host again with the user's new claims, and charges that to the user's rate. */
   #renew(user: VerifiedUser): void {
     const operations = [...this.#operations.values()]
     const each = RENEWAL_BYTES + user.claims.length
@@ -221,7 +225,8 @@ export class SocketSession {
     else if (!('problem' in push)) this.#send(operation, push.type, member('data', push.data))
     else if (push.type === 'refused')
       this.#send(operation, 'refused', member('problem', problemText(detailsOf(push.problem))))
-    // The client begins everything again on a new socket, but takes the end of one operation as final.
+    // Fail the whole socket, so that the client reconnects and restarts its operations. The client would take an error
+    // of a single operation as final.
     else if (push.problem.code === 'unauthenticated') this.fail(push.problem)
     else this.#end(operation, detailsOf(push.problem))
   }

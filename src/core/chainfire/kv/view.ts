@@ -1,4 +1,7 @@
-/** What a command or a read sees of the store, and how it gets the fields that the index lacks. */
+/**
+ * The view of the store at one revision, against which commands and reads run. The key index holds no values, so the
+ * view also has a reader that fetches them.
+ */
 
 import type { KeyText } from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'

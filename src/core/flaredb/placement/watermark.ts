@@ -1,6 +1,9 @@
 /**
- * The cluster's low watermark: the lowest of the reserved namespace's regions. A report stays true for its range, so
- * it counts however old it is, and the driver stores nothing.
+ * Computes the cluster's *low watermark*. Each region that holds durable actors reports a time up to which it has
+ * finished all its work, and the watermark is the minimum of those times. `core/durable/gc-watermarks.ts` explains how
+ * garbage collection uses it.
+ *
+ * A report stays true for its key range, so it counts however old it is, and the placement driver persists nothing.
  */
 
 import type { LowWatermark } from '../region/watermarks.ts'

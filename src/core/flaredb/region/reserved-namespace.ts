@@ -1,4 +1,7 @@
-/** The namespace that belongs to the coprocessor. It is created on first use, and clients cannot use, drop or convert it. */
+/**
+ * The namespace that holds the durable actors. It is created on first use, and FlareDB's clients cannot use, drop or
+ * convert it.
+ */
 
 import { namespaceId } from './types.ts'
 

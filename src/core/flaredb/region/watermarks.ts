@@ -1,6 +1,8 @@
 /**
- * The counters that a coprocessor keeps for a range of keys. A row would not do: it stays in one part of a split.
- * A write replaces them, and both parts of a split inherit them. They are not in a backup.
+ * Counters that a region stores for its coprocessor, the layer of durable actors (see `core/durable/gc-watermarks.ts`).
+ *
+ * The counters describe the region's whole key range, so both parts of a split must inherit them. That is why they are
+ * not a row, which would end up in only one part. A write replaces them as a whole. Backups do not contain them.
  */
 
 import { count, type Infer, list, struct, text } from '../../../base/schema.ts'

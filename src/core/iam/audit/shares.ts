@@ -1,4 +1,8 @@
-/** Divides the space of a node's audit log among those who cause its records. */
+/**
+ * Divides the space of a node's audit log into shares, so that one caller cannot push out everybody else's records by
+ * flooding the log. Each record counts against its *owner*, who caused it. `actors/iam/audit/chain.ts` consults the
+ * shares when it trims the log.
+ */
 
 import { networkOf } from '../rate-limiter.ts'
 import { subjectOf } from '../token/claims.ts'
