@@ -116,16 +116,14 @@ test('an actor pays for slow jobs only while they recur, and at least 10 µs for
     scheduler.charge(actor, () => (context.us += us))
     return actor.virtualUs - before
   }
-  assert.deepEqual(
-    [0, 9000, 9000, 9000, 9000, 0, 8000].map(pay),
-    [10, 1020, 3040, 7080, 9000, 10, 8000],
-  )
+  assert.deepEqual([0, 50_000, 50_000, 0, 40_000].map(pay), [10, 1010, 50_000, 10, 40_000])
   jobs(200, 0).map(pay)
-  assert.equal(pay(50_000), 1020)
+  assert.ok(pay(50_000) < 1100)
 
+  // Among a thousand actors, even two pauses in a row cost little.
   jobs(200, 0).map(pay)
   times(999, (n) => scheduler.addJob(new ActiveActor(`k/${n}`), 0))
-  assert.equal(pay(50_000), 70, 'among a thousand actors, a pause costs little')
+  assert.deepEqual([50_000, 50_000].map(pay), [60, 220])
 })
 
 function setUpMeter() {

@@ -11,7 +11,7 @@ import type { ActiveActor } from './active-actor.ts'
 const SLICE_US = 10_000
 /** A job counts as at least this long, so that time also advances in the simulator. */
 const MIN_JOB_US = 10
-/** A job is charged at most twice its actor's highest recent charge, plus this much. */
+/** An actor is charged at most its `peakUs`, plus this much. */
 const MAX_CHARGE_STEP_US = 1000
 /** Among many busy actors, that step shrinks, so that paying for it takes at most this much of the others' work. */
 const MAX_STEP_DELAY_US = 50_000
@@ -110,10 +110,12 @@ export class Scheduler {
     this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)
     // A slow job may only have met a garbage collection. Its actor would wait until every other one has used as much
     // time, which takes seconds among a thousand. So the charge reaches the real cost only after several slow jobs.
-    const stepUs = Math.min(MAX_CHARGE_STEP_US, MAX_STEP_DELAY_US / this.#busyActors)
-    const chargeUs = Math.min(actor.costUs, 2 * actor.peakUs + stepUs)
+    const affordableUs = MAX_STEP_DELAY_US / this.#busyActors
+    const stepUs = Math.min(MAX_CHARGE_STEP_US, affordableUs)
+    const chargeUs = Math.min(actor.costUs, actor.peakUs + stepUs)
     actor.virtualUs += chargeUs
-    actor.peakUs = Math.max(chargeUs, PEAK_DECAY * actor.peakUs)
+    const provenUs = Math.min(actor.costUs, 2 * chargeUs + affordableUs)
+    actor.peakUs = Math.max(provenUs, PEAK_DECAY * actor.peakUs)
     return actor.costUs
   }
 
