@@ -99,7 +99,7 @@ export class ActiveActor implements TransactedActor {
   virtualUs = 0
   /** How long the actor's last work item took. */
   costUs = 0
-  /** The most that the scheduler has charged for a recent work item of the actor. */
+  /** How long the actor's recent work items have proven to take, which bounds what the scheduler charges it. */
   peakUs = 0
   /** True if the record was read from the store, but none of the actor's other rows yet. */
   isCold = false

@@ -105,9 +105,8 @@ export class HandlerMonitor {
         Math.max(0, context.wallMs - dueMs) / 1000,
       )
     if (outcome.type !== 'threw' && outcome.type !== 'rejected') return
-    context.mark(
-      `durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`,
-    )
+    const work = source === 'timer' ? source : 'message'
+    context.mark(`durable.${work}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected')
       this.errors.warn('actor handler postponed', invocation, { reason: outcome.text })
   }

@@ -16,7 +16,7 @@ import type { ActiveActor } from './active-actor.ts'
 const SLICE_US = 10_000
 /** A work item counts as at least this long, so that virtual time also advances in the simulator. */
 const MIN_ITEM_US = 10
-/** A work item is charged at most twice its actor's highest recent charge, plus this much. */
+/** An actor is charged at most its `peakUs`, plus this much. */
 const MAX_CHARGE_STEP_US = 1000
 /**
  * Shrinks `MAX_CHARGE_STEP_US` among many busy actors, so that one step makes an actor wait for at most this much of
@@ -126,10 +126,12 @@ export class Scheduler {
     // A slow work item may only have met a garbage collection. If charged in full, its actor would wait until every
     // other actor has used as much time, which takes seconds among a thousand. So the charge reaches the real cost only
     // after several slow items.
-    const stepUs = Math.min(MAX_CHARGE_STEP_US, MAX_STEP_DELAY_US / this.#busyActors)
-    const chargeUs = Math.min(actor.costUs, 2 * actor.peakUs + stepUs)
+    const affordableUs = MAX_STEP_DELAY_US / this.#busyActors
+    const stepUs = Math.min(MAX_CHARGE_STEP_US, affordableUs)
+    const chargeUs = Math.min(actor.costUs, actor.peakUs + stepUs)
     actor.virtualUs += chargeUs
-    actor.peakUs = Math.max(chargeUs, PEAK_DECAY * actor.peakUs)
+    const provenUs = Math.min(actor.costUs, 2 * chargeUs + affordableUs)
+    actor.peakUs = Math.max(provenUs, PEAK_DECAY * actor.peakUs)
     return actor.costUs
   }
 
