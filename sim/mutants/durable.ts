@@ -1,12 +1,13 @@
 /** Mutants of durable actors. */
 
-import { edit, mutant } from './mutant.ts'
+import { edit, mutant, withoutAssertions } from './mutant.ts'
 
 export const DURABLE = [
   mutant(
     'actor-call-repeated',
     'a retried call is applied once',
     edit('core/durable/sessions.ts', "return stored.result ?? 'expired'", "return 'new'"),
+    withoutAssertions('core/durable/sessions.ts'),
   ),
   mutant(
     'actor-session-forgotten',
@@ -295,6 +296,7 @@ export const DURABLE = [
     'actor-inline-task-stays',
     'an effect in the record gets its rows when another joins its queue',
     edit('core/durable/tasks.ts', 'inlineTask?.id === old.firstId', 'false'),
+    withoutAssertions('core/durable/invariants.ts'),
   ),
   mutant(
     'actor-acknowledges-too-many',

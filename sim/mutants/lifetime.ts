@@ -1,8 +1,8 @@
 /** Mutants of the collection of actors' remains: one or more for each step in `core/durable/gc-watermarks.ts`. */
 
-import { edit, mutant } from './mutant.ts'
+import { edit, mutant, withoutAssertions } from './mutant.ts'
 
-const FLOORS = 'core/durable/gc-watermarks.ts'
+const GC = 'core/durable/gc-watermarks.ts'
 const COLLECTOR = 'actors/durable/host/collector.ts'
 const WATERMARKS = 'core/flaredb/region/watermarks.ts'
 
@@ -72,23 +72,25 @@ export const LIFETIME = [
   mutant(
     'collection-forgets-sessions',
     'an old call is refused after its record was deleted',
-    edit(FLOORS, 'laterTs(composeTs(stored.sessionMs, 0), evictedSession)', 'evictedSession'),
+    edit(GC, 'laterTs(composeTs(stored.sessionMs, 0), evictedSession)', 'evictedSession'),
+    withoutAssertions(GC),
   ),
   mutant(
     'collection-reuses-events',
     'the events of a key are never numbered alike',
-    edit(FLOORS, 'eventWatermark: stored.event || undefined', 'eventWatermark: undefined'),
+    edit(GC, 'eventWatermark: stored.event || undefined', 'eventWatermark: undefined'),
   ),
   mutant(
     'collection-reuses-tasks',
     'the tasks of a key are never numbered alike',
-    edit(FLOORS, 'sequence: lastSequence, ', ''),
+    edit(GC, 'sequence: lastSequence, ', ''),
+    withoutAssertions(GC),
   ),
   mutant(
     'collection-restore-forgets-sessions',
     'an old call is refused after a restore, which has no floors',
     edit(
-      FLOORS,
+      GC,
       'laterTs(composeTs(stored.sessionMs, 0), evictedSession)',
       'composeTs(stored.sessionMs, 0)',
     ),

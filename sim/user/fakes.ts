@@ -78,25 +78,25 @@ export class Fakes<Shared> {
   }
 
   /** For the hosts of simulated nodes. */
-  readonly startAttempt: StartAttempt = (claim, host, token) => {
+  readonly startAttempt: StartAttempt = (reserved, host, token) => {
     const node = this.#options.sim.world.node(host.node)
     const shard = node.shards[Number(host.key)]
     const thread = `${host.node}/${host.key}/${Math.floor(token / TOKENS_PER_RUNNER)}`
     const external = () => (node.shards[Number(host.key)] === shard ? shard?.external : undefined)
     const onSaved = (): void => this.#options.sim.world.microtasks.requestDrain()
-    return this.start(claim, linkToHost({ external, onSaved }, claim, host, token), thread)
+    return this.start(reserved, linkToHost({ external, onSaved }, reserved, host, token), thread)
   }
 
-  start(claim: ReservedAttempt, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
+  start(reserved: ReservedAttempt, link: AttemptLink, thread = ''): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
     const { microtasks } = sim.world
-    this.#options.onAttempt(claim.effect.name)
-    const abort = runAttempt(claim, link, {
+    this.#options.onAttempt(reserved.effect.name)
+    const abort = runAttempt(reserved, link, {
       runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,
       stackOf: (error) => userFrames(error).join('\n'),
       run: (_, input, context) =>
-        this.#attempt(claim, input, { ...context, thread }, new Saves(claim, link)),
+        this.#attempt(reserved, input, { ...context, thread }, new Saves(reserved, link)),
     })
     microtasks.requestDrain()
     return (reason) => {
@@ -106,29 +106,29 @@ export class Fakes<Shared> {
   }
 
   async #attempt(
-    claim: ReservedAttempt,
+    reserved: ReservedAttempt,
     input: unknown,
     context: Context,
     saves: Saves,
   ): Promise<unknown> {
     const { tasks, faults, journal, runs } = this.#options
-    const { effect, task } = claim
+    const { effect, task } = reserved
     const { name } = effect
-    const actor = nameOf(claim.actor)
+    const actor = nameOf(reserved.actor)
     if (!Object.hasOwn(this.#options.fakes, name)) {
       const advice = `add effects: { ${JSON.stringify(name)}: async (input, context) => … }`
-      tasks.report(stepOf(claim, `the effect ${name} of ${actor}`), `has no fake; ${advice}`)
+      tasks.report(stepOf(reserved, `the effect ${name} of ${actor}`), `has no fake; ${advice}`)
       return undefined
     }
     if (this.#shared === undefined) {
       this.#isHeld = true
       await this.#setup.promise
     }
-    const origin = runs.originOfTask(claim.actor, task.id)
+    const origin = runs.originOfTask(reserved.actor, task.id)
     const id = childId(origin.id, 'attempt', task.attempts)
     const note = (kind: ActorFault, text: string): void =>
       journal.addFault(
-        laneOf(claim),
+        laneOf(reserved),
         kind,
         () => `attempt ${task.attempts} of ${name} for ${actor} ${text}`,
         origin.entry,
@@ -159,11 +159,11 @@ export class Fakes<Shared> {
       }
       const unheard = { ...context, ...saves.begin(context, interrupts), publish() {} }
       const onEnd = (): void => interruption.resolve()
-      this.#run(claim, childId(id, 'first'), input, unheard).then(onEnd, onEnd)
+      this.#run(reserved, childId(id, 'first'), input, unheard).then(onEnd, onEnd)
       if (twice.below(3) > 0) await interruption.promise
     }
     const attempt = context.attempt + (twice ? 1 : 0)
-    const result = this.#run(claim, id, input, { ...context, ...saves.begin(context), attempt })
+    const result = this.#run(reserved, id, input, { ...context, ...saves.begin(context), attempt })
     // Losing every result makes the outcome undetermined, so the fault strikes the whole effect.
     const lost = faults.strike('lose-results', origin.id)
     const isLost = lost && task.attempts <= lost.pick([1, 1, 2, MAX_LOST_RESULTS])
@@ -179,23 +179,23 @@ export class Fakes<Shared> {
   }
 
   async #run(
-    claim: ReservedAttempt,
+    reserved: ReservedAttempt,
     id: number,
     input: unknown,
     context: Context,
   ): Promise<unknown> {
     const { sim, tasks, journal, runs, fakes, onEnd } = this.#options
-    const { name } = claim.effect
+    const { name } = reserved.effect
     const { scheduler, randomness } = sim.world
-    const origin = runs.originOfTask(claim.actor, claim.task.id)
+    const origin = runs.originOfTask(reserved.actor, reserved.task.id)
     const random = sim.schedule.workload.custom ? randomness.stream('fake', `${id}`) : this.#random
     const sleep = (us: number): Promise<void> => {
       this.#sleeping++
       return tasks.sleep(us, 'sleep').then(() => void this.#sleeping--)
     }
-    const [lane, startUs] = [laneOf(claim), scheduler.nowUs]
+    const [lane, startUs] = [laneOf(reserved), scheduler.nowUs]
     const call = () =>
-      `(${showJson(claim.task.input)}) for ${nameOf(claim.actor)}, attempt ${context.attempt}, key ${context.idempotencyKey.slice(0, 4)}…`
+      `(${showJson(reserved.task.input)}) for ${nameOf(reserved.actor)}, attempt ${context.attempt}, key ${context.idempotencyKey.slice(0, 4)}…`
     const cause = journal.add(() => ({
       lane,
       type: 'message',
@@ -224,7 +224,7 @@ export class Fakes<Shared> {
       origin.latest = entry
       onEnd()
     }
-    const step = stepOf(claim, `the fake of ${name}`)
+    const step = stepOf(reserved, `the fake of ${name}`)
     const publish = (chunk: unknown): void => {
       try {
         context.publish(chunk)
@@ -242,7 +242,7 @@ export class Fakes<Shared> {
         publish,
       } as never)
       end(() => (output === undefined ? 'succeeds' : `returns ${show(output)}`))
-      const { error } = claim.effect.output.safeParse(output)
+      const { error } = reserved.effect.output.safeParse(output)
       if (error)
         tasks.report(step, `returned what its effect cannot: ${describeIssues('output', error)}`)
       return output

@@ -65,10 +65,10 @@ class Committed {
 
   /** Includes the timers that wait for a retry. */
   get tasks(): number {
-    const { timers, tasks, taskIndexes: queues } = this.record
+    const { timers, tasks, taskIndexes } = this.record
     // The tasks of a previous generation of the actor are counted only in the task indexes.
-    const queued = queues.reduce((sum, { count }) => sum + count, 0)
-    return Math.max(tasks, queued) + timers.filter(({ attempts }) => attempts > 0).length
+    const indexed = taskIndexes.reduce((sum, { count }) => sum + count, 0)
+    return Math.max(tasks, indexed) + timers.filter(({ attempts }) => attempts > 0).length
   }
 
   stateAs(definition: DurableActor | undefined): unknown {

@@ -42,11 +42,11 @@ export class GateChecker {
 
   #onGrant(request: string, nowMs: number): void {
     const [first] = this.#waiting.toSorted((a, b) => b.priority - a.priority)
-    assert.equal(request, first?.request, 'a place is given out of turn')
+    assert.equal(request, first?.request, 'a permit is granted out of order')
     this.#remove(request)
     const { count = Infinity, perMs = 0 } = this.#rate ?? {}
     const earlierMs = this.#grantsMs.at(-count) ?? -Infinity
-    assert.ok(this.#latestMs - earlierMs >= perMs, 'places are given out too quickly')
+    assert.ok(this.#latestMs - earlierMs >= perMs, 'permits are given out too quickly')
     this.#grantsMs.push(nowMs)
   }
 

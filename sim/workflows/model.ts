@@ -81,7 +81,7 @@ export class Round {
   /** The names of the steps that a cancellation has refused. */
   readonly refused: string[] = []
   /** The `limit` steps whose branches run. */
-  readonly places = new Set<Node>()
+  readonly permits = new Set<Node>()
   readonly root = new Branch()
   view: string | undefined
   /** Set once the function and its compensations have ended. */
@@ -246,9 +246,9 @@ export class Round {
   #limit(node: Node, body: Node, branch: Branch, then: Then): void {
     this.#step(node, 'limit', node.name, branch, (admitted) => {
       if ('code' in admitted) return then(admitted)
-      this.places.add(node)
+      this.permits.add(node)
       this.#run(body, branch, (outcome) => {
-        this.places.delete(node)
+        this.permits.delete(node)
         then(outcome)
       })
     })

@@ -119,7 +119,7 @@ export type KeyChoice = 'new' | 'same' | 'confirmed'
  * `dormant` has the steps that were superseded under their old keys, and have not begun again. Throws if the retry
  * should have been refused.
  */
-export function replacedSteps(
+export function supersededSteps(
   all: readonly Past[],
   dormant: readonly Past[],
   run: Run,
@@ -153,7 +153,7 @@ export function replacedSteps(
     return isConfirmed(each) ? 'confirmed' : 'same'
   }
 
-  function isReplaced(each: Past): boolean {
+  function isSuperseded(each: Past): boolean {
     const status = statusOf(each)
     const isAgain =
       roots.includes(each) || status === 'cancelled' || (status === 'running' && isChosen(each))
@@ -169,9 +169,9 @@ export function replacedSteps(
   }
 
   const free = all.filter((each) => !kept.has(each))
-  const steps = free.filter(isReplaced)
+  const steps = free.filter(isSuperseded)
   if (!staysFailed) {
-    addPlaces(
+    addPermits(
       steps,
       free,
       all.findLast((each) => !isCompensation(each)),
@@ -186,11 +186,11 @@ export function replacedSteps(
   steps.push(
     ...dormant.filter((each) => keyOf(each) !== 'same' && (!staysFailed || isCompensation(each))),
   )
-  return { replaced: new Map(steps.map((each) => [each, keyOf(each)])), staysFailed }
+  return { superseded: new Map(steps.map((each) => [each, keyOf(each)])), staysFailed }
 }
 
 /** Adds to `steps` those whose permit is needed again, because it was held while a superseded step began, or to the end. */
-function addPlaces(steps: Past[], candidates: readonly Past[], last: Past | undefined): void {
+function addPermits(steps: Past[], candidates: readonly Past[], last: Past | undefined): void {
   for (const each of candidates.toReversed()) {
     const { order, stopOrder = 0 } = each
     const isHeld = (other: Past | undefined) =>

@@ -7,7 +7,14 @@ import type { RunRetryOptions, RunStatus } from '../../src/workflows/status.ts'
 import { PLANTED } from './actors.ts'
 import { type Outcome, type Pending, Round } from './model.ts'
 import { type Node, PAUSE, type Program } from './program.ts'
-import { hasKey, type KeyChoice, outcomeOf, type Past, replacedSteps, statusOf } from './retries.ts'
+import {
+  hasKey,
+  type KeyChoice,
+  outcomeOf,
+  type Past,
+  statusOf,
+  supersededSteps,
+} from './retries.ts'
 
 /** What has become of the work of an effect, a request or a message. */
 export interface Work {
@@ -114,7 +121,7 @@ export class RunChecker {
 
   /** The limiters at which the run holds a permit. */
   get gates(): number[] {
-    return this.isForced ? [] : [...this.#round.places].map((node) => Object(node).gate)
+    return this.isForced ? [] : [...this.#round.permits].map((node) => Object(node).gate)
   }
 
   get status(): string | undefined {
@@ -321,17 +328,17 @@ export class RunChecker {
     const state = this.#state as RunStatus
     assert.ok(state.status !== 'running', 'it is retried while it runs')
     const all = this.#past.sort((a, b) => a.order - b.order)
-    const { replaced, staysFailed } = replacedSteps(
+    const { superseded, staysFailed } = supersededSteps(
       all,
       this.#dormant,
       { ...state, isForced: this.isForced },
       this.retryOptions,
     )
-    for (const [past, key] of replaced) this.#redone.set(past.id, { past, key })
+    for (const [past, key] of superseded) this.#redone.set(past.id, { past, key })
     // The senders of these signals were told that the run had ended without an answer.
     if (this.end)
       this.signals.splice(0, Infinity, ...this.signals.filter(({ name }) => name !== 'ask'))
-    this.#drop(replaced.keys(), staysFailed)
+    this.#drop(superseded.keys(), staysFailed)
     Object.assign(this, {
       end: undefined,
       isForced: false,

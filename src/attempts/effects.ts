@@ -65,40 +65,40 @@ const REASONS = {
 
 /** Starts an attempt, which reports its result through `link`. Returns a function that aborts the attempt's signal. */
 export function runAttempt(
-  claim: Attempt,
+  attempt: Attempt,
   link: AttemptLink,
   thread: EffectThread,
 ): (reason: keyof typeof REASONS) => void {
   const controller = new AbortController()
   const label = {
-    ...claim.actor,
-    handler: claim.effect.name,
-    input: claim.task.input,
+    ...attempt.actor,
+    handler: attempt.effect.name,
+    input: attempt.task.input,
     isEffect: true,
   }
   // The effect and its abort listeners are user code. Defer them, so that they never run while the host actor handles
   // an input.
   const later = <T>(code: () => T | Promise<T>): Promise<T> =>
     Promise.resolve().then(() => thread.runUserCode(label, code))
-  const secrets = new Secrets(claim.effect.secrets, thread.environment)
-  void later(() => perform(claim, controller.signal, link, thread, secrets))
+  const secrets = new Secrets(attempt.effect.secrets, thread.environment)
+  void later(() => perform(attempt, controller.signal, link, thread, secrets))
     .catch((error: unknown) => failureOf(error, secrets, thread))
     .then((result) => result && link.end(result))
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
 
 async function perform(
-  claim: Attempt,
+  attempt: Attempt,
   signal: AbortSignal,
   link: AttemptLink,
   thread: EffectThread,
   secrets: Secrets,
 ): Promise<AttemptResult | undefined> {
-  const { effect, actor, task, saved = NOTHING_SAVED } = claim
+  const { effect, actor, task, saved = NOTHING_SAVED } = attempt
   const input = parseInput(effect.name, effect.input, task.input)
   if ('error' in input && link.rejectInput) return void link.rejectInput(input.error)
   if ('error' in input) throw new TypeError(input.error)
-  const idempotencyKey = claim.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task)
+  const idempotencyKey = attempt.remote?.idempotencyKey ?? idempotencyKeyOf(actor, task)
   const progress = new Progress(saved, idempotencyKey, link.save, secrets)
   const context = {
     idempotencyKey,
@@ -107,15 +107,15 @@ async function perform(
     actor: { ...actor },
     queue: task.queue ?? effect.queue,
     secrets: secrets.values(),
-    log: loggerOf(claim, thread, secrets),
-    traceparent: traceparentOf(claim.trace),
-    publish: publisher(claim, link, secrets),
+    log: loggerOf(attempt, thread, secrets),
+    traceparent: traceparentOf(attempt.trace),
+    publish: publisher(attempt, link, secrets),
     ...progress.methods,
   }
   try {
     const output = await (thread.run?.(effect, input.value, context) ??
       effect.run(input.value, context))
-    return resultOf(claim, output, secrets)
+    return resultOf(attempt, output, secrets)
   } catch (error) {
     // Let pending saves finish, such as those of `once` calls that succeeded in parallel, so that the next attempt
     // finds them.

@@ -42,10 +42,15 @@ export class Secrets {
 
   /** Replaces each secret with its name. */
   hide(message: string): string {
-    const forms = this.#names.flatMap((name) => [...this.#formsOf(name)].map((form) => ({ name, form })))
+    const forms = this.#names.flatMap((name) =>
+      [...this.#formsOf(name)].map((form) => ({ name, form })),
+    )
     // The longest goes first. Otherwise a secret that contains another one would be hidden only in part.
     forms.sort((a, b) => b.form.length - a.form.length)
-    return forms.reduce((hidden, { name, form }) => hidden.replaceAll(form, () => `[${name}]`), message)
+    return forms.reduce(
+      (hidden, { name, form }) => hidden.replaceAll(form, () => `[${name}]`),
+      message,
+    )
   }
 
   /** Returns the name of a secret in a string, a number or the bytes of this JSON text. */

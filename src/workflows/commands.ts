@@ -116,7 +116,7 @@ export const immediate = (
 ): Command => ({ name, type, begin: (context) => ({ value: read(context) }) })
 
 export const unreadCommand = (signal: string): Command => ({
-  // Its ID must not take a number from a step that takes the signal.
+  // Steps are numbered by name. A separate name keeps this step from shifting the IDs of those that receive the signal.
   name: `unread:${signal}`,
   type: 'unread',
   target: signal,

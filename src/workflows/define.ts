@@ -48,10 +48,11 @@ export function defineWorkflow<
     timers: timersOf(workflow),
     onWithdraw: (state, requester, context) => onWithdraw(workflow, state, requester, context),
     handlers: handlersOf(workflow),
-    // The journal has the rest.
+    // The history keeps only problems, because the journal already records the steps.
     history: {
       only: 'problems',
       omit: workflow.history?.omit ?? [],
+      // 500 weeks is just below the 3,650 days that `history.keepMs` allows.
       keepMs: Math.ceil(Math.min(Math.max(workflow.keepMs, WEEK_MS), 500 * WEEK_MS)),
     },
     indexes: indexesOf(workflow) as never,
@@ -72,13 +73,15 @@ function checkRun(
   state: RunState,
   context: Pick<QueryContext<typeof collections>, 'self' | 'collections' | 'memory'>,
 ): void {
-  // A check that continues from its memory has already evaluated the indexes.
+  // After a cache miss, the check runs again, and finds its partial replay in `context.memory`. The indexes were
+  // already evaluated before that replay began.
   if (context.memory.value === undefined) valuesOf(workflow, state, context)
   if (!isLive(state)) return
   const execution = Execution.recall(workflow, state, context)
   let progress = 'more'
   while (progress === 'more') progress = execution.replay(context)
   if (execution.failure !== undefined) throw execution.failure
+  // The other possibility is `missed`: a row was not loaded, and the check will run again.
   if (progress === 'done') checkSignals(workflow, context)
 }
 

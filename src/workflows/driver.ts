@@ -55,7 +55,7 @@ const REPLAY_BACKOFF_MS = 500
 const STALL = { firstMs: 10, maxMs: 10_000 }
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000
 
-/** The result of trying to do the next thing that the code waits for. After `out-of-budget`, another handler goes on. */
+/** The result of trying to do the next thing that the code waits for. After `out-of-budget`, a later handler goes on. */
 type Progress = 'advanced' | 'out-of-budget' | 'outbox-full' | 'waiting'
 
 export const newId = ({ random }: RunContext): string => (random() * 2 ** 53).toString(36)

@@ -5,6 +5,9 @@
  *
  * Each fault has a row until its step has a result or is no longer needed. A *review* goes through the rows and repeats
  * the steps that are due, on a timer that `parking.ts` sets. A fault is *idle* while no repetition is in flight.
+ *
+ * `state.retry` is the progress of a review, and a fault's `retries` counts its step's repeated attempts. Neither
+ * refers to an operator's retry of the run (`retry.ts`). A step of type `run` is an effect, from `flow.run`.
  */
 
 import type { ResultError } from 'plasma-cluster/actors'
@@ -38,7 +41,7 @@ const TIMED_OUT: ResultError = {
 }
 
 export interface Repeater {
-  /** Whether the handler may still begin a step. */
+  /** Tells whether the current handler has enough budget and outbox space left to repeat one more step. */
   hasSpaceFor(): boolean
   repeat(step: OpenStep, repeats: Origin['repeats']): void
 }
@@ -71,7 +74,7 @@ export class Faults {
       this.#first = faults.range({ limit: PAGE }).map(({ key, value }) => ({ ...value, task: key }))
   }
 
-  /** The oldest fault that holds up the code. */
+  /** The oldest fault that holds up the code, among the first page of faults, which `readAhead` has prefetched. */
   get current(): Fault | undefined {
     return this.#first.find((fault) => {
       const { repeatedMs = Infinity } = fault
@@ -81,12 +84,15 @@ export class Faults {
     })
   }
 
-  /** The earliest time at which the step of a prefetched fault times out, or infinity. */
+  /**
+   * The earliest time at which the step of a prefetched fault times out, or infinity. In contrast, `Fault.dueMs` is the
+   * time at which a step is repeated.
+   */
   get dueMs(): number {
     return Math.min(...this.#first.map((fault) => this.#dueMsOf(fault)))
   }
 
-  /** Whether another handler should call `review`. */
+  /** Whether a later handler should call `review`. */
   get needsReview(): boolean {
     const isOver = (fault: TaskFault) =>
       !this.#steps.needs(fault.step, fault.task) || this.#errorOf(fault)
@@ -144,8 +150,8 @@ export class Faults {
   }
 
   /**
-   * Returns the fault's step if the code still waits for it. The task must match, because a retry may have begun the
-   * step again with another task.
+   * Returns the fault's step if the code still waits for it. The task must match, because an operator's retry may have
+   * begun the step again with another task.
    */
   #stepOf({ step: id, task }: TaskFault): Required<OpenStep> | undefined {
     const step = this.#steps.awaited(id)

@@ -80,7 +80,7 @@ export function indexesOf(workflow: Settings): Record<string, Index> {
         return null
       }
     }
-    // An index is rebuilt when its text changes.
+    // An index is rebuilt when its source text changes, so the wrapper shows the text of the user's function.
     indexes[name] = Object.assign(index, { toString: () => `${attribute}` })
   }
   return indexes

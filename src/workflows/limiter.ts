@@ -66,8 +66,8 @@ interface AcquireOptions {
   /** The waiter's priority, an integer from -1000 to 1000. A higher priority goes first. Default: 0. */
   readonly priority?: number | undefined
   /**
-   * The name of a handler of the requester. It gets the oldest holders when the limiter stops granting permits, and an
-   * empty list when grants resume.
+   * The name of a handler of the requester. The handler gets the oldest holders when all `concurrency` permits have
+   * been held for a while, and an empty list when grants resume. A wait for the `rate` alone is not reported.
    */
   readonly onStall?: string | undefined
 }
@@ -79,6 +79,9 @@ const NAMED_HOLDERS = 5
 /**
  * The first delay of the timer `probe`, which runs while there are waiters. The timer probes the holders, and applies
  * options that a deployment has changed. The delay grows while no permit is granted.
+ *
+ * This is also the minimum age of a permit whose holder is probed, the default of `minStallMs`, and the minimum time
+ * before an unused limiter deletes itself.
  */
 const PROBE_MS = 5000
 const MAX_PROBE_MS = 300_000
@@ -114,29 +117,29 @@ const acquireOptions = z
 
 const limiterState = z.object({
   lastTicket: z.int().default(0),
+  /** The time at which the timer `probe` is due. */
   probeMs: z.number().optional(),
-  /** While no place is given out: since when, and the holders that the waiters are told of. */
+  /** The current stall: the time of the last grant, and the holders that are reported to the waiters. */
   stall: z.custom<{ sinceMs: number; holders: ActorId[] }>().optional(),
-  /** It grows with each stall, so that long holds do not cost a message to each waiter. */
+  /**
+   * The time without a grant that counts as a stall. It is twice the previous stall's length, up to `MAX_PROBE_MS`, so
+   * that routinely long holds do not each cost a message to every waiter.
+   */
   minStallMs: z.number().optional(),
-  /** The last waiter that knows of the latest change. */
+  /** The ticket of the last waiter that was told that the stall has begun or ended. */
   notified: z.int().optional(),
 })
 type Waiter = Requester & Pick<AcquireOptions, 'onStall'>
 type State = z.output<typeof limiterState>
 
 const byTicket = { key: z.int() }
-/**
- * The limiter's rows. `tickets` maps a request to its row in `waiting` or `holders`, and `grants` has the times of
- * recent grants, for the rate limit.
- */
 const collections = {
-  /** In the order of their turns. */
+  /** The waiters, in the order in which they get permits. */
   waiting: collection(z.custom<Waiter>(), byTicket),
   holders: collection(z.custom<Requester & { sinceMs: number }>(), byTicket),
-  /** Of those two, by `requestKey`. */
+  /** The ticket of each row in `waiting` and `holders`, by `requestKey`. */
   tickets: collection(z.int()),
-  /** When the latest places were given out. */
+  /** The times of recent grants, for the rate limit. */
   grants: collection(z.number(), byTicket),
 }
 type Context = DurableContext<

@@ -95,7 +95,7 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
 }
 
 /**
- * Retries a child because its parent was retried. If the retry is refused or needs another handler, this throws a plain
+ * Retries a child because its parent was retried. If the retry is refused or needs a later handler, this throws a plain
  * `Error`, which parks the parent.
  */
 export function retryChild(workflow: Settings, state: RunState, context: RunContext): void {
@@ -110,7 +110,7 @@ export function retryChild(workflow: Settings, state: RunState, context: RunCont
 }
 
 /**
- * Plans a retry, and begins it unless it is a preview. Returns undefined if another handler must continue, as for a
+ * Plans a retry, and begins it unless it is a preview. Returns undefined if a later handler must continue, as for a
  * long journal. An `ApplicationError` is thrown only before the retry has begun.
  */
 function retry(

@@ -174,7 +174,7 @@ export function defineSchedule<Input>(given: ScheduleOptions<Input>): Schedule {
         of: z.custom<RunOutcome>(),
         data: z.int(),
         run(state, result, context) {
-          // Only a refusal says that there is no such run.
+          // Only an error with a code shows that the run does not exist. After any other error, ask again.
           if (!result.ok && result.error.code === undefined)
             return awaitEnd(options, context, result.data)
           const status = result.ok ? result.value.status : `${result.error.code}`

@@ -15,7 +15,10 @@ import type { Waits } from './waits.ts'
 
 /** The size limit of a signal. It is small because one handler may read a signal of each name. */
 const MAX_SIGNAL_BYTES = 65_536
-/** The number of names whose oldest signal a handler prefetches even if no step waits for them yet. */
+/**
+ * Once a handler has prefetched the oldest signals of this many names, awaited or not, it prefetches further names only
+ * if a step waits for them.
+ */
 const READ_AHEAD = 16
 const CHECKED_SIGNALS = 16
 const DISCARDED_PER_HANDLER = 16
@@ -41,6 +44,7 @@ export function addSignal(
 ): void {
   const { input, accept, reply } = workflow.signals.get(name) as SignalOptions
   const stored = { ...store(input, given, value), atMs: context.nowMs }
+  // Without `accept`, every signal is accepted. An `accept` that returns anything but true, even undefined, rejects it.
   const isAccepted = accept?.(value, viewOf(workflow, state)) ?? accept === undefined
   if (isAccepted !== true)
     throw new ApplicationError(
@@ -75,6 +79,7 @@ function deferIfAsked(context: RunContext): Requester | undefined {
   try {
     return context.defer({ keepForRepeat: true })
   } catch (error) {
+    // `defer` throws a `TypeError` if nobody awaits a reply. If the sender is an actor, that means a one-way message.
     if (context.sender === undefined || !(error instanceof TypeError)) throw error
     return undefined
   }
@@ -89,8 +94,8 @@ function countUnread(state: RunState, name: string, sign: 1 | -1, signal: Stored
 }
 
 /**
- * Deletes the unread signals whose senders were told `unanswered` when the run ended, so that a retry cannot apply them.
- * Returns false if another handler must go on with that.
+ * Deletes the unread signals whose senders were told `unanswered` when the run ended, so that a retry cannot apply
+ * them. Returns false if a later handler must continue the work.
  */
 export function discardUnanswered(
   workflow: Settings,
@@ -152,7 +157,7 @@ export class Inbox {
   readonly #state: RunState
   readonly #context: RunContext
   /**
-   * The oldest unread signal of each name. `unknown` means that the row was not prefetched, so another handler must
+   * The oldest unread signal of each name. `unknown` means that the row was not prefetched, so a later handler must
    * read it.
    */
   readonly #oldest = new Map<string, Row | 'unknown'>()
@@ -168,7 +173,8 @@ export class Inbox {
       const isNeeded = this.#oldest.size < READ_AHEAD || waits.firstFor(name) !== undefined
       const [oldest] = isNeeded ? rows.range({ prefix: [name], limit: 1 }) : ['unknown' as const]
       if (oldest !== undefined) this.#oldest.set(name, oldest)
-      // Plasma 0.3.0 did not count signals, and one that it stored before a start can still reach a new run.
+      // Count a signal that has a row but is missing from `state.unread`. Plasma 0.3.0 kept no counts, and a signal
+      // that it stored for a run which had not started can still be waiting.
       if (typeof oldest === 'object' && this.#state.unread?.[name] === undefined)
         countUnread(this.#state, name, 1, oldest.value)
     }

@@ -39,78 +39,75 @@ export type EncodedWait = [
   task?: number,
 ]
 
-/**
- * The state of a run. Some stored keys are easy to confuse:
- *
- * - `id` is the run's ID, and `journal` is the current round's ID.
- * - `tries` is the round's retry number, `retries` counts the repeated attempts of effects, and `retry` is the position
- *   of a review that repeats faulted steps (`faults.ts`).
- * - `waitingFor`, `sinceMs` and `awaited` are parallel arrays that describe the first steps in progress. `steps` and
- *   `indexed` override the values that the index `step` derives from those arrays (`shown-waits.ts`).
- * - `heldBy` lists the oldest permit holders of each stalled limiter that the run waits for.
- */
 const storedState = z.object({
   status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
-  /** Empty for a run of Plasma 0.3.0. */
+  /** The run's ID. It is empty for a run of Plasma 0.3.0. */
   id: z.string().default(''),
-  /** Names the round. It changes at each checkpoint, so that a late result cannot end a new step with the same ID. The steps' keys follow from it. */
+  /**
+   * The current round's ID, from which the steps' idempotency keys are derived. It changes at each checkpoint, so that
+   * a late result cannot end a new step with the same ID.
+   */
   journal: z.string().default(''),
-  /** A hash of what its start was named by, if anything. */
+  /** A hash that identifies the request that started the run, if that request had an ID. */
   origin: z.string().optional(),
-  /** How often this round has been retried. */
+  /** The retry number: how often this round has been retried. */
   tries: z.int().optional(),
-  /** A retry that waits until the journal is read. */
+  /** A requested retry that is still reading the journal (`retry.ts`). */
   planning: z
     .custom<{ options: RunRetryOptions; by?: string | undefined; requester: Requester }>()
     .optional(),
   /** True if Plasma 0.3.0 began the run. `runState` accepts such a run only after it has ended. */
   isLegacy: z.boolean().optional(),
-  /** Of a child: the step that has started it. */
+  /** The parent's step that started this run, if the run is a child. */
   owner: z.custom<Owner>().optional(),
+  /** The first steps in progress. `sinceMs` and `awaited` are parallel arrays (`shown-waits.ts`). */
   waitingFor: z.custom<string[]>().default(() => []),
-  /** When each of those steps has begun. */
+  /** The time at which each step in `waitingFor` began. */
   sinceMs: z.custom<number[]>().optional(),
-  /** What each of them waits for. */
+  /** What each step in `waitingFor` waits for. */
   awaited: z.custom<EncodedWait[]>().optional(),
-  /** By the names of the limiters that have stopped giving out places. */
+  /** The oldest permit holders of each stalled limiter that the run waits for, by the limiter's name. */
   heldBy: z.custom<Record<string, ActorId[]>>().optional(),
-  /** The values of the index `step`, if those are not all the steps in progress. */
+  /** The values for the index `step`, if `waitingFor` does not list all steps in progress. */
   steps: z.custom<[name: string, sinceMs: number][]>().optional(),
-  /** The values that it has instead, and when the timer `index` brings it up to date. */
+  /** Older values that the index `step` keeps until the timer `index` updates it at `untilMs`. */
   indexed: z.custom<{ steps: [name: string, sinceMs: number][]; untilMs: number }>().optional(),
-  /** The attempts of its effects that were repeated. */
+  /** The number of repeated attempts of the run's effects. */
   retries: z.int().optional(),
-  /** The longest of its effects, if that took a second or more. */
+  /** The run's slowest effect, if it took a second or more. */
   slowest: z.object({ step: z.string(), ms: z.number() }).optional(),
-  /** As `Stored.given`. */
+  /** The run's view, in the form of `Stored.given`. */
   view: z.unknown().optional(),
   value: z.unknown().optional(),
-  /** The value is in the collection `result` instead. */
+  /** True if the run's result is in the collection `result` instead of in `value`. */
   isValueLarge: z.boolean().optional(),
   error: z.custom<RunError>().optional(),
   startedMs: z.number().optional(),
   startedBy: z.string().optional(),
   parkedMs: z.number().optional(),
   endedMs: z.number().optional(),
-  /** Of its first input after the schema, and as it was sent if that differs. */
+  /** The hash of the run's first input after parsing. `givenHash` is of the input as sent, if that differs. */
   inputHash: z.string().optional(),
   givenHash: z.string().optional(),
   isCancelled: z.boolean().optional(),
-  /** The message of a cancellation by force. */
+  /** The cancellation's message, if the run was cancelled by force. */
   forced: z.string().optional(),
-  /** Of a replay that takes several handlers: its position, and how often it was evicted. */
+  /** The progress of a replay that spans several handlers: its journal row, and how often it was evicted from memory. */
   replay: z.object({ row: z.int(), losses: z.int() }).optional(),
-  /** The faults from this task on are to be tried again. `isForced`: also those that need other code. */
+  /**
+   * The progress of a review, which repeats faulted steps from the task ID `from` onwards (`faults.ts`). A forced
+   * review also repeats the steps that are not due.
+   */
   retry: z.object({ from: z.int(), isForced: z.boolean() }).optional(),
   /** When the timer `retry-parked` is due. */
   reviewMs: z.number().optional(),
   lastSignal: z.int().default(0),
   /** By signal name, the number up to which a retry has discarded the signals that were reported as unanswered. */
   discardedUpTo: z.record(z.string(), z.int()).optional(),
-  /** The number of signals that no step has taken, by name, and their size. */
+  /** The number of unread signals, by name. `unreadBytes` is their total size. */
   unread: z.record(z.string(), z.int()).optional(),
   unreadBytes: z.int().optional(),
-  /** When the last one has arrived, if no run has started. */
+  /** The time at which the latest signal arrived, while no run has started. */
   signalledMs: z.number().optional(),
 })
 export type RunState = z.output<typeof storedState>
@@ -180,24 +177,19 @@ export type EncodedSupersededStep = [
   isKeyConfirmed?: true,
 ]
 
-/**
- * The collections of a run. `signals` holds the unread signals, `result` a value that is too large for the state,
- * `earlier` the outcomes of the key's previous runs that still owe replies, and `replaced` the steps that retries have
- * superseded.
- */
 export const collections = {
   journal: collection(z.string(), { key: z.int() }),
-  /** Those that no step has taken, by name and number. */
+  /** The unread signals, by name and number. */
   signals: collection(z.custom<StoredSignal>(), { key: z.tuple([z.string(), z.int()]) }),
-  /** By their numbers. */
+  /** The callers and actors that wait for a reply, by `Requester.number`. */
   waiters: collection(z.custom<Waiter>(), { key: z.int() }),
-  /** By the IDs of their tasks. */
+  /** The faults of steps, by task ID. */
   faults: collection(z.custom<Fault>(), { key: z.int() }),
-  /** By the run's ID. */
+  /** The results that are too large for the state, by run ID. */
   result: collection(z.unknown()),
-  /** Likewise the runs that were replaced before all their waiters had a reply. */
+  /** The outcomes of the key's previous runs that still owe replies, by run ID. */
   earlier: collection(z.custom<EndedRun>()),
-  /** One row, once the round has been retried. See `superseded-steps.ts`. */
+  /** The steps that retries of this round have superseded, in a single row. See `superseded-steps.ts`. */
   replaced: collection(z.custom<EncodedSupersededStep[]>(), { key: z.int() }),
 }
 

@@ -89,7 +89,8 @@ export class StepKeys {
     if (superseded.isKeyConfirmed(id)) return undefined
     // A child can fail after some of its own steps have succeeded.
     const hadNoEffect = use.start.type === 'run' && use.isRefused
-    // A message is applied again in any case. Its key only names the run that it may start.
+    // A request or message has no idempotency key, and is applied again in any case. Its step's key only names the run
+    // that it may start, so that key can always change.
     if (hadNoEffect || !hasKey(use.start)) return retryNumber
     throw new KeyConflict(use.start, command, this.#omit)
   }

@@ -94,7 +94,7 @@ const tidy = (code: string): string =>
     .replace(/^ +#private;\n/gm, '')
     .replace(/import\(['"][^'"]+['"]\)\./g, '')
     .replace(/^ +/gm, (indent) => indent.slice(Math.floor(indent.length / 4) * 2))
-    .replace(/;$/gm, '')
+    .replace(/(?<!^ *\*.*);$/gm, '')
 
 const modules = new Map<string, Module>()
 

@@ -1,6 +1,6 @@
 schedule: 1
 name: actor-event-repeated
-seed: 23
+seed: 27
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
 workload: { clients: 4, actors: true, watchers: 0, operations: 50, think-time: 200ms }
 timeline:

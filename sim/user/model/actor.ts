@@ -186,10 +186,10 @@ export class ModelActor {
 
   /** Takes what an export has of a new actor. Its pending work waits for its next commit. */
   load(record: ActorRecord, rows: ReadonlyMap<KeyText, Bytes>): void {
-    const queues = record.taskIndexes.map((each) =>
+    const taskIndexes = record.taskIndexes.map((each) =>
       each.wakeMs === BLOCKED ? { ...each, wakeMs: each.firstMs } : each,
     )
-    this.active.record = { ...record, taskIndexes: queues }
+    this.active.record = { ...record, taskIndexes }
     for (const [row, value] of rows) this.active.rows.load(row, value)
   }
 
@@ -219,17 +219,17 @@ export class ModelActor {
   }
 
   /**
-   * Runs the first task of the task index `queue`, or without `queue` the first timer, if it is due. A host may do
+   * Runs the first task of `taskIndex`, or without `taskIndex` the first timer, if it is due. A host may do
    * these in any order.
    */
-  wake(queue?: string): void {
+  wake(taskIndex?: string): void {
     const { wakeMs = 0 } = this.record
     this.#wakeMs = undefined
     this.#run((actor) => {
       actor.transact(expireSessions)
       const before = actor.record
-      if (queue === undefined) applyTimers(actor)
-      else applyDueTasks(actor, queue)
+      if (taskIndex === undefined) applyTimers(actor)
+      else applyDueTasks(actor, taskIndex)
       actor.endWakeUp(wakeMs, actor.record === before)
     })
   }

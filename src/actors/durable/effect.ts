@@ -101,7 +101,7 @@ export interface DeclaredEffectOptions<
   Chunk = unknown,
 > extends Omit<EffectOptions<Input, Output, Secret, Name, Chunk>, 'run' | 'concurrency'> {
   /**
-   * The task queue in which the effect waits for a worker, unless its caller chooses another queue. The name has up to
+   * The task queue in which the effect waits for a worker, unless a handler chooses another queue. The name has up to
    * 128 letters, digits, dots, hyphens or underscores.
    */
   readonly queue: string

@@ -291,9 +291,9 @@ function hostRequests<Address extends object>(address: Fields<Address>) {
     'call-actors': request(addressed({ calls, startWithinMs }), outcomes),
     'report-attempts': request(addressed({ reports }), wanted),
     'change-attachments': request(addressed(changes), accepted),
-    /** A long poll, which renews the lease. */
+    /** Waits up to `waitMs` for pushes to the router's subscriptions, and renews the router's lease. */
     'await-pushes': request(addressed({ ...lease, waitMs: count }), pushes),
-    /** From a worker's node. The attempts of a reply that is lost begin again after their leases. */
+    /** Leases attempts to a polling worker. If the reply is lost, the attempts begin again when their leases expire. */
     'take-attempts': request(addressed(poll), assignments),
     'report-work': request(addressed({ report: workerReport }), reported),
   }
@@ -302,8 +302,8 @@ function hostRequests<Address extends object>(address: Fields<Address>) {
 export type ForwardedKind = keyof ReturnType<typeof hostRequests>
 
 /**
- * The requests that durable actors add to the protocol of a region. Those from `load-rows` onwards are sent by the
- * region's own host. `load-floors` reads the GC watermarks.
+ * The requests that durable actors add to the protocol of a region. The `hostRequests` come from callers, and
+ * `deliver-with-clock` from other regions. The rest come from the region's own host, which runs on another thread.
  */
 export const linkProtocol = {
   ...hostRequests({ epoch }),
@@ -312,7 +312,7 @@ export const linkProtocol = {
     { epoch, deliveries, clock },
     { reply: struct({ cursors: cursors.reply, clock }), error: writeError },
   ),
-  /** The others come from the region's host. See `CoprocessedRegion`. */
+  /** Reads rows of the region. See `CoprocessedRegion`. */
   'load-rows': request(
     { epoch, query: regionQuery, linearizable: bool },
     { reply: queryResult, error: regionError },
@@ -321,11 +321,12 @@ export const linkProtocol = {
     { epoch, ops: writeOps, unused: bool, freesSpace: added(bool), watermarks: added(watermarks) },
     { reply: commandResult, error: writeError },
   ),
-  /** Delivers to that region, which may be this one. */
+  /** Delivers actors' messages to the given region, which may be the sender's own. */
   'send-messages': request({ node: nodeNameSchema, region, epoch, deliveries }, cursors),
   work: message({ busyMs: count, keys: list(key, MAX_SAMPLED_KEYS) }),
-  /** The host should run on this user thread. */
+  /** Asks the region to move its host to the user thread `shard`. */
   'move-host': message({ shard: count }),
+  /** Reads the region's GC watermarks. */
   'load-floors': request(
     { epoch },
     {
@@ -333,12 +334,12 @@ export const linkProtocol = {
       error: regionError,
     },
   ),
-  /** Like `load-rows`. The queries that do not fit in the reply have no result. */
+  /** Runs several queries like `load-rows`. The queries that do not fit in the reply have no result. */
   'load-many': request(
     { epoch, queries: list(regionQuery, MAX_LOADED_RANGES + 1) },
     { reply: list(optional(queryResult), MAX_LOADED_RANGES + 1), error: regionError },
   ),
-  /** Asks the placement driver. */
+  /** Fetches the watermark from the placement driver. */
   'get-watermark': request({}, { reply: watermarkReply, error: regionError }),
 }
 export type LinkProtocol = typeof linkProtocol
@@ -350,28 +351,29 @@ export const hostedRegion = declareActor(regionActor.kind, linkProtocol)
  * running attempts of effects to report their progress, and the node to retire the thread.
  */
 const hostProtocol = {
-  /** Replaces the region's host, unless it has this token. The reply tells whether it did. */
+  /** Opens a new host for the region, unless the current host has this token. Replies whether the host is new. */
   open: request({ descriptor, token: count }, { reply: bool }),
-  /** Fails the pending requests. */
+  /** Closes the region's host, and fails its pending requests. */
   close: message({ region }),
   ...hostRequests({ region }),
   'deliver-messages': request({ region, deliveries }, cursors),
-  /** From `StartAttempt`. */
+  /** Says that a running attempt (see `StartAttempt`) has published chunks. */
   'attempt-published': message({ token: count }),
   'attempt-ended': message({ token: count, result: attemptResult }),
-  /** Starts no more effects, because the thread will be replaced. The reply is the number that still run. */
+  /** Stops starting effects, because the thread will be replaced. Replies with the number of running effects. */
   retire: request({}, { reply: count }),
   /**
-   * Like `retire`, but the reply is the number of effects that are about to start. At 0 it has closed all hosts, and
-   * expects no more messages: its effects report through the deployer.
+   * Retires the thread and closes its hosts. Until the hosts can close, the reply is the number of effects that are
+   * about to start, or else of hosts that are still committing. After a reply of 0, the actor expects no more messages,
+   * and its running effects report through the deployer.
    */
   'hand-over': request({}, { reply: count }),
-  /** From the node's other user threads: their milliseconds of work per second. */
+  /** Reports the load of another user thread of the node, in milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
   'pauses-changed': message({}),
-  /** From `StartAttempt`. The reply is whether it is committed, and the error why nothing can be saved yet. */
+  /** Saves a value for a running attempt, and replies whether the value was committed. The error is never sent. */
   save: request({ token: count, value: savedValue }, { reply: bool, error: errorSchema }),
-  /** From the node, to a retired thread. */
+  /** Tells a retired thread whether a value that it reported through the deployer was saved. */
   'save-confirmed': message(saveConfirmation),
 }
 export type HostProtocol = typeof hostProtocol

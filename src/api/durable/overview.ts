@@ -41,8 +41,8 @@ export function countsFor(origin: Origin, kinds: Kinds, { counts, isExact }: Sum
 }
 
 /**
- * Returns an error message if the request is invalid. Pausing an unknown effect is an error, because after a typo the
- * intended effect would go on running.
+ * Returns an error message if the request is invalid. If the manifests list all effects, pausing an unknown one is an
+ * error, because after a typo the intended effect would go on running.
  */
 export function checkPause(
   { scope, name, isPaused }: PauseRequest,

@@ -92,6 +92,7 @@ function checkNumbers({ id, order }: ClientCall): string | undefined {
   return `an order names at most ${MAX_EARLIER_CALLS} calls, whose numbers are below its own`
 }
 
+/** Converts a call to the form that its host receives, except for `trace` and `deployment`, which `router.ts` adds. */
 export function routedCall(call: ClientCall, definition: KindAccess | undefined): RoutedCall {
   const { actor, handler, input, id, principal, user, withdraws, lacksProject = false } = call
   const { order, onlyIf } = call
@@ -132,6 +133,7 @@ export function attachRequestOf(
 
 export function checkSubscription(request: SubscriptionRequest): string | undefined {
   const { type, name, input, wait = '', principal = '' } = request
+  // A wait is named after the handler that deferred its reply. That can be `RETRY`, whose `$` the pattern rejects.
   if (name.length > MAX_NAME_LENGTH || !(/^[\w-]*$/.test(name) || name === RETRY))
     return 'the name of the query or the effect is invalid'
   if (type === 'wait' && !isWaitId(wait)) return NO_WAIT_ID
@@ -150,5 +152,6 @@ export function accessOf(
   definition: KindAccess | undefined,
 ): CallAccess | undefined {
   const permission = definition && permissionOfSubscription(definition, request)
+  // `lacksProject` is checked only for calls (`checkAccess`), so a subscription always passes false.
   return permission === undefined ? undefined : { permission, lacksProject: false }
 }

@@ -186,21 +186,21 @@ export function actorRules(kinds: KindLookup) {
     callLocal: AUTHENTICATED,
     inspect: reading(READ),
     subscribe: reading('actor:durable:subscribe'),
-    // It is put to the gate again, as a call or a subscription.
+    // The request is authorized again later, under the rule for `call` or `subscribe`.
     attach: AUTHENTICATED,
-    // The key of a job tells only its time, its action and a kind.
+    // Listing bulk jobs needs no permission, because a job's key reveals only its time, its action and a kind.
     list: ({ kind, prefix }) => (kind === BULK ? [] : listing({ kind, key: prefix })),
-    // The service decides on each entry.
+    // The service authorizes each entry of the result.
     search: AUTHENTICATED,
     listKinds: AUTHENTICATED,
     poll: working,
     report: working,
     listQueues: onSystem('actor:queue:read'),
-    // The service decides on each kind.
+    // The service authorizes each kind of the result.
     count: AUTHENTICATED,
     pause: () => [{ action: PAUSE_ACTION, resource: SYSTEM_RESOURCE, unsampled: true }],
     listPauses: onSystem('actor:queue:read'),
-    // The router rejects a longer list.
+    // Selections beyond the limit need no check, because the router rejects such a request.
     export: ({ selections, withOmitted }) =>
       selections
         .slice(0, MAX_EXPORT_SELECTIONS)

@@ -313,12 +313,12 @@ export class ActorService {
     origin: Origin,
     done: (answer: CallAnswer) => void,
   ): void {
-    const line = `${id?.session} ${actor.kind}/${actor.key}`
+    const pipeline = `${id?.session} ${actor.kind}/${actor.key}`
     let isDone = false
     const finish = (answer: CallAnswer): void => {
       if (isDone) return
       isDone = true
-      this.#held.delete(line)
+      this.#held.delete(pipeline)
       subscription.close()
       done(answer)
     }
@@ -326,8 +326,8 @@ export class ActorService {
     const request = { ...actor, type: 'wait', name, input, wait: deferred.wait } as const
     const subscription = new ClientSubscription(request, origin, { push, isCongested: false })
     const release = (): void => finish(deferred)
-    this.#held.get(line)?.()
-    if (id !== undefined) this.#held.set(line, release)
+    this.#held.get(pipeline)?.()
+    if (id !== undefined) this.#held.set(pipeline, release)
     if (router.after(HOLD_MS, release)) subscription.open(router)
     else release()
   }

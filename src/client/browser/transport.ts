@@ -55,7 +55,7 @@ export class SocketTransport implements ActorTransport {
   readonly #options: SocketOptions
   #socket: Socket | undefined
   /** The number of failovers, which selects the endpoint. */
-  #turn = 0
+  #endpointIndex = 0
 
   constructor(options: SocketOptions, platform: BrowserPlatform) {
     if (!options.endpoints.length || !options.endpoints.every((url) => /^https?:\/\/./.test(url))) {
@@ -143,7 +143,7 @@ export class SocketTransport implements ActorTransport {
     if (this.isClosed) return CLOSED
     if (typeof token === 'object') return token
     if (this.#socket === undefined || this.#socket.problem !== undefined) {
-      if (this.#socket?.hasFailed) this.#turn++
+      if (this.#socket?.hasFailed) this.#endpointIndex++
       this.#socket = new Socket(this.clock, this.#url(), token, () => this.#token())
     }
     const socket = this.#socket
@@ -169,7 +169,7 @@ export class SocketTransport implements ActorTransport {
 
   #url(): string {
     const { endpoints } = this.#options
-    const endpoint = endpoints[this.#turn % endpoints.length] as string
+    const endpoint = endpoints[this.#endpointIndex % endpoints.length] as string
     return `${endpoint.replace(/^http/, 'ws').replace(/\/$/, '')}/v1/socket`
   }
 

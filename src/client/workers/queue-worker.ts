@@ -56,7 +56,7 @@ export class QueueWorker {
       const obstacle = this.#blocked ?? this.#options.isolation.ended
       const room = obstacle ? 0 : this.#options.concurrency - this.#running.size
       void obstacle?.then(() => this.#wake())
-      const refusal = room === 0 ? await this.#pause(Infinity) : await this.#take(room)
+      const refusal = room === 0 ? await this.#pause(Infinity) : await this.#pollAndStart(room)
       if (refusal !== undefined) return refusal
     }
     for (const attempt of this.#running) attempt.onStop()
@@ -87,7 +87,7 @@ export class QueueWorker {
   }
 
   /** Polls once for up to `room` attempts, and starts them. Returns a problem only if the worker should give up. */
-  async #take(room: number): Promise<Problem | undefined> {
+  async #pollAndStart(room: number): Promise<Problem | undefined> {
     const { transport, queue, log } = this.#options
     const max = Math.min(room, this.#window)
     this.#window = Math.min(2 * this.#window, MAX_POLLED_ATTEMPTS)

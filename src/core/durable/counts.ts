@@ -6,7 +6,7 @@
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { recordCodec } from '../../base/record-codec.ts'
 import { count, int, list, pair, struct, text } from '../../base/schema.ts'
-import { encodeValue } from './indexes.ts'
+import { encodeValue, INDEX_DIGEST_LENGTH } from './indexes.ts'
 import type { ActorRecord } from './record.ts'
 import { RUN_STATUSES } from './reserved-names.ts'
 import { BLOCKED, parseTaskIndexName } from './tasks.ts'
@@ -39,18 +39,16 @@ export const countsRecord = recordCodec(
 export const decodeCounts = (stored: Bytes | undefined) =>
   stored ? countsRecord.decode(stored) : { version: 0, counts: [] }
 
-/** The length of the digest that ends an index's ID. */
-const DIGEST_LENGTH = 8
 const VALUES = RUN_STATUSES.map((status) => [status, encodeValue(status)] as const)
 
-/** Returns what an actor contributes to the counts, once its record `isCounted`. */
+/** Returns what an actor adds to the counts. Its record's `isCounted` tells whether that has been added yet. */
 export function countsOf(actor: KeyText, { indexed, deadLetters, taskIndexes }: ActorRecord) {
   const kind = actor.slice(0, actor.indexOf('/') + 1)
   const counts: [name: string, count: number][] = []
   const index = `${kind}${STATUS_INDEX}/`
   const entry = indexed?.entries.find((each) => each.startsWith(index))
   const [status] =
-    VALUES.find(([, value]) => entry?.startsWith(value, index.length + DIGEST_LENGTH)) ?? []
+    VALUES.find(([, value]) => entry?.startsWith(value, index.length + INDEX_DIGEST_LENGTH)) ?? []
   if (status !== undefined) counts.push([index + status, 1])
   if (deadLetters > 0) counts.push([`${kind}dead-letters`, deadLetters])
   for (const { name, wakeMs, count } of taskIndexes)

@@ -18,7 +18,7 @@ import {
 import { abbreviate, MAX_ACTOR_KEY_BYTES, MAX_ERROR_LENGTH, MAX_RUNS } from './limits.ts'
 import { nameSchema } from './record.ts'
 
-/** The most findings that refuse a deployment. As many again are kept of the findings that do not. */
+/** A check keeps up to this many new findings, any of which refuses the deployment, and as many old ones. */
 export const MAX_FINDINGS = 10
 const MAX_EXAMPLES = 3
 /** How many of the reads that a kind's `check` has missed are loaded for its next run. */

@@ -123,6 +123,10 @@ export const handlerOf = (definition: KindAccess | undefined, name: string): str
     ? 'steps'
     : name
 
+/**
+ * Tells whether clients can call a handler. `RETRY` needs no action in the `iam` option, because it always requires the
+ * operator's action `actor:durable:retry` (`api/durable/rules.ts`).
+ */
 export function isCallable(definition: KindAccess, handler: string): boolean {
   const role = roleOf(definition, handler)
   if (role !== 'call' && role !== 'query') return false
@@ -133,6 +137,7 @@ export function isCallable(definition: KindAccess, handler: string): boolean {
   )
 }
 
+/** Returns the handlers that are listed for clients. `RETRY` is callable too, but is left out as an operator's built-in. */
 export const callableHandlers = (definition: KindAccess): string[] =>
   Object.keys(definition.handlers).filter((name) => name !== RETRY && isCallable(definition, name))
 
@@ -160,6 +165,7 @@ export function checkAccess(
   if (problem !== undefined) return problem
   if (access?.permission !== permissionOf(definition, handler))
     return otherPermission(`${actor.kind}.${handler}`)
+  // A `stateVersion` of 0 means that the actor has no state, so this call would create it.
   return access?.lacksProject && record.stateVersion === 0 ? missingProject(actor.key) : undefined
 }
 
@@ -175,8 +181,9 @@ export const missingProject = (key: string): ActorProblem => ({
 })
 
 /**
- * Returns a problem if the actor was stored under an `iam` option that this node does not know. The node
- * would expose it to the `actor:` actions. Only a higher version removes the option.
+ * Returns a problem if the actor was stored under an `iam` option that this node does not know. The node would
+ * otherwise authorize access by the generic actions, such as `actor:durable:call`, instead of the kind's own. Only a
+ * higher version of the kind removes the option.
  */
 export function checkStoredIam(
   kind: string,

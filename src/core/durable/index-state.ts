@@ -41,7 +41,7 @@ export interface HostIndexes {
   readonly wanted: readonly string[]
   /** Tells whether this index stays correct under the host's commits. */
   isKept(id: string): boolean
-  /** No other host has committed since the region began at its start key. */
+  /** True if there is no header row at the region's start key, because no host has committed there yet. */
   readonly isFirst: boolean
 }
 
@@ -55,7 +55,8 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
   const { built, split } = stored
   const { version, to } = region
   const kept = built?.ids.filter(host.isKept) ?? []
-  // A build may be left unfinished, and its index then removed from the code.
+  // `isSame` means that no index is dropped and none must be built. A pending build also clears `isSwept`: if its index
+  // is removed from the code before the build ends, nothing else shows that there are entries to delete.
   const isSame = kept.length === built?.ids.length && host.wanted.every((id) => kept.includes(id))
   const isSwept = isSame && built.isSwept
   if (built?.version === version) {
@@ -66,7 +67,9 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
       split: isSplitKept ? split : undefined,
     }
   }
-  // With only one change of the epoch, no other region can have had any of this region's actors.
+  // With only one change of the epoch, and a range that has not grown, no other region can have had any of this
+  // region's actors. Either this is the left part of a split, or the range is the same, as when a region is sealed for
+  // a merge or that merge is aborted.
   if (built?.version === version - 1 && !isBelow(built.to, to)) {
     const hasSplit = built.to !== to
     return {
@@ -77,6 +80,8 @@ export function stateForHost(stored: IndexState, region: RegionEnd, host: HostIn
   if (built === undefined && host.wanted.length === 0) return { built, split: undefined }
   return {
     built: { version, to, buildVersion: version, ids: [], isSwept: false },
+    // A split's left part inherits the header row, so a region without one is presumed to be a right part.
+    // `positionsIn` relies on that only if the neighbour is a left part with the same epoch version.
     split: host.isFirst ? { version, isLeft: false, ids: host.wanted } : undefined,
   }
 }
@@ -95,6 +100,7 @@ export function roleOfRegion({ built, split }: IndexState, version: number, id: 
 /** One page of a region's rows of an index. */
 export interface RegionRows extends RegionEnd {
   readonly role: ReturnType<typeof roleOfRegion>
+  /** A `position` is an entry's sort key within its index: the encoded value, followed by the actor's key. */
   readonly rows: readonly { position: KeyText; actor: KeyText; isRemoved: boolean }[]
 }
 

@@ -1,11 +1,12 @@
 /**
- * Keeps one client's calls to an actor in order, although they may arrive in any order. Each call has a *position* in
- * its session, and names the latest earlier call that is still open. The session remembers the position of its last
- * applied call, and `apply-call.ts` enforces two rules:
+ * Keeps one client's calls to an actor in order, although they may arrive in any order. A call is *open* while its
+ * client is still trying to get an answer. It is *given up* if the client has stopped without one, as after a timeout.
+ *
+ * Each call has a *position* in its session, and names the latest earlier call that is still open. The session
+ * remembers the position of its last applied call, and `apply-call.ts` enforces two rules:
  *
  * 1. A call runs only once the session has reached the call that it names. So no open call is overtaken.
- * 2. A call never runs after a later one. So a call that was given up and overtaken has no effect, however late it
- *   arrives.
+ * 2. A call never runs after a later one. So a call that was given up and overtaken never has an effect.
  *
  * A query follows the first rule. It advances the session's position only if it overtakes (*passes*) a given-up call.
  */
@@ -15,7 +16,10 @@ import type { Rejected } from './outcomes.ts'
 import type { SessionTable } from './record.ts'
 import type { CallOrder } from './types.ts'
 
-/** A `CallOrder`, reduced to the earlier calls that are ordered, which queries are not. */
+/**
+ * A call's position, with a summary of the earlier calls that its client has listed in the `CallOrder`. The summary
+ * ignores earlier queries, because no call waits for a query.
+ */
 export interface CallPosition {
   readonly session: Timestamp
   readonly sequence: number

@@ -71,11 +71,16 @@ export const queueSchema = text(MAX_QUEUE_LENGTH)
 /** The name of a task index: a result handler, and perhaps `@` and a task queue. */
 const taskIndexNameSchema = text(MAX_NAME_LENGTH + 1 + MAX_QUEUE_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
+/** A short text: an error message, or the abbreviated input of a handler that failed. */
 export const errorSchema = text(MAX_ERROR_LENGTH)
 export const actorIdSchema: Schema<ActorId> = struct({
   kind: nameSchema,
   key: text(MAX_ACTOR_KEY_BYTES),
 })
+/**
+ * The outcome of a request or an effect, as text. The `input` of a message or a task has this schema too, because the
+ * input of a reply or of a result handler is such an outcome.
+ */
 export const resultSchema = text(MAX_REPLY_BYTES + RESULT_EXTRA_BYTES)
 export const exceptionFields = {
   name: nameSchema,
@@ -144,7 +149,10 @@ const session = struct({
   last: added(count),
 })
 
-/** A session that has left its actor's record, and the round in which it did. See `session-rows.ts`. */
+/**
+ * A session that has left its actor's record, and the round in which it did. A *round* is a period of `resultsMs`, at
+ * whose end the rows of earlier rounds are deleted. See `session-rows.ts`.
+ */
 export const sessionRecord = recordCodec(struct({ session, round: count }))
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
@@ -169,7 +177,10 @@ const task = traced(
     createdMs: count,
     /** When the next attempt is due, or when the request times out. */
     dueMs: optional(count),
-    /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
+    /**
+     * `count` is how many attempts of the effect threw or timed out, and `last` is the attempt number of the latest
+     * such failure. Attempts that were lost, as in a crash, are not counted.
+     */
     failed: added(struct({ count, last: count })),
   },
   {
@@ -183,7 +194,10 @@ const task = traced(
         startedMs: count,
         deadlineMs: count,
         renewedMs: count,
-        /** True while the worker holds a suspect that it has not begun, because it is still finishing other attempts. */
+        /**
+         * True while the worker finishes other attempts before it begins this one. That happens to a *suspect*: a task
+         * that may have crashed its previous worker, and so must run alone.
+         */
         isWaiting: added(bool),
       }),
     ),
@@ -211,8 +225,12 @@ export const actorRecord = recordCodec(
       }),
       MAX_TIMERS,
     ),
+    /**
+     * The unacknowledged messages. Calls and timers may fill only half of the outbox, so that the handlers of incoming
+     * messages still have space to send. See `outbox.ts`.
+     */
     outbox: list(outboxMessage, 2 * MAX_SENDS),
-    /** The last number that a message or a task has got. */
+    /** The last number that was given to a message, a task, a wait or a deferred request. They share this counter. */
     lastSequence: count,
     /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
     overflowFrom: count,
@@ -274,13 +292,17 @@ export const actorRecord = recordCodec(
       }),
     ),
     /**
-     * The entries from `first` on are kept, and the rows of those below `swept` are deleted. `bytes` is the size of
-     * those from `half` on. See `history.ts`.
+     * The numbers of the history's entries. Those from `first` to just below `next` are kept, and the rows of those
+     * below `swept` are deleted. The newer half of the kept entries begins at `half`, and has the size `bytes`. When it
+     * is full, the older half is dropped. See `history.ts`.
      */
     history: added(struct({ swept: count, first: count, half: count, next: count, bytes: count })),
     /** Each entry is an index's ID and an encoded value. `signature` stands for all the IDs. See `indexes.ts`. */
     indexed: added(struct({ signature: nameSchema, entries: list(text(2048), MAX_INDEX_ENTRIES) })),
-    /** An earlier record of this key, which was collected, may have had the events up to this one. See `gc-watermarks.ts`. */
+    /**
+     * An upper bound on the event numbers that this key used before garbage collection removed its events or its
+     * record. New events get higher numbers, so that none is used twice. See `gc-watermarks.ts`.
+     */
     eventWatermark: added(count),
     /** A small effect that is alone in its task index. It has neither a row nor an entry in that index. */
     inlineTask: added(task),
@@ -365,8 +387,9 @@ export interface Split extends Infer<typeof splitRecord> {}
 export const splitRecord = recordCodec(struct({ version: count, isLeft: bool, ids: indexIds }))
 
 /**
- * A call's result in a row of its own. With `isDropped`, the row only tells that the call has run. `checksum` covers
- * the call's handler and input, and for a deferred call also its caller.
+ * A call's result in a row of its own (`result-rows.ts`). The name comes from calls with an idempotency key, but large
+ * and deferred replies use this format too. With `isDropped`, the row only tells that the call has run. `checksum`
+ * covers the call's handler and input, and for a deferred call also its caller.
  */
 export const keyRecord = recordCodec(
   struct({ checksum: nameSchema, result: callResultSchema, atMs: count, isDropped: added(bool) }),

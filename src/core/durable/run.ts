@@ -53,10 +53,12 @@ export const hasWaitedForCode = (sinceMs: number, { nowMs, kinds, limits }: Acto
 type Returned = Extract<InvocationResult, { type: 'returned' }>
 
 /**
- * Runs a handler. If it returns, the transaction has all its changes. If it throws, the transaction gains only the record of
- * the exception, and the reply to a request. If it is rejected, the transaction is unchanged.
+ * Runs a handler. If it returns, and its messages fit in the outbox, the transaction has all its changes. If it throws,
+ * the transaction gains only the reply to a request, and what the history and the list of failures keep of the
+ * exception. If the outcome is a rejection, the transaction is unchanged.
  *
- * A handler that does not return is rolled back to `savepoint`. Pass an earlier one to undo your own changes with it.
+ * A handler whose changes are not kept is rolled back to `savepoint`. Pass an earlier one to undo your own changes with
+ * it.
  */
 export function runHandler(
   tx: ActorTransaction,
@@ -76,7 +78,8 @@ export function runHandler(
   const sends = result.type === 'returned' ? [...result.sends] : []
   if (source === 'request' && outcome.type !== 'deferred') sends.push(replyTo(invocation, outcome))
   const stored = asStored(sends, result.type === 'returned' ? result.record : before, tx.nowMs)
-  // A task can wait without keeping its sender's later messages out.
+  // An incoming message blocks its sender while it waits, so it may use the outbox's reserve. A failed message that is
+  // retried as a task was already acknowledged, and blocks nobody.
   const isIncoming = source === 'request' || (source === 'message' && task === undefined)
   const destination = destinationOf(before, stored, isIncoming, host)
   if (destination === 'wait' || destination === 'fail') {
@@ -113,7 +116,8 @@ function invoke(tx: ActorTransaction, invocation: Invocation): HandlerRun {
   if (result.type !== 'rejected' || sinceMs === undefined || !CODE_PROBLEMS.includes(result.code))
     return run
   const { text: message, stack = '' } = result
-  // A known failure does not wait again. Otherwise each further message would block its sender's outbox for as long.
+  // Work whose failure is already known waits only while the code is new. Otherwise each further message would block
+  // its sender's outbox for the full time.
   const isKnown = record.failures.some(
     (each) => each.handler === handler && each.message === message,
   )

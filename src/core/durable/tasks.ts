@@ -109,8 +109,8 @@ export function addTask(store: TaskStore, task: Task, mayInline = false): void {
     const first = old && old.firstMs <= dueMs ? old : { firstMs: dueMs, firstId: id }
     const isBehindBlocked = first === old && old.wakeMs === BLOCKED
     const wakeMs = isBehindBlocked ? BLOCKED : Math.min(old?.wakeMs ?? dueMs, dueMs)
-    const queue = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
-    taskIndexes = [...taskIndexes.filter((each) => each !== old), queue]
+    const taskIndex = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
+    taskIndexes = [...taskIndexes.filter((each) => each !== old), taskIndex]
   }
   const lastSequence = Math.max(record.lastSequence, id)
   store.record = { ...record, ...countTask(record, task, 1), taskIndexes, inlineTask, lastSequence }

@@ -25,11 +25,12 @@ interface Started {
 }
 
 /**
- * Adds the trace context to as many messages as the limits allow. A reply needs none, because its requester's task has
- * one.
+ * Adds the trace context to as many messages as the limits allow. A reply, which has an empty `handler`, needs none,
+ * because its requester's task has one.
  */
 export function tracedSends(sends: readonly Send[], trace: string): Send[] {
   const bytes = trace.length + FIELD_BYTES
+  // Only the stored sizes are needed here, so 0 stands in for the ID of a large input's row.
   const inline = sends.map((send) => (isLarge(send.input) ? withoutInput(send, 0) : send))
   let left = Math.min(MAX_TRACED, Math.floor((MAX_SEND_BYTES - sumBytes(inline)) / bytes))
   return sends.map((send) =>
@@ -38,8 +39,8 @@ export function tracedSends(sends: readonly Send[], trace: string): Send[] {
 }
 
 /**
- * Adds the trace context to the new timers and tasks, and returns the record. A repeating timer gets none, because each
- * of its runs begins its own trace.
+ * Adds the trace context to the new timers and tasks. Rewrites the tasks in `rows`, and returns the updated record. A
+ * repeating timer gets no context, because each of its runs begins its own trace.
  */
 export function tracedRecord(
   before: ActorRecord,
@@ -51,6 +52,7 @@ export function tracedRecord(
   const timers = started.record.timers.map((timer) =>
     old.has(timer) || timer.repeat !== '' ? timer : { ...timer, trace },
   )
+  // A reply has no handler, and a one-way message has no task. The rest are requests.
   const requests = started.sends.filter(({ handler, task }) => handler !== '' && task !== 0)
   const ids = [...started.effects, ...requests.map(({ task }) => task)]
   const store: TaskStore = { record: { ...started.record, timers }, rows }

@@ -1,5 +1,6 @@
 /**
  * Begins, commits and discards the transactions of one work item, on behalf of the executor. No other code does that.
+ * Committing a transaction adds it to the batch. It becomes durable only when the region has stored that batch.
  *
  * Most work items are one transaction. A delivery has one for each message, and a wake-up one for each timer and task. When
  * one of those misses rows, the earlier ones stay committed, and the whole work item runs again after the load. So each
@@ -42,7 +43,7 @@ export class Transactor<Actor extends TransactedActor = TransactedActor> {
   ): Misses | undefined {
     const transactor = new Transactor(host, work, batch)
     const misses = catchMisses(work.actor, () => run(transactor))
-    // The batch gets only the last record, so that it writes no index entries for those in between.
+    // The batch gets the record here, and not after each transaction, so that it writes no short-lived index entries.
     batch.setRecord(work.actor, transactor.#record)
     return misses
   }
@@ -63,7 +64,7 @@ export class Transactor<Actor extends TransactedActor = TransactedActor> {
     return this.host.hasTime() && this.batch.hasSpaceFor(this.#work.actor)
   }
 
-  /** Runs `change` in a transaction, and returns its result. If it misses rows, this call does not return, and the work item ends. */
+  /** Runs `change` in a transaction, and returns its result. If it misses rows, this throws `ROWS_MISSING`, which `run` catches. */
   transact<T>(change: (tx: ActorTransaction<Actor>) => T): T {
     assert(!this.#isInTransaction, 'transactions do not nest')
     const tx = new OpenTransaction(this.host, this.#work, this.#record)
@@ -86,6 +87,7 @@ export class Transactor<Actor extends TransactedActor = TransactedActor> {
     const { actor } = this.#work
     this.flush()
     this.batch.wake(actor, dueMs, isStalled)
+    // The batch has cleared the record's `wakeMs`.
     this.#record = actor.record
   }
 }

@@ -71,3 +71,8 @@ test('what cannot be saved is refused before it is sent, or even made', async ()
   )
   assert.deepEqual(commits, [])
 })
+
+test('a secret that contains another one is hidden completely', () => {
+  const secrets = new Secrets(['USER', 'URL'], { USER: 'ada', URL: 'db://ada:hunter2@host' })
+  assert.equal(secrets.hide('db://ada:hunter2@host refuses ada'), '[URL] refuses [USER]')
+})

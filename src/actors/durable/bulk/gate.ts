@@ -29,7 +29,7 @@ export const jobGateActor = declareActor('plasma-job-gate', {
     },
     { reply: denials },
   ),
-  /** Comes from `NodeActorDeps.authorizeJob`. */
+  /** Carries the decision of `NodeActorDeps.authorizeJob`. */
   decided: message({ token: count, denials }),
 })
 

@@ -68,9 +68,9 @@ const jobState = z.object({
   endedMs: z.number().optional(),
   ...{ found: counter, applied: counter, skipped: counter, failed: counter },
   error: z.string().optional(),
-  /** Where the search goes on. */
+  /** The cursor from which the search for targets continues. */
   after: z.string().optional(),
-  /** True if the job was given its keys, so that it only has to find out which runs have them. */
+  /** True if the job was given its keys, so that the phase `finding` only identifies each key's current run. */
   hasKeys: z.boolean().optional(),
   credential: z.custom<JobCredential>().optional(),
 })
@@ -137,7 +137,7 @@ export function defineJob(repairs: Repairs) {
     if (options.all && jobOf(state, context).action !== 'replay') options.where = { status: {} }
     Object.assign(state, {
       options,
-      // Until an upgrade is finalized, nodes pass on whatever the client has put there.
+      // Until an upgrade is finalized, the credential cannot be trusted: nodes pass on whatever the client sent.
       credential: repairs.hasPreconditions() ? credential : undefined,
       author: context.caller.principal,
       startedMs: context.nowMs,
@@ -173,7 +173,7 @@ export function defineJob(repairs: Repairs) {
           ...status
         }): JobStatus => ({
           ...status,
-          // It may have members that its kind omits.
+          // The input is hidden, because it may have members that the targets' kind omits from its history.
           options: { ...options, input: undefined },
         }),
       ),

@@ -1,9 +1,11 @@
 /**
- * A region's *backlog* is a stored index of the actors whose effects wait for a permit on this thread, or for a worker.
- * A waiting effect causes no wake-ups or writes until the backlog dispatches its actor.
+ * A region's *backlog* is a stored index of the actors whose effects wait for a worker, or for a permit of the effect's
+ * own limit on concurrency on this thread. A waiting effect causes no wake-ups or writes until the backlog dispatches
+ * its actor.
  *
- * The backlog has a *partition* for each kind and task index, that is, for each result handler and task queue. This
- * file finds and keeps the partitions, and `partition.ts` dispatches their actors.
+ * The backlog has one *partition* for each combination of a kind and a task index. A task index is named by the
+ * effect's result handler, plus the task queue if the handler that started the effect chose one. This file finds and
+ * keeps the partitions, and `partition.ts` dispatches their actors.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
@@ -22,8 +24,8 @@ import { Partition, type PartitionOptions, RETRY_MS } from './partition.ts'
 import type { BlockedActors } from './reservations.ts'
 
 /**
- * The most partitions in memory for task queues that callers have chosen. Beyond this number, such partitions rotate
- * through memory.
+ * The most partitions in memory for task queues that handlers have chosen instead of an effect's default. Beyond this
+ * number, such partitions rotate through memory.
  */
 const MAX_CHOSEN_PARTITIONS = 1024
 const ROTATION_MS = 5000
@@ -67,6 +69,10 @@ export class Backlog implements BlockedActors {
     })
   }
 
+  /**
+   * Tells a partition that an actor's effects are waiting. `isSuspect` means that the next effect may have crashed its
+   * last worker, and must be handed out alone (`core/durable/lost-attempts.ts`).
+   */
   add(
     actor: KeyText,
     { name, firstMs, count }: ActorRecord['taskIndexes'][number],

@@ -53,7 +53,7 @@ export class Partition implements WaitingPartition, OfferedPartition {
   readonly #options: PartitionOptions
   readonly #name: string
   /** The name of the task index. */
-  readonly #queue: string
+  readonly #taskIndex: string
   readonly #backoff: Timer
   /** The entries in memory, each with its number of effects. */
   readonly #head = new Map<KeyText, number>()
@@ -72,23 +72,23 @@ export class Partition implements WaitingPartition, OfferedPartition {
     this.#options = options
     this.#name = name
     this.#backoff = options.context.createTimer(() => this.#advance())
-    this.#queue = name.slice(name.indexOf('/') + 1)
+    this.#taskIndex = name.slice(name.indexOf('/') + 1)
   }
 
   get effect(): Pick<Effect, 'name' | 'concurrency' | 'queue'> {
     const { handlers } = this.#options.code.kinds.get(this.#name.split('/')[0] as string) ?? {}
-    const { handler } = parseTaskIndexName(this.#queue)
+    const { handler } = parseTaskIndexName(this.#taskIndex)
     return handlers?.[handler]?.effect ?? { name: this.#name.split('@')[0] as string, ...MISSING }
   }
 
-  /** Whether the effect's caller has chosen the task queue, instead of the effect's definition. */
+  /** Whether the handler that started the effect has chosen this task queue instead of the effect's default. */
   get isChosen(): boolean {
-    return parseTaskIndexName(this.#queue).queue !== undefined
+    return parseTaskIndexName(this.#taskIndex).queue !== undefined
   }
 
   /** The task queue whose workers run the effects, or undefined if they run on this thread. */
   get workerQueue(): string | undefined {
-    return workerQueueOf(this.#options.code, this.effect, parseTaskIndexName(this.#queue).queue)
+    return workerQueueOf(this.#options.code, this.effect, parseTaskIndexName(this.#taskIndex).queue)
   }
 
   get isEmpty(): boolean {
@@ -222,7 +222,7 @@ export class Partition implements WaitingPartition, OfferedPartition {
     const { row, record, batch } = actor
     // Delete a stale entry. A rebuild of the backlog can restore an entry that the actor has just removed.
     if (!backlogEntries(region.from, row, record).has(entry)) batch.write(entry, undefined)
-    applyDueTasks(actor, this.#queue, (tx, id, task, saved) =>
+    applyDueTasks(actor, this.#taskIndex, (tx, id, task, saved) =>
       environment().attempts.reserve(tx, id, task, saved, { poll }),
     )
   }

@@ -33,7 +33,7 @@ const MAX_LOST_ATTEMPTS = 20
 /** The part of the backlog that reservations use. */
 export interface BlockedActors {
   /** Adds an actor's task index, once it is committed that its first effect is blocked. */
-  add(actor: KeyText, queue: ActorRecord['taskIndexes'][number], isSuspect: boolean): void
+  add(actor: KeyText, taskIndex: ActorRecord['taskIndexes'][number], isSuspect: boolean): void
   lacksWorker(partition: string): boolean
 }
 

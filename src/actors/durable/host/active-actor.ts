@@ -116,7 +116,7 @@ export class ActiveActor implements TransactedActor {
   }
 
   get record(): ActorRecord {
-    return must(this.#record, 'an actor is loaded before its jobs run')
+    return must(this.#record, 'an actor is loaded before its work items run')
   }
 
   set record(record: ActorRecord) {

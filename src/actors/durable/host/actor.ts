@@ -79,6 +79,7 @@ class HostActor implements Actor<HostProtocol> {
   readonly #services: HostServices
   readonly #timeoutMs: number
   readonly #meter: WorkMeter
+  /** Briefly delays the opening of hosts on a newly started node, until it has compared its clock with other nodes. */
   readonly #date = new DateVerification()
   readonly #regions = new Map<RegionId, Opening>()
   #hasHandedOver = false
@@ -163,11 +164,14 @@ class HostActor implements Actor<HostProtocol> {
       limits,
       isHere: ({ id, epoch }) => {
         const { host, version } = this.#regions.get(id) ?? {}
-        // Without code, the region refuses work for its host.
+        // `running` is the deployment's number, or -1 while the node has no user threads. The region then refuses work
+        // for its host.
         return (
           host !== undefined && version === epoch.version && (deps.codeStatus?.().running ?? 0) >= 0
         )
       },
+      // Work that lacks its code is given up only once the thread's code is old enough (`hasWaitedForCode`). An age of
+      // 0 keeps such work waiting while this node cannot load the current deployment.
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
@@ -179,7 +183,9 @@ class HostActor implements Actor<HostProtocol> {
       pushBudget: new Budget(limits.subscriptionBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
     }
-    // This actor may replace one that has died with its hosts. A report makes the regions open their hosts again.
+    // This actor may replace one that has died with its hosts. `report` asks each region to report its status to
+    // FlareDB's store, and also makes it open its host again. Shard 0 is the main thread, and 1 to `workers` are the
+    // worker shards.
     for (let shard = 0; shard <= workers; shard++) {
       context.sendNow(regionSupervisorActor.ref(node, `${shard}`), { kind: 'report' })
     }
@@ -199,13 +205,14 @@ class HostActor implements Actor<HostProtocol> {
     const deployer = deployerActor.ref(this.#context.self.node, '')
     effects.retire()
     if (effects.unstarted > 0) return effects.unstarted
-    // Wait for commits in flight. Otherwise their callers would have to ask again, and the actor may not have kept all
-    // replies.
+    // Wait for commits in flight. Otherwise their callers would have to ask again, and the durable actors that they
+    // called may not have stored all replies.
     this.#drainUntilMs ??= this.#context.nowMs + DRAIN_MS
     const committing = [...this.#regions.values()].filter(({ host }) => host?.drain()).length
     if (committing > 0 && this.#context.nowMs < this.#drainUntilMs) return committing
     this.#hasHandedOver = true
     for (const region of [...this.#regions.keys()]) this.#close(region)
+    // The attempts that are still running here now report their outcomes through the deployer.
     effects.reportThrough((report) => this.#context.sendNow(deployer, { kind: 'report', report }))
     return 0
   }

@@ -130,17 +130,17 @@ export class CallParts {
     return outcome
   }
 
-  #hold(order: string, resume: () => void): void {
-    const timer = () => this.#context.createTimer(() => this.#release(order))
-    const held = this.#held.get(order) ?? { timer: timer(), resumes: [] }
-    this.#held.set(order, held)
+  #hold(key: string, resume: () => void): void {
+    const timer = () => this.#context.createTimer(() => this.#release(key))
+    const held = this.#held.get(key) ?? { timer: timer(), resumes: [] }
+    this.#held.set(key, held)
     this.#context.mark('durable.call-held')
     if (held.resumes.push(resume) === 1) held.timer.start(HOLD_MS)
   }
 
-  #release(order: string): void {
-    const held = this.#held.get(order)
-    this.#held.delete(order)
+  #release(key: string): void {
+    const held = this.#held.get(key)
+    this.#held.delete(key)
     held?.timer.cancel()
     // Each resumed call goes to the front of the mailbox, so resuming in reverse keeps their order.
     for (const resume of held?.resumes.toReversed() ?? []) resume()

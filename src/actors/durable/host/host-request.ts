@@ -2,9 +2,10 @@
  * Serves one request to a host. Each call, delivery or report in it is a *part*, which runs as one work item
  * (`executor.ts`), so a request may be spread over several commits.
  *
- * The reply has a result for each part, or undefined if the part is *left out* and must be sent again. Parts that have
- * failed are left out. So are parts that still wait shortly after the first is done, so that one busy actor does not
- * delay the others.
+ * The reply has a result for each part, or undefined if the part is *left out* and must be sent again. A part that has
+ * failed is left out, unless all have failed or its outcome is undetermined, which rejects the whole request. In a
+ * request to several actors, the parts that still wait shortly after the first is done are left out too, so that one
+ * busy actor does not delay the others.
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
@@ -88,7 +89,10 @@ export class HostRequest<Result> {
     this.#timer = context.createTimer(() => this.#leaveOutRest())
   }
 
-  /** Submits the parts. Parts that have not started after `waitMs` are left out. */
+  /**
+   * Submits the parts. Those that are not done after `waitMs` are left out, but with `withdraws` only if they have not
+   * run.
+   */
   start(waitMs: number): void {
     this.#timer.start(waitMs)
     for (const [index, part] of this.#options.parts.entries()) {

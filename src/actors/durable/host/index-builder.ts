@@ -223,8 +223,9 @@ export class IndexBuilder {
   }
 
   /**
-   * Deletes the split row, which lets searches take the right region's entries from the left region. The left region
-   * cannot tell when the right has built its own, so it waits for a fixed time. If that is too short, searches wait.
+   * Deletes the split row, so that searches no longer take the right region's entries from the left region. The left
+   * region cannot tell when the right has built its own, so it waits for a fixed time. If that is too short, searches
+   * wait.
    */
   #endSplit({ isLeft }: Split): void {
     const { region, environment } = this.#options

@@ -56,7 +56,9 @@ export interface Commit {
   readonly fence: { readonly row: KeyText; readonly version: Timestamp }
   /** True if the commit is allowed even when a disk or the quota is full. */
   readonly freesSpace: boolean
+  /** The times to live of individual rows. Any other row gets the default for its type, from `ttlMsOf`. */
   readonly ttlsMs?: ReadonlyMap<KeyText, number>
+  /** Replaces `RETENTION_MS`, from which `ttlMsOf` derives the default times to live. */
   readonly retentionMs?: number | undefined
   readonly watermarks?: Watermarks | undefined
 }
@@ -76,6 +78,7 @@ export class RegionClient {
     this.to = keyText(descriptor.to)
     this.#context = context
     this.#region = hostedRegion.ref(context.self.node, `${descriptor.id}`)
+    // `now` sends a request without waiting for this shard's writes to reach the disk.
     this.#options = { timeoutMs, now: true }
   }
 
@@ -134,6 +137,7 @@ export class RegionClient {
       kind: 'commit-rows',
       epoch,
       ops,
+      // The region ignores this field, which only keeps its slot in the encoding.
       unused: false,
       freesSpace,
       watermarks,
@@ -146,10 +150,10 @@ export class RegionClient {
   }
 
   /**
-   * Reads the region's GC watermarks. Call it after reading the header, so that the header's version reveals any commit
-   * that changes them later.
+   * Reads the region's GC watermarks. Call it after reading the header row. Every commit rewrites the header, so if an
+   * earlier host still changes the watermarks after this read, this host's next commit fails its `fence`.
    */
-  loadGcWatermarks(done: (floors: GcWatermarks | undefined) => void): void {
+  loadGcWatermarks(done: (watermarks: GcWatermarks | undefined) => void): void {
     const { epoch, recoveredMs } = this.descriptor
     this.#context.ask(this.#region, { kind: 'load-floors', epoch }, this.#options, (result) => {
       if (!result.ok) return done(undefined)

@@ -95,20 +95,26 @@ export class WakeIndex {
       actor: row,
       bytes: 0,
       run(actor) {
-        // Marking the entry as used up makes the batch write a new entry.
+        // The batch assumes that a record with `wakeMs` already has an entry. `endWakeUp` clears that field without
+        // running any timer, so the batch writes the entry anew.
         if (actor.record.wakeMs !== undefined) actor.endWakeUp(actor.record.wakeMs, false)
       },
       done() {},
     })
   }
 
-  /** Moves the position back to `row`, if that is lower. Call it with the lowest entry that a commit has added. */
+  /**
+   * Makes the next read begin at `row` or earlier. Call it with the lowest entry that a commit has added. This class
+   * also calls it to resume reading: at the next page, at an entry that is not due yet, or after a failure or a
+   * rebuild.
+   */
   onAdded(row: KeyText | undefined): void {
     if (row === undefined || (this.#position !== undefined && this.#position <= row)) return
     this.#position = row
     if (this.#isSleeping) this.#sleep()
   }
 
+  /** True if the index needs no rebuild for the region's current epoch. */
   get #isComplete(): boolean {
     return this.indexedVersion === this.#options.region.descriptor.epoch.version
   }
@@ -129,6 +135,7 @@ export class WakeIndex {
     this.#isSleeping = false
     this.#position = undefined
     this.#polled = from
+    // Here and in `#wakeDue`, `isComplete` is about one page: it was read, and all its due wake-ups have succeeded.
     const end = (isComplete: boolean): void => {
       this.#polled = undefined
       if (!isComplete) this.onAdded(from)
@@ -197,11 +204,16 @@ export class WakeIndex {
       }
       bytes += this.#repair(row, writes, addWork)
     }
+    // `addWork()` makes the scan wait, and returns the callback that ends the wait.
     this.#write(writes, addWork())
     return next && skipRows(next, this.#options.region.from)
   }
 
-  /** Adds the entries for a record, or deletes what belongs to another range. Returns the keys' size. */
+  /**
+   * Repairs one row, and returns the size of the keys that it writes. A record gets its entries, and is counted if
+   * necessary. A region's row that belongs to another range is deleted. If that row has the counts of a merged region,
+   * they are first added to this region's counts.
+   */
   #repair({ key, value }: ResultRow, writes: RowWrites, addWork: AddWork): number {
     const { region, submit } = this.#options
     const row = parseRow(key)
@@ -220,6 +232,8 @@ export class WakeIndex {
       for (const [entry, count] of backlog) writes.set(entry, encodeBacklog(count))
       return entries.join('').length
     }
+    // Only a region's own rows, such as its header and index entries, have a `start` key. An actor's rows need no
+    // repair.
     if (!('start' in row)) return 0
     if (row.start === region.from && (!('actor' in row) || region.contains(row.actor))) return 0
     if (row.type === 'counts') {

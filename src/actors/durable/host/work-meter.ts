@@ -10,7 +10,10 @@ import type { Context, Timer } from '../../../runtime/index.ts'
 import { hostActor, hostedRegion, MAX_SAMPLED_KEYS } from '../protocol.ts'
 
 const REPORT_MS = 1000
-/** A move must gain this many milliseconds of work per second, so that noise causes none. */
+/**
+ * A move must narrow the gap between two threads by this many milliseconds of work per second, so that noise causes no
+ * move.
+ */
 const MIN_GAIN_MS = 100
 /** The pause after moving a host, because the move shows in the other thread's total only after its next reports. */
 const MOVE_PAUSE_MS = 3000
@@ -88,7 +91,7 @@ export class WorkMeter {
     this.#work.clear()
   }
 
-  /** Moves the busiest region that leaves this thread no idler than the target was. */
+  /** Moves the busiest region that is clearly smaller than the gap between this thread and the idlest one. */
   #balance(rates: ReadonlyMap<RegionId, number>, total: number): void {
     const context = this.#context
     const [idlest] = [...this.#others].sort(([, a], [, b]) => a - b)

@@ -1,7 +1,9 @@
 /**
- * The runtime actor that receives the matcher's requests on each node. On the leader of the system group, it runs the
- * cluster's matcher (`matcher.ts`). On other nodes, it forwards requests to that leader. A forwarded request is never
- * forwarded again.
+ * The runtime actor that receives the matcher's requests on each node. The *matcher* (`matcher.ts`) pairs the effects
+ * that wait in task queues with the workers that poll those queues. This actor runs it on the leader of the system
+ * group. On other nodes, it forwards each request to the possible leaders, one after another.
+ *
+ * A request travels at most one hop: a node that is not the leader rejects a request from another node's matcher actor.
  */
 
 import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
@@ -67,6 +69,7 @@ class MatcherActor implements Actor<Protocol> {
     this.#mustSubscribe = options.groups.includes(SYSTEM)
   }
 
+  /** A full mailbox has dropped a `leadership` message. Subscribing again makes the group send the current state. */
   onOverflow(): void {
     subscribeToLeadership(this.#context)
   }

@@ -1,14 +1,20 @@
 /**
- * Shares the matcher's memory among credentials, and a credential's part among its queues. Both levels use dynamic
- * thresholds (Choudhury and Hahne, 1998): a share is a fraction of what is still free, so a credential that has much leaves
- * room for those that have little.
+ * Shares the matcher's memory among credentials, and a credential's part among its task queues. A *credential* here is
+ * the IAM principal as which a worker has authenticated.
+ *
+ * Both levels use dynamic thresholds (Choudhury and Hahne, 1998). With `new Holdings(share, total)`, each holder may
+ * have `share` times the fraction of `total` that is still free, so a holder that has much leaves room for the others.
  */
 
 import { Holdings } from '../../../base/holdings.ts'
 
 const TOTAL_BYTES = 64 * 1024 * 1024
-/** A credential that is alone can fill half of the total, and a queue a fifth of that. */
+/** The most that a lone credential can hold. At half of the total, it holds as much as is still free. */
 const CREDENTIAL_BYTES = TOTAL_BYTES / 2
+/**
+ * A task queue may hold a quarter of what its credential has free. A lone queue thus stops at a fifth of
+ * `CREDENTIAL_BYTES`, when four fifths are free.
+ */
 const QUEUE_BYTES = CREDENTIAL_BYTES / 4
 /** The memory of a worker or a poll, and of each effect that it names. */
 const [ENTRY_BYTES, EFFECT_BYTES] = [512, 128]

@@ -41,7 +41,7 @@ import type { Subscriber } from './subscriber.ts'
 import { Waits } from './waits.ts'
 
 /** The estimated memory of a subscriber, without the strings of its request. */
-const MEMBER_BYTES = 768
+const SUBSCRIBER_BYTES = 768
 const RETRY_MS = 200
 const NO_SPACE = rejected('no-space', 'a disk or the quota is full, so no connection can be stored')
 
@@ -59,7 +59,7 @@ export interface HostSubscriptionsOptions extends SubscriptionBudgets {
 }
 
 const bytesOf = ({ actor, input, user }: SubscriptionRequest): number =>
-  MEMBER_BYTES + actor.key.length + input.length + (user?.claims.length ?? 0)
+  SUBSCRIBER_BYTES + actor.key.length + input.length + (user?.claims.length ?? 0)
 
 export class HostSubscriptions implements SubscriptionHooks {
   readonly waits: Waits

@@ -249,11 +249,11 @@ export function openApiDocument(manifests: Iterable<KindManifest>, isOpen: boole
 
 /**
  * Converts a zod schema to JSON Schema. A part that cannot be expressed allows any value. zod's references are relative
- * to the schema, so they are rebased to `place`, the schema's location in the document.
+ * to the schema, so they are rebased to `pointer`, the schema's location in the document.
  */
-function jsonSchemaOf(schema: Schema, io: Io, place: string): object {
+function jsonSchemaOf(schema: Schema, io: Io, pointer: string): object {
   const moved = (key: string, value: unknown): unknown =>
-    key === '$ref' && typeof value === 'string' ? value.replace(/^#/, place) : value
+    key === '$ref' && typeof value === 'string' ? value.replace(/^#/, pointer) : value
   const convert = () => schema.toJSONSchema({ io, unrepresentable: 'any' })
   const { $schema: _, ...json } = attempt(() => JSON.parse(JSON.stringify(convert(), moved))) ?? {}
   return json

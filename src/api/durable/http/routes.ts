@@ -34,6 +34,7 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     parse: callRequest,
     render(answer) {
       if (answer.type === 'threw') return thrownProblem(answer)
+      // An HTTP call has no `order`, so `../port.ts` waits for a deferred reply, and never answers `deferred`.
       return must('reply' in answer ? answer.reply : undefined, 'the port awaits a deferred reply')
     },
   }),
@@ -56,7 +57,6 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     parse: () => ({}),
     render: (kinds) => JSON.stringify({ kinds: kinds.map((each) => ({ ...each, durable: true })) }),
   }),
-  // Before the list, because an index can have the name `actors`.
   route({
     verb: 'GET',
     path: /^kinds\/([^/]+)\/indexes\/([^/]+)$/,
@@ -99,7 +99,8 @@ export const routesOf = (openApi: () => string): readonly Route[] => [
     render: (reply) => JSON.stringify(reply),
   }),
   ...QUEUE_ROUTES,
-  // The request is only for its admission.
+  // The OpenAPI document has no operation of its own. This route runs `listKinds` and ignores the result, so that only
+  // a caller who may list the kinds gets the document.
   route({
     verb: 'GET',
     path: /^openapi\.json$/,
@@ -140,7 +141,8 @@ function pauseRequest({ body }: HttpRequest): Requests['pause'] | Problem {
     name = '',
     isPaused,
   } = propertiesOf(body.length <= MAX_PAUSE_BYTES && jsonOrText(body.toString()))
-  // The service validates these for every transport.
+  // The service validates these fields for every transport. A body that is too large, or is not a JSON object, leaves
+  // `scope` undefined, and so is rejected there.
   return { scope, name, isPaused } as Requests['pause']
 }
 

@@ -193,9 +193,9 @@ export class ClientSocket implements SocketOutput, Holder {
   readonly #read = (): void => {
     if (this.#isReading) return
     this.#isReading = true
-    let hasTurn = true
-    while (hasTurn && this.#inputs.size > 0 && !this.#services.isAuthenticating)
-      hasTurn = runPaced(this.#peer, this.#readOne, this.#read)
+    let mayContinue = true
+    while (mayContinue && this.#inputs.size > 0 && !this.#services.isAuthenticating)
+      mayContinue = runPaced(this.#peer, this.#readOne, this.#read)
     this.#isReading = false
     if (this.#inputs.size > 0) this.#webSocket.pause()
     else if (this.#webSocket.isPaused) this.#webSocket.resume()

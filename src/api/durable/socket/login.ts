@@ -2,6 +2,7 @@
  * Authenticates one WebSocket, and passes the operations of `session.ts` to `../port.ts` with the latest token that the
  * gate has admitted. The gate sees a login as a long-lived stream, which it aborts when the token is no longer valid. A
  * client can renew its token on the open socket, but only for the same caller.
+ * After any failed login, the session must close the socket.
  */
 
 import { must } from '../../../base/assert.ts'

@@ -32,9 +32,9 @@ const SERVER_OPTIONS = {
   maxFragments: 1024,
   maxBufferedChunks: 4096,
   closeTimeout: 1000,
-  // One message of each socket per turn of the event loop.
+  // Each socket delivers at most one message per iteration of the event loop.
   allowSynchronousEvents: false,
-  // A pong takes its turn like any other work.
+  // `ClientSocket` answers pings itself, so that pongs are paced like any other work.
   autoPong: false,
 }
 

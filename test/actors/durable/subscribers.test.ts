@@ -12,7 +12,7 @@ import { probe, room } from '../../support/room-actors.ts'
 import { ROOM, requestOf, SubscriptionHost } from '../../support/subscription-host.ts'
 
 /** What a member of `room/ada` counts besides its input and claims. */
-const MEMBER_BYTES = 768 + 3
+const SUBSCRIBER_BYTES = 768 + 3
 /** What a held broadcast `note` counts besides its string. */
 const NOTE_BYTES = 128 + 25
 const RETRY_MS = 200
@@ -54,10 +54,16 @@ test('an attachment counts its key, input and claims, also after a renewal, up t
   const withClaims = (claims: string) =>
     requestOf('subscribe', 'ada', { input: '1234', user: { id: 'ada', claims } })
   host.attach(1, withClaims('{}'))
-  assert.deepEqual([host.subscriberBudget.bytes, host.subscriptions.size], [MEMBER_BYTES + 6, 1])
+  assert.deepEqual(
+    [host.subscriberBudget.bytes, host.subscriptions.size],
+    [SUBSCRIBER_BYTES + 6, 1],
+  )
   host.attach(1, withClaims('{"a":1}'))
-  assert.deepEqual([host.subscriberBudget.bytes, host.subscriptions.size], [MEMBER_BYTES + 11, 1])
-  const small = new SubscriptionHost({ memberBytes: 2 * MEMBER_BYTES })
+  assert.deepEqual(
+    [host.subscriberBudget.bytes, host.subscriptions.size],
+    [SUBSCRIBER_BYTES + 11, 1],
+  )
+  const small = new SubscriptionHost({ memberBytes: 2 * SUBSCRIBER_BYTES })
   for (const [id, input] of ['', '1', ''].entries())
     small.attach(id, requestOf('subscribe', undefined, { input }))
   assert.deepEqual(small.settle().sort(), ['0 value 0', '1 ended overloaded', '2 value 0'])
