@@ -10,7 +10,6 @@ export { parseJson, strictJson, stringifyJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export { type Cause, causesOf } from '../core/durable/causes.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
-export type { Requester } from '../core/durable/deferred.ts'
 export type { HistoryOptions } from '../core/durable/history-entry.ts'
 export { checkIndexValue, type IndexValue } from '../core/durable/indexes.ts'
 export type {
@@ -22,6 +21,7 @@ export type {
   HandlerRole,
   KindRole,
   Operation,
+  Requester,
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'

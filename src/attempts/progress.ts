@@ -10,7 +10,8 @@ import { parseJson, strictJson } from '../base/json.ts'
 import { propertiesOf } from '../base/properties.ts'
 import { messageOf } from '../core/durable/causes.ts'
 import { abbreviate } from '../core/durable/limits.ts'
-import { checkSaved, type SavedValues } from '../core/durable/saved.ts'
+import { checkSaved } from '../core/durable/saved.ts'
+import type { SavedValues } from '../core/durable/types.ts'
 import type { Secrets } from './secrets.ts'
 
 /** Stores a saved value, and resolves once the value is committed. An attempt has at most one such call in flight. */

@@ -6,7 +6,7 @@
 import type { z } from 'plasma-cluster/actors'
 
 /**
- * `Role` says who can use the handler: clients and actors (`call`), only clients (`query`), or only actors
+ * `Role` says who can use the handler: clients and actors (`call`), clients and actors' requests (`query`), or only actors
  * (`internal`).
  */
 export interface Method<Input, Reply, Role = 'call'> {

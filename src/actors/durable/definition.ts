@@ -11,7 +11,6 @@ import {
   checkDefinition,
   LATEST_OPTIONS,
 } from '../../core/durable/check-definition.ts'
-import type { Requester } from '../../core/durable/deferred.ts'
 import type { HistoryOptions } from '../../core/durable/history-entry.ts'
 import type { IndexValue } from '../../core/durable/indexes.ts'
 import type {
@@ -21,6 +20,7 @@ import type {
   HandlerRole,
   KindRole,
   Operation,
+  Requester,
   RetryOptions,
 } from '../../core/durable/types.ts'
 import type { CollectionDefinitions, Immutable, ReadonlyCollections } from './collection.ts'

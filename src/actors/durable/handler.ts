@@ -8,12 +8,12 @@
 
 import { z } from 'zod'
 import { propertiesOf } from '../../base/properties.ts'
-import type { Requester } from '../../core/durable/deferred.ts'
 import type {
   ActorId,
   Connection,
   DurableCaller,
   HandlerRole,
+  Requester,
   ResultError,
 } from '../../core/durable/types.ts'
 import type {

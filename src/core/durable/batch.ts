@@ -22,6 +22,7 @@ import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
 import type { Broadcast } from './subscriptions.ts'
 import { BLOCKED, backlogEntries, encodeBacklog } from './tasks.ts'
+import type { LoadedActor } from './transaction.ts'
 import { isAttended } from './waits.ts'
 
 /**
@@ -35,25 +36,10 @@ const MAX_RETRY_FACTOR = 10
 /** Values by key. Undefined deletes the row. */
 export type RowWrites = Map<KeyText, Bytes | undefined>
 
-/** An actor in a host's memory. A batch changes it in place, so it must be reloaded if the commit fails. */
-export interface LoadedActor {
-  readonly row: KeyText
-  record: ActorRecord
-  /** The parsed state. While a batch is open, it is newer than `record.state`. */
-  readonly state: ParsedState | undefined
-}
-
 /** Something that happens outside the actor's rows, and so must wait until the change that causes it is durable. */
 export interface SideEffect {
   onCommit(): void
   readonly onAbort?: (() => void) | undefined
-}
-
-export interface ParsedState {
-  /** An upper bound on the size of the state's JSON text. */
-  readonly bytes: number
-  /** Returns the state's JSON text, or undefined if the record has that text already. */
-  takeText(): string | undefined
 }
 
 export class Batch {

@@ -12,7 +12,7 @@ import { OWN_VERSION, OwnCollection } from './own-collections.ts'
 import type { Send } from './record.ts'
 import { rowRecord } from './record.ts'
 import { failedOutcome } from './tasks.ts'
-import type { ActorId } from './types.ts'
+import type { Requester } from './types.ts'
 
 /** The name of the hidden collection. */
 const DEFERRED = '$deferred'
@@ -20,14 +20,6 @@ const DEFERRED = '$deferred'
 export const WITHDRAW = '$withdraw'
 /** The name under which `onWithdraw` runs. */
 export const WITHDRAWN = '$withdrawn'
-
-/** An actor or a client that waits for a deferred reply. It is JSON, so you can store it. A client has the kind `$client`. */
-export interface Requester extends ActorId {
-  /** The ID that `request` returned to the requesting actor. */
-  readonly id: number
-  /** A number that is unique among the requests to this actor, and increases with each. */
-  readonly number: number
-}
 
 /** Each row has a `Requester`. */
 export const deferredRows = new OwnCollection(DEFERRED)

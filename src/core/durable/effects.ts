@@ -5,7 +5,6 @@
  */
 
 import { VERSION_0_5 } from '../../base/versions.ts'
-import type { ActorHost } from './host.ts'
 import { lostAttempts } from './lost-attempts.ts'
 import type { Task } from './record.ts'
 import { mayHaveSaved } from './saved.ts'
@@ -18,7 +17,7 @@ import {
   taskIndexOf,
   updateTaskIndex,
 } from './tasks.ts'
-import type { ActorTransaction } from './transaction.ts'
+import type { ActorHost, ActorTransaction } from './transaction.ts'
 import type { ActorId } from './types.ts'
 
 /**

@@ -109,3 +109,5 @@ export const HISTORY_DEFAULTS: Required<HistoryOptions> = {
   omit: [],
   only: 'all',
 }
+
+export type KeptHistory = Required<HistoryOptions>

@@ -5,13 +5,11 @@
  */
 
 import { stringifyJson } from '../../base/json.ts'
-import type { AttemptEntry, HistoryEntry, HistoryOptions } from './history-entry.ts'
+import type { AttemptEntry, HistoryEntry, KeptHistory } from './history-entry.ts'
 import { historyRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import { type ActorRecord, historyRecord, type Task } from './record.ts'
 import type { ActorTransaction } from './transaction.ts'
-
-export type KeptHistory = Required<HistoryOptions>
 
 const SLOW_ATTEMPT_MS = 1000
 const EMPTY_HISTORY = { swept: 1, first: 1, half: 1, next: 1, bytes: 0 }

@@ -1,12 +1,11 @@
 /** Describes one run of a user's handler: what caused it, and what it has done. `run.ts` applies the result to the actor. */
 
 import type { Bytes } from '../../base/bytes.ts'
-import type { Requester } from './deferred.ts'
 import type { CallAccess } from './iam.ts'
 import type { CallOutcome, Missed, Rejected, Threw, WaitChange, Waiter } from './outcomes.ts'
 import type { ActorRecord, Send } from './record.ts'
 import type { Broadcast } from './subscriptions.ts'
-import type { ActorCall, DurableCaller, Exception, UserCodeLabel } from './types.ts'
+import type { ActorCall, DurableCaller, Exception, Requester, UserCodeLabel } from './types.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {

@@ -8,7 +8,6 @@ import { assert } from '../../base/assert.ts'
 import type { ChunkRange } from './chunk-log.ts'
 import { block } from './effects.ts'
 import { addAttempt } from './history.ts'
-import type { ActorHost, Reserve } from './host.ts'
 import type { Invocation, Observed } from './invocation.ts'
 import { actorOfRow, parseTaskIndexRow, taskIndexRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
@@ -33,7 +32,7 @@ import {
   updateTaskIndex,
   waitUntilMs,
 } from './tasks.ts'
-import type { ActorRows, ActorTransaction } from './transaction.ts'
+import type { ActorHost, ActorRows, ActorTransaction, Reserve } from './transaction.ts'
 import type { Transactor } from './transactor.ts'
 import type { ActorId } from './types.ts'
 import { isOwnTask, runOwnTask, withdrawRequest } from './withdrawals.ts'

@@ -19,15 +19,13 @@ import { addOwnTask } from './own-tasks.ts'
 import { type ActorRecord, isBeforeDeletion, rowRecord, type Task } from './record.ts'
 import { readTask, removeTask } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
+import type { SavedValues } from './types.ts'
 
 /** The task that deletes an effect's saved values. Its input is the effect's ID. */
 export const FORGET = '$forget'
 
 /** Each row is `{ attempt, number, value }`. */
 export const savedRows = new OwnCollection('$saved')
-
-/** JSON text by name. */
-export type SavedValues = ReadonlyMap<string, string>
 
 export const NOTHING_SAVED: SavedValues = new Map()
 

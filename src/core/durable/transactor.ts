@@ -10,11 +10,10 @@
 import { assert } from '../../base/assert.ts'
 import type { KeyText } from '../../base/bytes.ts'
 import type { Batch } from './batch.ts'
-import type { ActorHost } from './host.ts'
+import { catchMisses, OpenTransaction } from './open-transaction.ts'
 import type { ActorRecord } from './record.ts'
 import type { Misses } from './row-cache.ts'
-import type { ActorTransaction, TransactedActor, Work } from './transaction.ts'
-import { catchMisses, OpenTransaction } from './transaction.ts'
+import type { ActorHost, ActorTransaction, TransactedActor, Work } from './transaction.ts'
 
 export class Transactor<Actor extends TransactedActor = TransactedActor> {
   readonly host: ActorHost

@@ -309,3 +309,14 @@ export interface UserCodeLabel extends ActorId {
  * function throws, with or without calling `run`, the effect is that of a handler that throws.
  */
 export type RunUserCode = <T>(label: UserCodeLabel, run: () => T) => T
+
+/** JSON text by name. */
+export type SavedValues = ReadonlyMap<string, string>
+
+/** An actor or a client that waits for a deferred reply. It is JSON, so you can store it. A client has the kind `$client`. */
+export interface Requester extends ActorId {
+  /** The ID that `request` returned to the requesting actor. */
+  readonly id: number
+  /** A number that is unique among the requests to this actor, and increases with each. */
+  readonly number: number
+}

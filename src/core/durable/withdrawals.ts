@@ -8,7 +8,6 @@
 
 import { must } from '../../base/assert.ts'
 import { encodeRowKey } from './collection-keys.ts'
-import type { Requester } from './deferred.ts'
 import { deferredKey, deferredRows, WITHDRAW, WITHDRAWN } from './deferred.ts'
 import { taskRow } from './keys.ts'
 import { destinationOf, enqueue, newSend } from './outbox.ts'
@@ -19,7 +18,7 @@ import { taskRecord } from './record.ts'
 import { FORGET, forget } from './saved.ts'
 import { failedOutcome, removeTask, replaceTask, waitUntilMs } from './tasks.ts'
 import type { ActorTransaction } from './transaction.ts'
-import type { ActorId } from './types.ts'
+import type { ActorId, Requester } from './types.ts'
 import { changeWait, readWaiter, requesterOf, waitRows, writeAbsentWaiter } from './waits.ts'
 
 /** The task that makes a deleted actor's requests time out. Its input is the task ID at which its scan continues. */

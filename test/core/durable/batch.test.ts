@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { MAX_TRACE_BYTES } from '../../../src/base/tracer.ts'
-import { Batch, dataBytes, type LoadedActor } from '../../../src/core/durable/batch.ts'
+import { Batch, dataBytes } from '../../../src/core/durable/batch.ts'
 import { CONNECTIONS } from '../../../src/core/durable/connections.ts'
 import { presenceRow, wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
@@ -16,6 +16,7 @@ import {
 } from '../../../src/core/durable/record.ts'
 import { addResult } from '../../../src/core/durable/sessions.ts'
 import { MAX_TRACED } from '../../../src/core/durable/traces.ts'
+import type { LoadedActor } from '../../../src/core/durable/transaction.ts'
 import {
   MAX_RESERVED_WRITE_BYTES,
   MAX_VALUE_BYTES,

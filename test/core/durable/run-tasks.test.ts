@@ -3,7 +3,6 @@ import { test } from 'node:test'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
 import { leased, startEffects } from '../../../src/core/durable/effects.ts'
 import { HISTORY_DEFAULTS } from '../../../src/core/durable/history-entry.ts'
-import type { Reserve } from '../../../src/core/durable/host.ts'
 import { taskIndexRow, taskRow } from '../../../src/core/durable/keys.ts'
 import type { ActorRecord, Task } from '../../../src/core/durable/record.ts'
 import {
@@ -13,6 +12,7 @@ import {
   applyReport,
 } from '../../../src/core/durable/run-tasks.ts'
 import { addTask, BLOCKED, outcomeOf } from '../../../src/core/durable/tasks.ts'
+import type { Reserve } from '../../../src/core/durable/transaction.ts'
 import {
   ACTOR,
   assertHas,

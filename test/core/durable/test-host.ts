@@ -6,17 +6,11 @@ import { applyDelivery } from '../../../src/core/durable/apply.ts'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { leased } from '../../../src/core/durable/effects.ts'
 import { GcWatermarks } from '../../../src/core/durable/gc-watermarks.ts'
-import type { KeptHistory } from '../../../src/core/durable/history.ts'
-import type { HistoryEntry, RunEntry } from '../../../src/core/durable/history-entry.ts'
 import type {
-  ActorHost,
-  AttemptTracker,
-  HandlerRunner,
-  KindSettings,
-  Reserve,
-  SubscriptionHooks,
-  UserBudgets,
-} from '../../../src/core/durable/host.ts'
+  HistoryEntry,
+  KeptHistory,
+  RunEntry,
+} from '../../../src/core/durable/history-entry.ts'
 import type {
   HandlerRun,
   Invocation,
@@ -38,7 +32,17 @@ import {
 } from '../../../src/core/durable/record.ts'
 import { type Misses, RowCache } from '../../../src/core/durable/row-cache.ts'
 import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
-import type { ActorTransaction, TransactedActor } from '../../../src/core/durable/transaction.ts'
+import type {
+  ActorHost,
+  ActorTransaction,
+  AttemptTracker,
+  HandlerRunner,
+  KindSettings,
+  Reserve,
+  SubscriptionHooks,
+  TransactedActor,
+  UserBudgets,
+} from '../../../src/core/durable/transaction.ts'
 import { Transactor } from '../../../src/core/durable/transactor.ts'
 
 export const ACTOR = { kind: 'a', key: 'k' }

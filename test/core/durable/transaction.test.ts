@@ -2,15 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Batch } from '../../../src/core/durable/batch.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
+import { ROWS_MISSING } from '../../../src/core/durable/open-transaction.ts'
 import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
 import type { ActorRecord } from '../../../src/core/durable/record.ts'
 import { addResult } from '../../../src/core/durable/sessions.ts'
 import { addDeadLetter, addTask, replaceTask } from '../../../src/core/durable/tasks.ts'
-import {
-  type ActorTransaction,
-  ROWS_MISSING,
-  type TransactedActor,
-} from '../../../src/core/durable/transaction.ts'
+import type { ActorTransaction, TransactedActor } from '../../../src/core/durable/transaction.ts'
 import { Transactor } from '../../../src/core/durable/transactor.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import {

@@ -11,7 +11,6 @@ import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { parseJson } from '../../../base/json.ts'
 import { encodeRowKey } from '../../../core/durable/collection-keys.ts'
-import type { Requester } from '../../../core/durable/deferred.ts'
 import {
   deferredKey,
   deferredRows,
@@ -81,6 +80,7 @@ import type {
   CallResult,
   DurableCaller,
   HandlerRole,
+  Requester,
 } from '../../../core/durable/types.ts'
 import {
   CLIENT,

@@ -8,7 +8,6 @@ import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import type { Task } from '../../../core/durable/record.ts'
 import { isFinal } from '../../../core/durable/run.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
-import type { SavedValues } from '../../../core/durable/saved.ts'
 import {
   type AttemptEnd,
   failedAttempts,
@@ -16,7 +15,7 @@ import {
   outcomeOf,
   retryDelayMs,
 } from '../../../core/durable/tasks.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
+import type { ActorId, SavedValues } from '../../../core/durable/types.ts'
 import type { Address } from '../../../runtime/index.ts'
 import type { Effect } from '../effect.ts'
 

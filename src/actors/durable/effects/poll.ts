@@ -6,7 +6,6 @@
 
 import { traceparentOf } from '../../../base/tracer.ts'
 import { renewed } from '../../../core/durable/effects.ts'
-import type { ActorHost } from '../../../core/durable/host.ts'
 import { type DurableLimits, utf8Length } from '../../../core/durable/limits.ts'
 import type { Task } from '../../../core/durable/record.ts'
 import {
@@ -15,6 +14,7 @@ import {
   RENEWALS_PER_LEASE,
 } from '../../../core/durable/task-queues.ts'
 import { member } from '../../../core/durable/tasks.ts'
+import type { ActorHost } from '../../../core/durable/transaction.ts'
 import { idempotencyKeyOf } from '../code/effect-values.ts'
 import type { Effect } from '../effect.ts'
 import type { ReservedAttempt } from './attempt.ts'

@@ -9,17 +9,19 @@
 import type { KeyText } from '../../../base/bytes.ts'
 import { ChunkLog } from '../../../core/durable/chunk-log.ts'
 import { leased } from '../../../core/durable/effects.ts'
-import type { AttemptTracker, Reservation } from '../../../core/durable/host.ts'
 import type { Invocation } from '../../../core/durable/invocation.ts'
 import type { Interruption } from '../../../core/durable/lost-attempts.ts'
 import type { ActorRecord, Task } from '../../../core/durable/record.ts'
 import type { ChunkReport } from '../../../core/durable/run-tasks.ts'
-import type { SavedValues } from '../../../core/durable/saved.ts'
 import type { LeasedTask } from '../../../core/durable/task-queues.ts'
 import type { AttemptEnd } from '../../../core/durable/tasks.ts'
 import { findTaskIndex, taskIndexOf } from '../../../core/durable/tasks.ts'
-import type { ActorTransaction } from '../../../core/durable/transaction.ts'
-import type { ActorId } from '../../../core/durable/types.ts'
+import type {
+  ActorTransaction,
+  AttemptTracker,
+  Reservation,
+} from '../../../core/durable/transaction.ts'
+import type { ActorId, SavedValues } from '../../../core/durable/types.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { effectOf, workerQueueOf } from '../code/invoke.ts'
 import type { Effect } from '../effect.ts'

@@ -6,13 +6,12 @@
  */
 
 import type { KeyText } from '../../../base/bytes.ts'
-import type { LoadedActor } from '../../../core/durable/batch.ts'
 import { sweep } from '../../../core/durable/collections.ts'
 import { lastReply } from '../../../core/durable/deferred.ts'
 import { hasDroppedEntries, sweepHistory } from '../../../core/durable/history.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import { canRefill, destinationOf, enqueue, refill } from '../../../core/durable/outbox.ts'
-import type { ActorTransaction } from '../../../core/durable/transaction.ts'
+import type { ActorTransaction, LoadedActor } from '../../../core/durable/transaction.ts'
 import type { WorkItem } from './active-actor.ts'
 
 /** Limits the actors that do chores at once, because each loads up to a page of rows. */

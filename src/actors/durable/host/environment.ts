@@ -6,8 +6,12 @@
 import type { Mark } from '../../../base/marks.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { GcWatermarks } from '../../../core/durable/gc-watermarks.ts'
-import type { ActorHost, KindSettings, SubscriptionHooks } from '../../../core/durable/host.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type {
+  ActorHost,
+  KindSettings,
+  SubscriptionHooks,
+} from '../../../core/durable/transaction.ts'
 import type { UserCode } from '../code/invoke.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
 import type { BlockedActors, ChunkStreams } from '../effects/reservations.ts'

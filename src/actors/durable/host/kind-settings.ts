@@ -2,9 +2,9 @@
 
 import { must } from '../../../base/assert.ts'
 import { HISTORY_DEFAULTS } from '../../../core/durable/history-entry.ts'
-import type { KindSettings } from '../../../core/durable/host.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'
+import type { KindSettings } from '../../../core/durable/transaction.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { effectOf } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'

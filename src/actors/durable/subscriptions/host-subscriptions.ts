@@ -13,7 +13,6 @@ import { applyConnect, applyDisconnect } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import { denied } from '../../../core/durable/end-users.ts'
-import type { SubscriptionHooks } from '../../../core/durable/host.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome, WaitChange } from '../../../core/durable/outcomes.ts'
 import { applyDueTasks, type ChunkReport } from '../../../core/durable/run-tasks.ts'
@@ -24,7 +23,11 @@ import {
   subscriptionId,
 } from '../../../core/durable/subscriptions.ts'
 import { HANDLER_INDEX } from '../../../core/durable/tasks.ts'
-import type { ActorTransaction, StateChange } from '../../../core/durable/transaction.ts'
+import type {
+  ActorTransaction,
+  StateChange,
+  SubscriptionHooks,
+} from '../../../core/durable/transaction.ts'
 import type { ActorId, VerifiedUser } from '../../../core/durable/types.ts'
 import { withdrawWait } from '../../../core/durable/withdrawals.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
