@@ -21,7 +21,7 @@ import { APPLICATION, actor } from './model/application.ts'
 import { replay } from './model/director.ts'
 import { type History, recordHistory, type Step } from './model/history.ts'
 
-const SEEDS = IS_FULL_TIER ? Array.from({ length: 100 }, (_, i) => i) : [9, 15, 17, 18]
+const SEEDS = IS_FULL_TIER ? Array.from({ length: 100 }, (_, i) => i) : [1, 9, 15, 17, 18]
 
 describe('a history of the cluster', () => {
   const histories: History[] = []

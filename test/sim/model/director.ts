@@ -4,6 +4,7 @@
  */
 
 import assert from 'node:assert/strict'
+import { mock } from 'node:test'
 import { Randomness, RandomStream } from '../../../sim/engine/world/random.ts'
 import { Scheduler } from '../../../sim/engine/world/scheduler.ts'
 import type { ModelActor } from '../../../sim/user/model/actor.ts'
@@ -13,6 +14,7 @@ import { CommittedStates, nameOf } from '../../../sim/user/states.ts'
 import { userFrames } from '../../../sim/user/user-stack.ts'
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import { UserHandlers } from '../../../src/actors/durable/host/user-handlers.ts'
 import { onceOf } from '../../../src/api/durable/requests.ts'
 import { must } from '../../../src/base/assert.ts'
 import { WITHDRAW } from '../../../src/core/durable/deferred.ts'
@@ -62,6 +64,24 @@ function queueOf(actor: ModelActor, name: string): Task[] {
 
 function identify({ kind, key, source, handler, input, caller, task, dueMs }: Invocation) {
   return { kind, key, source, handler, input, from: caller.actor, task, dueMs }
+}
+
+/**
+ * A handler that had to wait for rows sees the time of its first run, while its transaction has a later time. The model never
+ * waits for rows, so this gives its handlers the earlier time in the way that a load would.
+ */
+function withHandlerTime<T>(nowMs: number, run: () => T): T {
+  const { invoke } = UserHandlers.prototype
+  const rerun: typeof invoke = function (this: UserHandlers, tx, invocation) {
+    tx.work.rerun = { nowMs, random: [], runs: 0 }
+    return invoke.call(this, tx, invocation)
+  }
+  mock.method(UserHandlers.prototype, 'invoke', rerun)
+  try {
+    return run()
+  } finally {
+    mock.reset()
+  }
 }
 
 /** Returns the kind of each step. Throws if the model cannot take one, or if it has another outcome. */
@@ -144,11 +164,11 @@ class Director {
     // A withdrawal has taken a number, which tells when it was sent. That time matters if the clock is set back later.
     this.#nowMs = sentMsOf(step.lastSequence)
     if (step.lastSequence > actor.record.lastSequence) this.#runHiddenTasks(actor)
-    this.#nowMs = nowMs
+    this.#nowMs = after.nowMs ?? nowMs
     this.#deliverLateReplies()
     this.#random = after.random ?? 0
     this.#expected = step
-    this.kinds.push(this.#cause(actor, step))
+    this.kinds.push(withHandlerTime(nowMs, () => this.#cause(actor, step)))
     assert.ok(this.#expected === undefined, 'the model runs no handler')
     if (outcome.type === 'threw') this.kinds.push(`${invocation.source} that throws`)
     if (outcome.type === 'returned' && outcome.state === '') this.kinds.push('deletion')
@@ -275,7 +295,6 @@ class Director {
     const result = invoke()
     assert.deepEqual(outcomeOf(run, result), step.outcome, 'the outcome differs')
     this.#expected = undefined
-    this.#nowMs = step.after.nowMs ?? step.nowMs
     return result
   }
 }
