@@ -102,6 +102,10 @@ export async function buildLibraries(directory = import.meta.dirname): Promise<v
     splitting: false,
     platform: 'browser',
     target: 'es2022',
+    // The client needs no other package. One that slips in stays an import, which the package's test refuses.
+    packages: 'external',
+    // This also drops the docstrings, which a page would otherwise download. Editors read them from the declarations.
+    minifyWhitespace: true,
     outfile: join(directory, BROWSER.default),
   })
 }
