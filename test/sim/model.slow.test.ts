@@ -84,7 +84,7 @@ describe('a history of the cluster', () => {
     )
     corrupt(returned('message'), () => [], /another input next|no message is in flight|differs/)
     const early = (step: Step): Step[] => [{ ...step, nowMs: Number(step.invocation.dueMs) - 1 }]
-    corrupt(returned('timer'), early, /runs no handler/)
+    corrupt(returned('timer'), early, /a time before the timer is due/)
     const other = (step: Step): Step[] => [
       { ...step, outcome: Object({ ...step.outcome, rows: [] }) },
     ]

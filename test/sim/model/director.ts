@@ -156,6 +156,7 @@ class Director {
   take(step: Step): void {
     const { invocation, nowMs, outcome, after } = step
     const actor = this.#model.actor(invocation)
+    assert.ok(nowMs >= (invocation.dueMs ?? 0), 'the handler saw a time before the timer is due')
     this.#nowMs = after.nowMs ?? nowMs
     this.#deliverLateReplies()
     this.#endFormerEffects(actor, step)
