@@ -111,7 +111,9 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     await shows(page, '.nested .heading > span', /attempt 3 .* succeeds$/)
     await shows(page, '#history', 'started with {"failures":2,')
     assert.doesNotMatch(await page.locator('main').ariaSnapshot(), /ran-work|inputHash|\$deferred/)
-    assert.equal(await page.locator('.nested .bar.failed').count(), 2)
+    assert.equal(await page.locator('.nested .bar.failed').count(), 1)
+    await page.locator('summary', { hasText: '2 attempts of the effect' }).click()
+    await shows(page, '.details', /attempt 1 .* fails.*attempt 2 .* fails/s)
 
     await page.locator('summary', { hasText: 'reserve' }).click()
     await press(page, `${stock.kind}/tea`, 'link')
@@ -134,6 +136,40 @@ describe('the console', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, (
     await shows(page, '#history summary:has(.failed)', 'parked')
     await page.goto(`http://${open.node(0).endpoint}/console#kind=order&index=status&equals=5`)
     await shows(page, '#found', /^the search is invalid: equals/)
+  })
+
+  it('starts a run, and finds it by its key and by a time from the CLI', async () => {
+    const page = await visit(`${open.node(0).endpoint}/console#view=runs&kind=order`)
+    const before = new Date().toISOString()
+    await page.getByText('Start a run').click()
+    await page.fill('#start [name=key]', 'by-hand')
+    await page.waitForFunction(`document.querySelector('#start textarea').value !== ''`)
+    const sample = await page.inputValue('#start textarea')
+    await page.fill('#start textarea', '5')
+    await press(page, 'Start')
+    await shows(page, '#start .error', 'invalid')
+    await page.fill('#start textarea', sample)
+    await press(page, 'Start')
+    await shows(page, '#title', 'order/by-hand')
+
+    await press(page, 'Runs', 'link')
+    await page.fill('[name=by-started]', `>=${before}`)
+    await press(page, 'Search')
+    await shows(page, '#statuses [aria-current]', /^all 1$/)
+    await page.fill('[name=prefix]', 'by-h')
+    await press(page, 'Search')
+    await shows(page, '#by-key tbody', /^order\/by-hand\s*running[\d: -]+$/)
+  })
+
+  it('lists a worker that polls', async () => {
+    const { endpoint } = open.node(0)
+    const page = await visit(`${endpoint}/console#view=effects`)
+    const polling = new AbortController()
+    const body = JSON.stringify({ worker: HOSTILE, effects: ['resize', 'convert'] })
+    const request = { method: 'POST', body, signal: polling.signal }
+    fetch(`http://${endpoint}/v1/queues/media/poll`, request).catch(() => {})
+    await shows(page, '#workers tr', `${HOSTILE}mediaresize, convert`)
+    polling.abort()
   })
 
   it('other sites cannot use an open node, and programs can by any name', async () => {

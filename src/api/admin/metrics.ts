@@ -267,11 +267,12 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_batch_bytes: 'Size of a synced write batch in bytes.',
   plasma_batch_seconds: 'Time until a write batch is durable.',
   plasma_actor_backlog:
-    'Actors that wait for a place for an effect. With an empty effect: those whose timers or tasks are overdue.',
-  plasma_actor_backlog_age_seconds: 'For how long the oldest of those has waited.',
+    'Actors that wait for a permit to run an effect. With an empty effect label: actors whose timers or tasks are overdue.',
+  plasma_actor_backlog_age_seconds: 'How long the oldest actor in plasma_actor_backlog has waited.',
   plasma_queue_workers: 'Workers that have polled or renewed within the last 10 s.',
   plasma_queue_backlog: 'The effects of the actors that wait for a worker.',
-  plasma_queue_oldest_wait_seconds: 'For how long the oldest of those has waited.',
+  plasma_queue_oldest_wait_seconds:
+    'How long the oldest effect in plasma_queue_backlog has waited.',
   plasma_workflow_parked_runs: 'Runs that are parked. Only the sum over all nodes is meaningful.',
   plasma_actor_active: 'Durable actors in memory.',
   plasma_actor_handler_seconds: 'Run time of a handler or timer of a durable actor.',
@@ -294,7 +295,8 @@ export const HELP: Readonly<Record<string, string>> = {
     'Replicated rows that were rejected for a future timestamp.',
   plasma_flare_eventual_lag_seconds: 'Replication lag of eventual namespaces.',
   plasma_actor_dead_letters_total: 'Messages, timers and results that have become dead letters.',
-  plasma_actor_counts_total: 'What handlers have counted, such as the skipped times of a schedule.',
+  plasma_actor_counts_total:
+    'Counters that handlers increment, such as the skipped times of a schedule.',
   plasma_actor_reported_errors_total: 'Parked runs of workflows, and other calls of reportError.',
   plasma_actor_sockets_total: 'WebSockets opened on this node.',
   plasma_actor_users_refused_total:

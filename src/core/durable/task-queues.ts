@@ -109,6 +109,21 @@ export interface QueueStatus {
   readonly effects: readonly string[]
   /** The names in `effects` that none of the workers runs. */
   readonly unserved: readonly string[]
+  /**
+   * The workers, sorted by name. All task queues together list at most 256, so there can be fewer than `workers` says.
+   * No workers are listed until an upgrade from Plasma 0.4 is finalized.
+   */
+  readonly listedWorkers?: readonly WorkerStatus[] | undefined
+}
+
+/** A worker that has recently polled a task queue, or renewed an attempt from it. */
+export interface WorkerStatus {
+  /** The name that the worker has given itself, by default from its host and its process ID. */
+  readonly name: string
+  /** The names of the first 16 effects that the worker implements. */
+  readonly effects: readonly string[]
+  /** The milliseconds since the worker's last poll or renewal. */
+  readonly silentMs: number
 }
 
 /** Identifies an attempt. `startedMs` distinguishes it from an attempt with the same number that a restore has undone. */

@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Matcher } from '../../../src/actors/durable/matcher/matcher.ts'
-import { MAX_POLLED_EFFECTS } from '../../../src/core/durable/task-queues.ts'
+import { MAX_POLLED_EFFECTS, type QueueStatus } from '../../../src/core/durable/task-queues.ts'
 import { descriptorOf, NODE, recordingCaller, TimedContext, times } from './scripted-host.ts'
 
 const LEASE_MS = 10_000
 const { id: region, epoch } = descriptorOf()
 const MOST_EFFECTS = times(MAX_POLLED_EFFECTS, (i) => `e${i}`)
 
-function setUp() {
+function setUp({ isFinalized = true } = {}) {
   const context = new TimedContext()
-  const matcher = new Matcher(context, LEASE_MS)
+  const matcher = new Matcher(context, LEASE_MS, () => isFinalized)
   const poll = (queue: string, worker: string, rest = {}) => {
     const caller = recordingCaller()
     const request = {
@@ -95,4 +95,16 @@ test('the series of a queue go with the queue, or with the leadership', () => {
   context.advance(1000)
   matcher.close()
   assert.deepEqual([answers, gauges(), context.delays], [[undefined], [NaN, NaN, NaN], []])
+})
+
+test('a list has at most 256 workers in all, and none while older nodes may have to decode it', () => {
+  const listedIn = (isFinalized: boolean) => {
+    const { matcher, poll } = setUp({ isFinalized })
+    for (const queue of ['a', 'b', 'c']) times(200, (i) => poll(queue, `${i}`))
+    const caller = recordingCaller()
+    matcher.handlers.list({ kind: 'list', declared: [] }, caller)
+    return (caller.answers[0] as QueueStatus[]).map(({ listedWorkers }) => listedWorkers?.length)
+  }
+  assert.deepEqual(listedIn(true), [200, 56, 0])
+  assert.deepEqual(listedIn(false), [undefined, undefined, undefined])
 })

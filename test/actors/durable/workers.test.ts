@@ -303,8 +303,8 @@ test('a malformed report gets an error, and changes nothing', async () => {
     ['publish', '1', {}, /must be an array/],
     ['publish', '["text"]', {}, /chunk of resize is invalid/],
     ['publish', '[1]', { number: -1 }, /"number" must be/],
-    ['renew', '', { attempt: 'album.zz.1.1.1' }, /not the "id"/],
-    ['renew', '', { attempt: 'album.ff.1.1.1' }, /not the "id"/],
+    ['renew', '', { attempt: 'album.zz.1.1.1' }, /attempt ID is invalid/],
+    ['renew', '', { attempt: 'album.ff.1.1.1' }, /attempt ID is invalid/],
     ['renew', '', { queue: 'a b' }, /queue's name is/],
   ] as const)
     assert.match(await report(attempt, type, body, more), RegExp(`^invalid: .*${error.source}`))
@@ -356,6 +356,7 @@ test('the list counts workers and effects, and forgets both', async () => {
     backlog: 4,
     effects: ['resize'],
     unserved: ['resize'],
+    listedWorkers: [],
   })
   assert.ok(oldestWaitMs > 2000 && oldestWaitMs < 4000)
   await world.call('album/a', 'cancel', second)

@@ -15,6 +15,11 @@ it('reads words, numbers, times, tuples and JSON', () => {
     ['["a", 1]', ['a', 1]],
     ['running, 5m ago', ['running', 700_000]],
     ['2026-01-31 09:00', new Date(2026, 0, 31, 9).getTime()],
+    ['2026-01-31T09:00:01.250Z', Date.UTC(2026, 0, 31, 9, 0, 1, 250)],
+    ['failed, 2026-01-31T10:00+01:00', ['failed', Date.UTC(2026, 0, 31, 9)]],
+    ['2026-01-31', Date.UTC(2026, 0, 31)],
+    ['09:30:00', new Date(1_000_000).setHours(9, 30, 0, 0)],
+    ['2026-13-31', '2026-13-31'],
   ] as const
   for (const [text, value] of cases) assert.deepEqual(parseValue(text, 1_000_000), value)
 })

@@ -1556,6 +1556,9 @@
         oldestWaitMs: count
         unserved: { (list 16): text 63 }
         effects: { (list 16): text 63 }
+        listedWorkers:
+          (added):
+            (list 256): { name: text 128, effects: { (list 16): text 63 }, silentMs: count }
     (error): { (one of): { no-leader: 0, overloaded: 1 } }
   (request offer):
     (body):

@@ -220,6 +220,16 @@
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.backlog.type "integer": present
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.effects.items.type "string": present
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.effects.type "array": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.properties.effects.items.type "string": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.properties.effects.type "array": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.properties.name.type "string": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.properties.silentMs.minimum: present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.properties.silentMs.type "integer": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.required effects: present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.required name: present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.required silentMs: present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.items.type "object": present
+    /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.listedWorkers.type "array": present
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.oldestWaitMs.minimum: present
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.oldestWaitMs.type "integer": present
     /v1/queues.get.responses.200.content.application/json.schema.properties.queues.items.properties.queue.type "string": present

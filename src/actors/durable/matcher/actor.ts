@@ -6,6 +6,7 @@
  * A request travels at most one hop: a node that is not the leader rejects a request from another node's matcher actor.
  */
 
+import { VERSION_0_5 } from '../../../base/versions.ts'
 import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
 import {
   type Actor,
@@ -20,7 +21,7 @@ import {
 } from '../../../runtime/index.ts'
 import { groupActor, leadershipProtocol } from '../../chainfire/group/protocol.ts'
 import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
-import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
 import { Matcher } from './matcher.ts'
 import { type MatcherRequests, matcherActor, matcherRequests } from './protocol.ts'
 
@@ -43,7 +44,7 @@ export const defineMatcher = (options: NodeActorOptions, deps: NodeActorDeps) =>
 class MatcherActor implements Actor<Protocol> {
   readonly #context: Context<Protocol>
   readonly #locator: LeaderLocator
-  readonly #leaseMs: number
+  readonly #createMatcher: () => Matcher
   /**
    * True if the actor has yet to subscribe to changes of leadership. Most clusters have no workers, so it does that at
    * the first request.
@@ -56,16 +57,16 @@ class MatcherActor implements Actor<Protocol> {
     leadership: ({ isReadyLeader, leader }) => {
       this.#locator.leader = leader
       if (!isReadyLeader) this.#matcher?.close()
-      this.#matcher = isReadyLeader
-        ? (this.#matcher ?? new Matcher(this.#context, this.#leaseMs))
-        : undefined
+      this.#matcher = isReadyLeader ? (this.#matcher ?? this.#createMatcher()) : undefined
     },
   }
 
   constructor(context: Context<Protocol>, options: NodeActorOptions, deps: NodeActorDeps) {
     this.#context = context
     this.#locator = new LeaderLocator(options, deps)
-    this.#leaseMs = (options.durable ?? DURABLE_LIMITS).leaseMs
+    const { leaseMs } = options.durable ?? DURABLE_LIMITS
+    this.#createMatcher = () =>
+      new Matcher(context, leaseMs, () => hasClusterVersion(deps, VERSION_0_5))
     this.#mustSubscribe = options.groups.includes(SYSTEM)
   }
 

@@ -10,7 +10,12 @@
 import type { QueuedEffect, QueueStatus } from '../../../core/durable/task-queues.ts'
 import type { CallerOf, Context, Handlers, Timer } from '../../../runtime/index.ts'
 import { type Entry, MatcherMemory } from './memory.ts'
-import { MAX_LISTED_QUEUES, type MatcherRequests, type Poll } from './protocol.ts'
+import {
+  MAX_LISTED_QUEUES,
+  MAX_LISTED_WORKERS,
+  type MatcherRequests,
+  type Poll,
+} from './protocol.ts'
 import { TaskQueue } from './task-queue.ts'
 
 const SWEEP_MS = 1000
@@ -20,6 +25,8 @@ type MatcherContext = Pick<Context, 'nowMs' | 'createTimer' | 'meter'>
 export class Matcher {
   readonly #context: MatcherContext
   readonly #leaseMs: number
+  /** Returns false while the cluster may have nodes that cannot decode a list of workers. */
+  readonly #canListWorkers: () => boolean
   readonly #queues = new Map<string, TaskQueue>()
   readonly #timer: Timer
   readonly #memory = new MatcherMemory()
@@ -39,10 +46,14 @@ export class Matcher {
       this.#admit(name, entry)?.addWorker(worker, entry, this.#context.nowMs)
       caller.replyNow()
     },
-    list: ({ declared }, caller) => caller.replyNow(this.#list(declared)),
+    list: ({ declared }, caller) => {
+      const statuses = this.#list(declared)
+      caller.replyNow(this.#canListWorkers() ? this.#withWorkers(statuses) : statuses)
+    },
   }
 
-  constructor(context: MatcherContext, leaseMs: number) {
+  constructor(context: MatcherContext, leaseMs: number, canListWorkers: () => boolean) {
+    this.#canListWorkers = canListWorkers
     this.#context = context
     this.#leaseMs = leaseMs
     this.#timer = context.createTimer(() => this.#sweep())
@@ -110,6 +121,17 @@ export class Matcher {
       .sort((a, b) => b.oldestWaitMs - a.oldestWaitMs)
       .slice(0, MAX_LISTED_QUEUES)
       .sort((a, b) => (a.queue < b.queue ? -1 : 1))
+  }
+
+  /** Adds each task queue's workers, until the reply has as many as it may list. */
+  #withWorkers(statuses: readonly QueueStatus[]): QueueStatus[] {
+    let room = MAX_LISTED_WORKERS
+    return statuses.map((status) => {
+      const queue = this.#queues.get(status.queue)
+      const listedWorkers = queue?.listWorkers(this.#context.nowMs, room) ?? []
+      room -= listedWorkers.length
+      return { ...status, listedWorkers }
+    })
   }
 
   #sweep(): void {

@@ -18,6 +18,7 @@ import {
   MAX_POLLED_EFFECTS,
   type QueuedEffect,
   type QueueStatus,
+  type WorkerStatus,
 } from '../../../core/durable/task-queues.ts'
 import { epoch, region } from '../../../core/flaredb/region/types.ts'
 import { declareActor, type MessageOf, request } from '../../../runtime/index.ts'
@@ -26,6 +27,8 @@ import { declareActor, type MessageOf, request } from '../../../runtime/index.ts
 export const MAX_OFFERS = 256
 export const MAX_LISTED_QUEUES = 2048
 export const MAX_LISTED_EFFECTS = 16
+/** The most workers that all task queues of one reply list together. */
+export const MAX_LISTED_WORKERS = 256
 /** A host repeats its offers at this interval, so a new matcher soon has them all. */
 export const OFFER_MS = 1000
 
@@ -52,6 +55,12 @@ const offer = struct({
   oldestWaitMs: count,
 })
 
+const workerStatus = struct<WorkerStatus>({
+  name: workerSchema,
+  effects: list(nameSchema, MAX_LISTED_EFFECTS),
+  silentMs: count,
+})
+
 const status = struct<QueueStatus>({
   queue: queueSchema,
   workers: count,
@@ -59,6 +68,7 @@ const status = struct<QueueStatus>({
   oldestWaitMs: count,
   unserved: list(nameSchema, MAX_LISTED_EFFECTS),
   effects: list(nameSchema, MAX_LISTED_EFFECTS),
+  listedWorkers: added(list(workerStatus, MAX_LISTED_WORKERS)),
 })
 
 const error = oneOf('no-leader', 'overloaded')

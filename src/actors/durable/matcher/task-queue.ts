@@ -4,7 +4,7 @@
  * Workers and offers expire unless they are heard of again.
  */
 
-import type { QueueStatus } from '../../../core/durable/task-queues.ts'
+import type { QueueStatus, WorkerStatus } from '../../../core/durable/task-queues.ts'
 import type { Entry, MatcherMemory } from './memory.ts'
 import { MAX_LISTED_EFFECTS, OFFER_MS, type Offer, type Poll, type Source } from './protocol.ts'
 
@@ -120,6 +120,18 @@ export class TaskQueue {
       effects: [...effects].sort().slice(0, MAX_LISTED_EFFECTS),
       unserved: unserved.sort().slice(0, MAX_LISTED_EFFECTS),
     }
+  }
+
+  /** Returns the first `limit` workers in the order of their names. */
+  listWorkers(nowMs: number, limit: number): WorkerStatus[] {
+    return [...this.#workers]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .slice(0, limit)
+      .map(([name, { effects, atMs }]) => ({
+        name,
+        effects: effects.slice(0, MAX_LISTED_EFFECTS),
+        silentMs: Math.round(nowMs - atMs),
+      }))
   }
 
   #removeWorker(name: string): void {

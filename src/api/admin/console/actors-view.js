@@ -24,7 +24,7 @@ export function ActorsView({ kinds, view }) {
     </main>`
   const hint = name
     ? 'Select an actor, or open any key to call its handlers.'
-    : 'Deploy some with plasma deploy or plasma dev.'
+    : 'Deploy actors with "plasma deploy" or "plasma dev".'
   /** @param {Kind[]} some */
   const items = (some) =>
     some.map(({ kind }) => html`<li>${link(kind, hashWith({ kind }, {}), kind === name)}</li>`)

@@ -9,9 +9,10 @@ import { get } from './actor-api.js'
 import { formatNumber } from './display.js'
 import { startJob } from './jobs-view.js'
 import { field, problem, submitting } from './parts.js'
-import { planTable, retry, retryFields, retryOptionsOf } from './retry-form.js'
+import { planTable, retry, retryOptionsOf } from './retry-form.js'
 import { signalsOf } from './run-panel.js'
 import { countAll, searchOf } from './selection.js'
+import { StepChooser } from './steps.js'
 
 /**
  * @typedef {import('./selection.js').Selection} Selection
@@ -64,8 +65,9 @@ const sampleOf = async ({ kind, first: key }, input) =>
   key &&
   html`<p class="muted">For example, ${kind}/${key}:</p>${await retry({ kind, key }, { ...input, preview: true }).then(planTable, problem)}`
 
-/** @param {{ selections: readonly Selection[], chosen: readonly import('./selection.js').Run[], count: number }} props */
-export function BulkForm({ selections, chosen, count }) {
+/** @param {{ selections: readonly Selection[], chosen: readonly import('./selection.js').Run[], count: number, first: import('./selection.js').Run | undefined }} props `first` is the first run that matches */
+export function BulkForm({ selections, chosen, count, first }) {
+  const example = chosen[0] ?? first
   const [action, setAction] = useState(/** @type {keyof typeof ACTIONS | ''} */ (''))
   const [review, setReview] = useState(/** @type {Review & { chosen?: unknown }} */ ({}))
   const { jobs, sample, error } = review.chosen === chosen ? review : {}
@@ -100,10 +102,10 @@ export function BulkForm({ selections, chosen, count }) {
           ${Object.keys(ACTIONS).map((each) => html`<option value=${each}>${each}</option>`)}
         </select>
       </label>
-      ${action === 'retry' && retryFields()}
+      ${action === 'retry' && example && html`<${StepChooser} run=${{ kind: example.kind.kind, key: example.key }} isForMany />`}
       ${action === 'cancel' && html`${field('reason', 'Reason')}${field('force', 'Without compensations', { type: 'checkbox' })}`}
       ${action === 'signal' && html`<label>Signal<select name="signal" required>${signals.map((name) => html`<option>${name}</option>`)}</select></label>${field('value', 'Value, as JSON')}`}
-      ${action && html`${field('rate', 'Per second', { type: 'number', min: 1, max: 1000, placeholder: '100' })}<button>Review</button>`}
+      ${action && html`${field('rate', 'Runs per second', { type: 'number', min: 1, max: 1000, placeholder: '100' })}<button>Review</button>`}
     </form>
     ${problem(error)}${sample}
     ${action && total !== undefined && html`<p class="actions"><button class="primary" disabled=${total === 0} onClick=${() => start().catch(onError)}>${ACTIONS[action]} ${formatNumber(total)} ${total === 1 ? 'run' : 'runs'}</button></p>`}

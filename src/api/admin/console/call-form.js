@@ -26,11 +26,12 @@ export function useCall({ kind, key }) {
   return [call, html`<pre id="reply" role="status" class=${reply.style}>${text}</pre>`]
 }
 
-/** @param {{ kind: string, handlers: string[], call: Call, action?: string }} props */
-export function CallForm({ kind, handlers, call, action = 'Call' }) {
-  const [chosen, choose] = useState('')
+/**
+ * The state of a field for a handler's input. The field begins with a value of the right shape.
+ * @param {string} kind @param {string} handler @returns {[string, (input: string) => void]}
+ */
+export function useInput(kind, handler) {
   const [input, setInput] = useState('')
-  const handler = handlers.includes(chosen) ? chosen : (handlers[0] ?? '')
   // Reads the schemas each time, because a deployment changes them.
   useLayoutEffect(() => {
     let isWanted = true
@@ -45,17 +46,27 @@ export function CallForm({ kind, handlers, call, action = 'Call' }) {
     return () => {
       isWanted = false
     }
-  }, [handler])
-  /** @param {(value: string) => void} set */
-  const to = (set) => (/** @type {{ target: HTMLInputElement }} */ event) => set(event.target.value)
+  }, [kind, handler])
+  return [input, setInput]
+}
+
+/** Returns a listener that passes a field's value to `set`. @param {(value: string) => void} set */
+export const valueTo = (set) => (/** @type {{ target: HTMLInputElement }} */ event) =>
+  set(event.target.value)
+
+/** @param {{ kind: string, handlers: string[], call: Call, action?: string }} props */
+export function CallForm({ kind, handlers, call, action = 'Call' }) {
+  const [chosen, choose] = useState('')
+  const handler = handlers.includes(chosen) ? chosen : (handlers[0] ?? '')
+  const [input, setInput] = useInput(kind, handler)
   return html`<form onSubmit=${submitting(() => call(handler, input))}>
     <div>
-      <select id="handler" aria-label="Handler" value=${handler} onChange=${to(choose)} required>
+      <select id="handler" aria-label="Handler" value=${handler} onChange=${valueTo(choose)} required>
         ${handlers.map((name) => html`<option value=${name}>${name}</option>`)}
       </select>
       <button>${action}</button>
     </div>
-    <textarea id="input" value=${input} onInput=${to(setInput)} aria-label="Input as JSON"
+    <textarea id="input" value=${input} onInput=${valueTo(setInput)} aria-label="Input as JSON"
       placeholder="No input" spellcheck=${false} />
   </form>`
 }

@@ -80,10 +80,29 @@ export function EffectsView({ kinds }) {
   })
   return html`<main>
     <h1 id="title">Effects and queues</h1>
-    <p class="muted">While an effect is paused, its work waits, and uses up no attempts. Attempts in progress finish.</p>
+    <p class="muted">While an effect is paused, no new attempt of it starts, and the runs that need it wait. Attempts that are already running finish.</p>
     <p class="actions">${toggle('all', '')}</p>
     ${problem(error)}
     <${Section} id="effects" title="Effects">${table(['Effect', 'Used by', 'Backlog', ''], effects, { textColumns: 2 }) ?? NONE}<//>
-    <${Section} id="queues" title="Queues of workers">${table(['Queue', 'No worker for', 'Workers', 'Backlog', 'Oldest wait', ''], rows, { textColumns: 2 }) ?? NONE}<//>
+    <${Section} id="queues" title="Task queues">${table(['Queue', 'Effects without a worker', 'Workers', 'Backlog', 'Oldest wait', ''], rows, { textColumns: 2 }) ?? NONE}<//>
+    <${Workers} queues=${queues} />
   </main>`
+}
+
+/** @param {{ queues: ReturnType<typeof useQueues> }} props */
+function Workers({ queues }) {
+  const rows = queues.flatMap(({ queue, listedWorkers = [] }) =>
+    listedWorkers.map(({ name, effects, silentMs }) => [
+      name,
+      queue,
+      effects.join(', '),
+      `${formatSpan(silentMs)} ago`,
+    ]),
+  )
+  const total = queues.reduce((sum, { workers }) => sum + workers, 0)
+  const note = rows.length < total && `only ${rows.length} of ${formatNumber(total)} are listed`
+  return html`<${Section} id="workers" title="Workers" note=${note}>
+    ${table(['Worker', 'Task queue', 'Effects', 'Last seen'], rows, { textColumns: 3 })}
+    ${total === 0 && html`<p class="muted">No worker is connected.</p>`}
+  <//>`
 }

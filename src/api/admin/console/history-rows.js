@@ -20,6 +20,7 @@ import { stacksOf } from './run-panel.js'
  * @property {number} toMs
  * @property {boolean} isWork whether the time axis must show all of it
  * @property {boolean} [isNested]
+ * @property {readonly string[]} [mergedIds] the IDs of the entries that this row stands for, if it has several
  * @property {readonly string[]} [marks]
  * @property {readonly Peer[]} causes
  * @property {readonly Peer[]} results
@@ -36,15 +37,46 @@ export function rowsOf(entries, steps, notes, nowMs) {
   const entriesOf = (task) => byTask.get(task ?? -1)?.map(({ entry }) => entry) ?? []
   /** @param {Entry} entry */
   const rowOf = (entry) => entryRow(entry, tasksOf(entry).flatMap(entriesOf))
+  /** Returns a row for each entry, except that all failed attempts of one task share a row. @param {readonly Entry[]} some */
+  const collapse = (some) => {
+    const groups = Map.groupBy(some, ({ key, value }) =>
+      value.type === 'attempt' && value.error !== undefined ? `task ${value.task}` : key,
+    )
+    return [...groups.values()].flatMap((group) => mergeAttempts(group.map(rowOf)))
+  }
   const groups = steps.map((step) => {
-    const attempts = entriesOf(step.task).map((entry) => ({ ...rowOf(entry), isNested: true }))
+    const attempts = collapse(entriesOf(step.task)).map((row) => ({ ...row, isNested: true }))
     return [stepRow(step, attempts.length > 0, nowMs), ...attempts]
   })
-  const taken = new Set(groups.flat().map(({ id }) => id))
+  const taken = new Set(groups.flat().flatMap(({ id, mergedIds }) => mergedIds ?? id))
   const others = entries.filter(({ key }) => !taken.has(`${key}`))
-  const all = [...groups, ...others.map((entry) => [rowOf(entry)])]
+  const all = [...groups, ...collapse(others).map((row) => [row])]
   for (const note of notes) all[note.type === 'parked' ? 'push' : 'unshift']([noteRow(note, nowMs)])
   return all.sort(([a], [b]) => (a?.fromMs ?? 0) - (b?.fromMs ?? 0)).flat()
+}
+
+/**
+ * Merges the rows of an effect's failed attempts into one, which shows the latest error and lists each attempt in its details.
+ * The row keeps the first attempt's ID, so that it stays open while further attempts fail.
+ * @param {readonly Row[]} rows @returns {readonly Row[]}
+ */
+function mergeAttempts(rows) {
+  const [first, last] = [rows[0], rows.at(-1)]
+  if (!first || !last || first === last) return rows
+  const { effect } = /** @type {{ effect: string }} */ (last.raw)
+  const attempts = rows.map((row) => `${formatDate(row.fromMs)} ${row.heading}: ${row.error}`)
+  const merged = {
+    ...last,
+    id: first.id,
+    mergedIds: rows.map(({ id }) => id),
+    heading: `${rows.length} attempts of the effect ${effect} fail`,
+    notes: [...attempts, ...last.notes],
+    fromMs: first.fromMs,
+    // Most of the row's time is backoff, which the time axis may shorten.
+    isWork: false,
+    raw: rows.map(({ raw }) => raw),
+  }
+  return [merged]
 }
 
 /** The effects and requests that an entry starts, attempts or ends. @param {Entry} entry @returns {number[]} */
@@ -111,8 +143,8 @@ function stepRow(step, hasAttempts, nowMs) {
     id: step.isReplaced ? `step ${id} ${startedMs}` : `step ${id}`,
     marks: [
       step.isCompensation && 'compensation',
-      step.isSupplied && 'supplied',
-      step.isReplaced && 'earlier try',
+      step.isSupplied && 'result supplied by an operator',
+      step.isReplaced && 'superseded',
     ].flatMap((each) => each || []),
     heading: `${id} · ${type} ${target === id ? '' : target}`.trim(),
     notes: notes.filter((note) => note !== false),
@@ -174,7 +206,8 @@ export const viewOfPeer = (side, { kind, key }, { atMs, handler = '', task }) =>
  * @param {readonly Row[]} rows @param {View} view
  */
 export function rowOfView(rows, view) {
-  if (view.entry) return rows.find(({ id }) => id === view.entry)
+  if (view.entry)
+    return rows.find(({ id, mergedIds = [id] }) => mergedIds.includes(`${view.entry}`))
   const side = view.causes ? 'causes' : 'results'
   /** @param {Peer} peer */
   function distance({ atMs, task }) {

@@ -2,10 +2,11 @@
 
 import { html } from 'htm/preact'
 import { useMemo, useRef } from 'preact/hooks'
-import { codeOf, get, messageOf, post } from './actor-api.js'
+import { codeOf, get, messageOf } from './actor-api.js'
 import { rowOfView, rowsOf } from './history-rows.js'
 import { Section } from './parts.js'
 import { useRead } from './read.js'
+import { readSteps } from './steps.js'
 import { Timeline } from './timeline.js'
 import { actorLink, hashWith, link } from './view.js'
 
@@ -34,30 +35,6 @@ async function readHistory(path, known, signal) {
   return entries.slice(-MAX_ENTRIES)
 }
 
-/** @param {string[]} path @param {AbortSignal} signal */
-async function readSteps(path, signal) {
-  /** @type {Map<string, import('./history-rows.js').Step>} */
-  const latest = new Map()
-  const steps = []
-  /** @type {import('../../../workflows/status.ts').StepPage | undefined} */
-  let page
-  const notes = []
-  do {
-    page = await post([...path, '$steps'], JSON.stringify(page?.next) ?? '')
-    for (const end of page?.ends ?? []) {
-      const step = latest.get(end.id)
-      if (step?.status === 'running') Object.assign(step, end)
-    }
-    for (const step of page?.steps ?? []) latest.set(step.id, step)
-    steps.push(...(page?.steps ?? []))
-    notes.push(...(page?.notes ?? []))
-  } while (page?.next && !signal.aborted)
-  for (const step of steps)
-    if (step.isReplaced && step.status === 'running')
-      Object.assign(step, { status: 'cancelled', endedMs: step.startedMs })
-  return { steps, notes }
-}
-
 /** @param {{ id: import('./view.js').ActorId, view: import('./view.js').View, journal?: string, run?: any }} props `journal` changes when a run's steps do */
 export function History({ id, view, journal, run }) {
   const path = ['actors', id.kind, id.key]
@@ -70,7 +47,7 @@ export function History({ id, view, journal, run }) {
     return known.current
   }, [])
   const steps = useRead(
-    async (signal) => (journal ? readSteps(path, signal) : { steps: [], notes: [] }),
+    async (signal) => (journal ? readSteps(id, signal) : { steps: [], notes: [] }),
     [journal],
     false,
   )
@@ -91,7 +68,7 @@ export function History({ id, view, journal, run }) {
   const error = history.error ?? steps.error
   const isRead = history.value && steps.value
   const none = html`<p class="muted">
-    No history was recorded. A kind keeps one if it has the option <code>history</code>, and in <code>plasma dev</code>.
+    No history was recorded. To record one, add the option <code>history</code> to the actor's definition, or use <code>plasma dev</code>.
   </p>`
   const isLost = !selected && rows.length > 0 && (view.entry || (view.at && !journal))
   const input = notes.findLast(({ type }) => type === 'started' || type === 'continued')?.input

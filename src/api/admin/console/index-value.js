@@ -4,9 +4,11 @@ import { formatDate } from './display.js'
 
 /** @type {Readonly<Record<string, number>>} */
 const UNITS_MS = { s: 1e3, m: 60e3, h: 3600e3, d: 86_400e3 }
+const ISO_TIME = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/
 
 /**
- * Reads JSON, or else a string. With `nowMs`, for an index of times, also a local time or an age such as `5m ago`. Commas separate the parts of a tuple.
+ * Reads a value as JSON, or else as a string. Commas separate the parts of a tuple. For an index of times, pass `nowMs`:
+ * a part may then also be a time, in any form that `parseTime` accepts.
  * @param {string} text @param {number} [nowMs]
  * @returns {unknown}
  */
@@ -20,11 +22,21 @@ export function parseValue(text, nowMs) {
 
 /** @param {string} word @param {number | undefined} nowMs */
 function parsePart(word, nowMs) {
-  if (nowMs === undefined) return parseJson(word) ?? word
-  const [, amount, unit = ''] = /^(\d+) ?([smhd]) ago$/.exec(word) ?? []
+  const timeMs = nowMs === undefined ? Number.NaN : parseTime(word, nowMs)
+  return Number.isNaN(timeMs) ? (parseJson(word) ?? word) : timeMs
+}
+
+/**
+ * Returns the Unix milliseconds of an age such as `5m ago`, of an ISO 8601 time as the CLI prints it, or of a local time
+ * as the console prints it, which lacks the date if that is today. Returns NaN for any other text.
+ * @param {string} text @param {number} nowMs
+ */
+function parseTime(text, nowMs) {
+  const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?([smhd]) ago$/.exec(text) ?? []
   if (amount) return nowMs - Number(amount) * (UNITS_MS[unit] ?? 0)
-  const isTime = /^\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?$/.test(word)
-  return (isTime && Date.parse(word.replace(' ', 'T'))) || (parseJson(word) ?? word)
+  const today = new Date(nowMs).toLocaleDateString('sv')
+  const dated = /^\d\d:\d\d/.test(text) ? `${today} ${text}` : text
+  return ISO_TIME.test(dated) ? Date.parse(dated.replace(' ', 'T')) : Number.NaN
 }
 
 /** @param {string} text @returns {unknown} undefined unless it is JSON */

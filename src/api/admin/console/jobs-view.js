@@ -67,7 +67,7 @@ export function JobsView({ view }) {
   })
   return html`<main>
     <h1 id="title">Jobs</h1>
-    <p class="muted">Start one from the list of ${linkTo('runs', { view: 'runs' })}. It runs in the cluster, also after you close this page.</p>
+    <p class="muted">A job applies one action, such as a retry, to many runs. You start it from the list of ${linkTo('runs', { view: 'runs' })}. The job continues in the cluster if you close this page.</p>
     ${problem(failure ?? error)}
     <div id="jobs">${table(['Job', 'Phase', 'Started', '', 'Found', 'Applied', 'Skipped', 'Failed'], rows ?? [], { textColumns: 4 })}</div>
     ${view.job && html`<${Failures} id=${view.job} after=${view.after} />`}

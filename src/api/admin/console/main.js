@@ -61,7 +61,8 @@ function Console() {
     <p id="status" class="error" role="alert">${isQuiet ? null : messageOf(error)}</p>
     ${needsToken && html`<${TokenForm}>Access token or API key, kept for this tab only. <code>plasma iam token</code> prints yours.<//>`}
     ${kinds && !needsToken && html`<${PauseBanner} />`}
-    ${(kinds || (error && name === 'cluster')) && !needsToken && html`<${View} kinds=${kinds} view=${view} onClientUrl=${isHttpPort && setClientUrl} />`}`
+    ${(kinds || (error && name === 'cluster')) && !needsToken && html`<${View} kinds=${kinds} view=${view} onClientUrl=${isHttpPort && setClientUrl} />`}
+    <footer class="muted">Plasma is an actor-model cluster runtime for TypeScript, with a deterministic simulator.</footer>`
 }
 
 render(html`<${Console} />`, /** @type {HTMLElement} */ (document.getElementById('page')))

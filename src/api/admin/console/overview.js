@@ -76,7 +76,7 @@ export function Overview({ kinds }) {
     <h1 id="title">${counts.error ? 'Overview' : title}</h1>
     <p class="muted">${health.value?.[0]?.severity === 'ok' && health.value[0].text}</p>
     ${failures.filter((each) => codeOf(each) !== 'denied').map(problem)}
-    ${failures.some((each) => codeOf(each) === 'denied') && html`<p class="muted">This leaves out what you may not read, such as nodes or queues.</p>`}
+    ${failures.some((each) => codeOf(each) === 'denied') && html`<p class="muted">This overview is incomplete, because you lack the permission to read some of its data, such as nodes or task queues.</p>`}
     <ul id="attention">${items}</ul>
     ${errors.value?.length ? html`<${Section} id="errors" title="Parked and failed runs, by error">${errorTable(errors.value, {})}<//>` : undefined}
     ${rows.length > 0 && html`<${Section} id="workflows" title="Runs" note=${counts.value?.isExact ? '' : 'still being counted'}>${table(['Workflow', ...STATUSES], rows, { textColumns: 1, hasRowHeadings: true })}<//>`}
@@ -101,21 +101,33 @@ const itemsOfKind = ({ kind, deadLetters, backlog }) => [
     ? [item('error', `${plural(deadLetters, 'dead letter')} in ${kind}`, { kind, dead: '1' })]
     : []),
   ...Object.entries(backlog).map(([effect, count]) =>
-    item('warning', `${plural(count, 'attempt')} of ${effect} waiting in ${kind}`, {
-      view: 'effects',
-    }),
+    item(
+      'warning',
+      `The effect "${effect}" of ${kind} has ${plural(count, 'attempt')} waiting to start`,
+      {
+        view: 'effects',
+      },
+    ),
   ),
 ]
 
 /** @param {import('../../../core/durable/task-queues.ts').QueueStatus} status */
 function itemsOfQueue({ queue, unserved, oldestWaitMs }) {
   if (unserved.length > 0)
-    return item('error', `No worker of the queue ${queue} runs ${unserved.join(', ')}`, {
-      view: 'effects',
-    })
+    return item(
+      'error',
+      `The task queue "${queue}" has no worker for ${unserved.length === 1 ? 'this effect' : 'these effects'}: ${unserved.join(', ')}`,
+      {
+        view: 'effects',
+      },
+    )
   return oldestWaitMs < LONG_WAIT_MS
     ? []
-    : item('warning', `Work has waited for ${formatSpan(oldestWaitMs)} in the queue ${queue}`, {
-        view: 'effects',
-      })
+    : item(
+        'warning',
+        `An effect has waited ${formatSpan(oldestWaitMs)} for a worker of the task queue "${queue}"`,
+        {
+          view: 'effects',
+        },
+      )
 }

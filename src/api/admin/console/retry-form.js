@@ -5,32 +5,17 @@ import { useState } from 'preact/hooks'
 import { post } from './actor-api.js'
 import { field, problem, submitting, table } from './parts.js'
 import { refresh } from './read.js'
+import { chosenSteps, StepChooser } from './steps.js'
 
 /**
  * @typedef {import('../../../workflows/status.ts').RetryPlan} Plan
  * @typedef {import('./view.js').ActorId} ActorId
  */
 
-export const retryFields = () => html`
-  ${field('from', 'From the step', { placeholder: 'the one that failed' })}
-  ${field('undone', 'Steps that were undone', { placeholder: 'a, b or none' })}
-  ${field('keepKey', 'Steps that keep their keys')}`
-
-/** @param {string | undefined} list */
-const namesIn = (list) =>
-  list
-    ? list
-        .split(',')
-        .map((name) => name.trim())
-        .filter((name) => name && name !== 'none')
-    : undefined
-
-/** Throws if the result is not JSON. @param {Record<string, string>} fields */
-export const retryOptionsOf = ({ from, undone, keepKey, result }) => ({
-  from: from || undefined,
-  undone: namesIn(undone),
-  keepKey: namesIn(keepKey),
-  result: result ? JSON.parse(result) : undefined,
+/** Converts the form's fields into the options of a retry. Throws if the result is not JSON. @param {Record<string, string>} fields */
+export const retryOptionsOf = (fields) => ({
+  ...chosenSteps(fields),
+  result: fields.result ? JSON.parse(fields.result) : undefined,
 })
 
 /** @param {ActorId} run @param {object} options @returns {Promise<Plan>} */
@@ -42,10 +27,10 @@ export function planTable({ steps, count }) {
   const rows = steps.map(({ id, type, target, reason, key, isUndetermined }) => [
     id,
     `${type} ${target}`,
-    isUndetermined ? `${reason}, and may have been done` : reason,
+    `${reason === 'later' ? 'at or after the retried step' : reason}${isUndetermined ? '; its work may have been done' : ''}`,
     key ??
       (reason === 'later' || isUndetermined
-        ? html`<span class="warning">none, so it may count twice</span>`
+        ? html`<span class="warning">none, so the step may be applied twice</span>`
         : 'none'),
   ])
   return html`${table(['Runs again', 'Type', 'Why', 'Idempotency key'], rows) ?? html`<p class="muted">No step runs again.</p>`}
@@ -69,7 +54,8 @@ export function RetryForm({ id, takesResult }) {
       .then(refresh)
   return html`
     <form class="fields" onSubmit=${submitting((fields) => preview(fields).catch(onError))} onInput=${() => setPreview({})}>
-      ${retryFields()}${takesResult && field('result', 'Or its result, as JSON')}
+      <${StepChooser} run=${id} />
+      ${takesResult && field('result', 'Or skip the step with this result (JSON)')}
       <button>Preview</button>
     </form>
     ${problem(error)}

@@ -27,7 +27,7 @@ export function RunPanel({ kind, id, run, call, reply }) {
     `started ${formatDate(startedMs)}`,
     endedMs && `took ${formatSpan(endedMs - startedMs)}`,
     isLive && run.isCancelled && 'its cancellation is pending',
-    ...Object.entries(unread).map(([name, count]) => `${count} unread ${name}`),
+    ...Object.entries(unread).map(([name, count]) => `unread "${name}" signals: ${count}`),
   ]
   // Only force ends a run whose own code has parked it, or that has gone on after a cancellation.
   const force = (status === 'parked' && error?.step === undefined) || run.isCancelled === true
@@ -77,7 +77,7 @@ function Waits({ run: { waitingFor = [], awaited = [], heldBy = {} } }) {
     const holders = heldBy[`${target}`]?.flatMap((each) => [' ', actorLink(each)])
     return html`<p>waits for ${step}${typeof target === 'number' && ` until ${formatDate(target)}`}
       ${effect && isPaused(pauses, effect, queue) && html` ${badge('paused')}`}
-      ${lacksWorker && html`<span class="error">; the queue ${queue} has no worker for it</span>`}
-      ${holders && ['; held by', holders]}</p>`
+      ${lacksWorker && html`<span class="error">; the task queue "${queue}" has no worker for this effect</span>`}
+      ${holders && ['; the permits are held by', holders]}</p>`
   })
 }

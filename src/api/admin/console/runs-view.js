@@ -9,6 +9,7 @@ import { badge, field, problem, Section, submitting, table } from './parts.js'
 import { useEvent } from './poll.js'
 import { refresh, useRead } from './read.js'
 import { errorTable, readErrors } from './run-errors.js'
+import { RunsByKey } from './runs-by-key.js'
 import {
   countAll,
   FILTER,
@@ -18,6 +19,7 @@ import {
   searchOf,
   selectionsOf,
 } from './selection.js'
+import { StartForm } from './start-form.js'
 import { hashWith, link, linkTo, pageLinks } from './view.js'
 
 /**
@@ -39,8 +41,9 @@ export function RunsView({ kinds, view }) {
   return html`<main>
     <h1 id="title">Runs</h1>
     ${all.length === 0 && html`<p class="muted">No workflow is deployed.</p>`}
+    ${workflows.length > 0 && html`<${StartForm} workflows=${workflows} />`}
     <${Filters} key="form ${filters}" all=${all} workflows=${workflows} view=${view} />
-    <${Results} key=${filters} workflows=${workflows} view=${view} />
+    <${view.prefix ? RunsByKey : Results} key=${filters} workflows=${workflows} view=${view} />
   </main>`
 }
 
@@ -59,6 +62,7 @@ function Filters({ all, workflows, view }) {
       <option value="">all</option>
       ${all.map(({ kind }) => html`<option value=${kind} defaultSelected=${kind === view.kind}>${kind}</option>`)}
     </select></label>
+    ${field('prefix', 'key', { placeholder: 'a key, or its beginning', defaultValue: view.prefix })}
     ${ownIndexes(workflows).map((index) => input(index))}${input('step')}${input('started', '>=1h ago')}
     <button>Search</button>
   </form>`
@@ -107,7 +111,7 @@ function Results({ workflows, view }) {
     ${view[ERROR] && html`<p id="error-filter"><code>${view[ERROR]}</code> ${link('Remove this filter', hashWith({ [ERROR]: '', cursor: '' }))}</p>`}
     ${problem(page.error ?? counts.error)}
     ${errors.value?.length ? html`<${Section} id="errors" title="By error">${errorTable(errors.value, view)}<//>` : undefined}
-    ${count ? html`<${BulkForm} selections=${selections} chosen=${chosen} count=${count} />` : undefined}
+    ${count ? html`<${BulkForm} selections=${selections} chosen=${chosen} count=${count} first=${page.value?.runs[0]} />` : undefined}
     <div id="runs">${page.value && (runTable(page.value.runs, workflows, chosen, choose) ?? html`<p class="muted">No runs match.</p>`)}</div>
     <p class="actions">${pageLinks('cursor', page.value?.next ?? '')}</p>`
 }

@@ -55,8 +55,9 @@ function SearchForm({ kind, indexes, view }) {
       <button>Search</button>
     </div>
     <p class="muted hint">
-      Enter words, numbers, JSON, or in an index of times, <code>2026-01-31 09:00</code> and <code>5m ago</code>.
-      ${' '}In a tuple, “Equals” matches the leading parts, separated by commas, and the other fields the next part.
+      A value is a word, a number or JSON. An index of times also accepts <code>2026-01-31T09:00:00Z</code>,
+      ${' '}the local time <code>2026-01-31 09:00</code>, and <code>5m ago</code>. If the index has several parts,
+      ${' '}enter the first parts under “Equals”, separated by commas. The other fields then apply to the next part.
     </p>
   </form>`
 }

@@ -29,7 +29,7 @@ export function Timeline({ id, rows, selected }) {
   const [fromMs, toMs] = [rows[0]?.fromMs ?? 0, Math.max(...rows.map((row) => row.toMs))]
   return html`<div class="timeline">
     <p class="axis muted">
-      <span><span>${formatDate(fromMs)}</span>${cuts.length > 0 && html`<span>hatched: shortened</span>`}<span>+${formatSpan(toMs - fromMs)}</span></span>
+      <span><span>${formatDate(fromMs)}</span>${cuts.length > 0 && html`<span>hatched waits are not to scale</span>`}<span>+${formatSpan(toMs - fromMs)}</span></span>
     </p>
     ${items}
   </div>`

@@ -81,7 +81,9 @@ export function actorMethods(deps: ActorMethodDeps): readonly Method[] {
     })),
     poll: unary('poll', (attempts) => ({ attempts })),
     report: (request, call) => unary('report', (reply) => reply)(request as WorkerReport, call),
-    listQueues: unary('listQueues', (queues) => ({ queues })),
+    listQueues: unary('listQueues', (queues) => ({
+      queues: queues.map((queue) => ({ ...queue, listedWorkers: queue.listedWorkers ?? [] })),
+    })),
     count: unary('count', ({ kinds, isExact }) => ({ kinds: JSON.stringify(kinds), isExact })),
     pause: (request, call) => unary('pause', (reply) => reply)(request as PauseRequest, call),
     listPauses: unary('listPauses', (pauses) => ({ pauses, unconfirmed: [] })),

@@ -30,7 +30,7 @@ import { statusFor, statusOf } from '../status.ts'
  */
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024
 
-const UNREAD = statusOf('overloaded', 'too many pushes wait for this client; read faster')
+const UNREAD = statusOf('overloaded', 'too many unread updates wait for this client; read faster')
 const TYPES: readonly string[] = ['watch', 'stream', 'connect', 'wait']
 const NO_TYPE = statusOf(
   'invalid',

@@ -99,7 +99,8 @@ const POLL = objectOf(
       ...NUMBER,
       maximum: MAX_POLLED_ATTEMPTS,
       default: 1,
-      description: 'With 0 the worker leaves',
+      description:
+        'The maximum number of attempts to return. With 0, the worker leaves the task queue',
     },
   },
 )
@@ -115,11 +116,13 @@ const ASSIGNMENT = objectOf(
     saved: listOf(objectOf({ name: STRING }, { value: ANY })),
   },
   {
-    input: { description: 'The schema `effect.NAME.input` describes it' },
+    input: {
+      description: 'The input of the effect, as described by the schema `effect.NAME.input`',
+    },
     lost: {
       ...NUMBER,
       description:
-        'The number of earlier attempts that were lost with their workers. Run this one alone',
+        'The number of earlier attempts that were lost with their workers. If there are any, run no other attempt in the process at the same time',
     },
     traceparent: STRING,
   },
@@ -129,7 +132,10 @@ const FAILURE = objectOf(
   { message: STRING },
   {
     name: STRING,
-    code: { ...STRING, description: 'Makes it a refusal, which is not retried' },
+    code: {
+      ...STRING,
+      description: 'An application error code. A failure with a code is not retried',
+    },
     data: ANY,
     causes: listOf(CAUSE),
     reason: {
@@ -139,14 +145,17 @@ const FAILURE = objectOf(
     },
   },
 )
-const STATUS = objectOf({
-  queue: STRING,
-  workers: NUMBER,
-  backlog: NUMBER,
-  oldestWaitMs: NUMBER,
-  effects: listOf(STRING),
-  unserved: listOf(STRING),
-})
+const STATUS = objectOf(
+  {
+    queue: STRING,
+    workers: NUMBER,
+    backlog: NUMBER,
+    oldestWaitMs: NUMBER,
+    effects: listOf(STRING),
+    unserved: listOf(STRING),
+  },
+  { listedWorkers: listOf(objectOf({ name: STRING, effects: listOf(STRING), silentMs: NUMBER })) },
+)
 
 function report(
   type: WorkerReport['type'],
@@ -161,7 +170,7 @@ function report(
     parameters: [inPath('queue'), inPath('id'), ...inQuery(query)],
     requestBody: body && json(body),
     responses: {
-      200: { description: 'It is applied', ...json(reply) },
+      200: { description: 'The report was applied', ...json(reply) },
       410: { ...FAILED, description: 'The attempt is over, so stop it' },
       default: FAILED,
     },
@@ -191,7 +200,8 @@ export const QUEUE_PATHS = {
   },
   ...report('renew', 'Extends the lease. Send it `renewMs` after the poll or the last renewal', {
     const: 'waiting',
-    description: 'The attempt has `lost`, and has not begun because the worker is finishing others',
+    description:
+      'The attempt must run alone (see `lost`), and has not begun because the worker is finishing other attempts',
   }),
   ...report(
     'save',
@@ -208,7 +218,7 @@ export const QUEUE_PATHS = {
   ...report(
     'complete',
     'Ends the effect with its output. An invalid one fails it, and gets the status 400',
-    { description: 'The schema `effect.NAME.output` describes it' },
+    { description: 'The output of the effect, as described by the schema `effect.NAME.output`' },
   ),
   ...report('fail', 'Ends the attempt', FAILURE),
 }

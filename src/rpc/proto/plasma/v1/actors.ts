@@ -361,6 +361,15 @@ export interface QueueStatus {
   readonly oldestWaitMs: number;
   readonly unserved: readonly string[];
   readonly effects: readonly string[];
+  /** All queues of a response together list at most 256 workers. */
+  readonly listedWorkers: readonly WorkerStatus[];
+}
+
+export interface WorkerStatus {
+  readonly name: string;
+  readonly effects: readonly string[];
+  /** The time since the worker's last poll or renewal. */
+  readonly silentMs: number;
 }
 
 export interface CountActorsRequest {
@@ -3404,7 +3413,7 @@ export const ListQueuesResponse: MessageFns<ListQueuesResponse> = {
 };
 
 function createBaseQueueStatus(): QueueStatus {
-  return { queue: "", workers: 0, backlog: 0, oldestWaitMs: 0, unserved: [], effects: [] };
+  return { queue: "", workers: 0, backlog: 0, oldestWaitMs: 0, unserved: [], effects: [], listedWorkers: [] };
 }
 
 export const QueueStatus: MessageFns<QueueStatus> = {
@@ -3426,6 +3435,9 @@ export const QueueStatus: MessageFns<QueueStatus> = {
     }
     for (const v of message.effects) {
       writer.uint32(50).string(v!);
+    }
+    for (const v of message.listedWorkers) {
+      WorkerStatus.encode(v!, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -3489,6 +3501,82 @@ export const QueueStatus: MessageFns<QueueStatus> = {
             }
 
             message.effects.push(reader.string());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.listedWorkers.push(WorkerStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWorkerStatus(): WorkerStatus {
+  return { name: "", effects: [], silentMs: 0 };
+}
+
+export const WorkerStatus: MessageFns<WorkerStatus> = {
+  encode(message: WorkerStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    for (const v of message.effects) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.silentMs !== 0) {
+      writer.uint32(25).double(message.silentMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WorkerStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWorkerStatus() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.effects.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.silentMs = reader.double();
             continue;
           }
         }
