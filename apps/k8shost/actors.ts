@@ -60,7 +60,10 @@ export const cluster = defineDurableActor({
     /** Returns false if it exists. After a rejection, it tries again. */
     create: handler(z.void(), (state, _, context) => {
       if (parseKey(context.self.key) === undefined)
-        throw new ApplicationError('invalid-name', 'the name is invalid')
+        throw new ApplicationError(
+          'invalid-name',
+          'the name is invalid; use ORG/PROJECT/NAME, each of up to 63 lowercase letters, digits and inner dashes',
+        )
       if (state.status !== null && state.status.phase !== 'rejected') return false
       state.status = { phase: 'pending', error: '' }
       tellRegistry(context, 'add')

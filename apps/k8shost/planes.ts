@@ -41,7 +41,7 @@ export async function issueToken(
   } catch (error) {
     if (!(error instanceof CallFailed && error.codeName === 'INVALID_ARGUMENT')) throw error
     throw new CommandError(
-      `${error.message}; use a credential whose scope includes "${scope}", or pass this one to "kubectl --token"`,
+      `${error.message}; use a credential whose scope includes "${scope}", or pass your current credential to "kubectl --token"`,
     )
   }
 }

@@ -1,5 +1,6 @@
 /** The result of a run, as data and as text. The same seed always produces the same report. */
 
+import { plural } from '../../src/base/plural.ts'
 import { formatTime } from '../../src/formats/history.ts'
 import { formatService, type ServiceMeasures } from './service.ts'
 import { formatExplanation } from './trace/format.ts'
@@ -103,7 +104,7 @@ export function formatSummary(report: RunReport): string {
     `  seed ${report.seed}  trace ${report.hash}`,
     `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${counts.concurrentPairs} concurrent pairs`,
     `  ${totals.join(', ')}`,
-    `  ${counts.faults} faults, ${counts.disruptive} during a call, ${counts.leaderChanges} leader changes`,
+    `  ${plural(counts.faults, 'fault')}, ${counts.disruptive} during a call, ${plural(counts.leaderChanges, 'leader change')}`,
     `  ${formatService(report.service)}`,
     `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
     `  faults: ${faults.join(', ') || 'none'}`,

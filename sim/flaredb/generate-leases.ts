@@ -7,7 +7,7 @@ import type { Fault, Schedule, Step } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { FAULTS_START_US } from './generate.ts'
 
-/** Just within the 20 % that GUARANTEES.md allows. */
+/** Just within the 20 % that docs/reference/guarantees/flaredb.md allows. */
 const SLOW_CLOCK_PPM = -199_000
 /** The clients pause this long before the first fault, so that all logs are up to date. */
 const QUIET_US = 200_000

@@ -1,5 +1,6 @@
 /** The result of a real run, as data and as text. */
 
+import { plural } from '../../src/base/plural.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import {
   formatFailure,
@@ -100,7 +101,7 @@ export function formatReport(report: RealReport): string {
   return [
     `${name}: ${verdict === 'unknown' ? 'inconclusive' : verdict} on real processes`,
     ...report.doubts.map((doubt) => `  ${doubt}`),
-    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${service.leaderChanges} leader changes`,
+    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${plural(service.leaderChanges, 'leader change')}`,
     `  ${formatService(service)}`,
     `  faults: ${faults.join(', ') || 'none'}`,
     ...(report.levels ?? []).map((each) => `  ${each.resource}, ${each.of}: ${formatLevel(each)}`),

@@ -140,7 +140,7 @@ export class Calendar {
   #tryJump(wasQuiet: boolean): void {
     const [next] = this.#appointments().sort((a, b) => a.inMs - b.inMs)
     if (next === undefined || (this.#sleeps.size === 0 && !this.#options.isAwaited())) return
-    if (next.inMs <= NEAR_MS) this.#obstacle = `${next.name} is too near`
+    if (next.inMs <= NEAR_MS) this.#obstacle = `${next.name} is due too soon`
     else if (this.jumps >= MAX_JUMPS)
       this.#obstacle = `${next.name} comes after ${MAX_JUMPS} other dates`
     else this.#obstacle = wasQuiet ? this.#options.inFlight()[0] : 'handlers keep running'

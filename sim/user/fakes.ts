@@ -244,7 +244,10 @@ export class Fakes<Shared> {
       end(() => (output === undefined ? 'succeeds' : `returns ${show(output)}`))
       const { error } = reserved.effect.output.safeParse(output)
       if (error)
-        tasks.report(step, `returned what its effect cannot: ${describeIssues('output', error)}`)
+        tasks.report(
+          step,
+          `returned a value that does not match the effect's output schema: ${describeIssues('output', error)}`,
+        )
       return output
     } catch (error) {
       end(() => `throws ${describeThrown(error).split('\n')[0]}`)

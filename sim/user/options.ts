@@ -137,7 +137,9 @@ export function exportedOf(options: Options, isOnNodes: boolean): Exported | und
   const { from, actors, upgrade } = options
   if (from === undefined) return undefined
   if (isOnNodes)
-    throw invalidOptions("from needs level: 'actor', and so no nodes or faults of nodes")
+    throw invalidOptions(
+      "the option from needs level: 'actor', so it cannot be combined with the option nodes or with faults of nodes",
+    )
   if (exports.has(options)) return exports.get(options)
   const exported = readExported(from, invalidOptions)
   const kinds = [...actors, ...(upgrade?.from ?? [])].map(({ kind }) => kind)

@@ -48,7 +48,8 @@ export function mistakesOf(run: Parameters<Intercept>[0], result: InvocationResu
     )
       return []
     const problem = `${name} has completed, and has left unread: ${entry.message}`
-    const advice = 'Take such signals before the end, or reject them with accept.'
+    const advice =
+      'Read these signals before the workflow returns, or reject them with the accept option.'
     return [{ option: 'unread-signals', problem, advice }]
   })
 }

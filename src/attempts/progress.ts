@@ -10,7 +10,7 @@ import { parseJson, strictJson } from '../base/json.ts'
 import { propertiesOf } from '../base/properties.ts'
 import { messageOf } from '../core/durable/causes.ts'
 import { abbreviate } from '../core/durable/limits.ts'
-import { checkSaved } from '../core/durable/saved.ts'
+import { checkSaved } from '../core/durable/saved-limits.ts'
 import type { SavedValues } from '../core/durable/types.ts'
 import type { Secrets } from './secrets.ts'
 
@@ -95,7 +95,7 @@ export class Progress {
     // Without this check, a loop that reuses a name would silently get the value of its first iteration every time.
     if (this.#used.has(name))
       throw new Unsavable(
-        `once has got the name ${abbreviate(name, 100)} twice; give each call its own`,
+        `once() was called twice with the name ${abbreviate(name, 100)}; give each call a different name`,
       )
     this.#used.add(name)
     try {

@@ -8,6 +8,7 @@ import { withCredentialFlags } from './auth/credentials.ts'
 import type { Shell } from './completion.ts'
 import { reportError } from './error.ts'
 import { collect, withTokenFlag } from './flags.ts'
+import { groupCommands } from './help.ts'
 import { addRecoverCommand } from './offline/recover.ts'
 import { addRestoreCommand } from './offline/restore.ts'
 import { addSkipEntryCommand } from './offline/skip-entry.ts'
@@ -42,7 +43,9 @@ export async function runProgram(apps: Applications, tools: readonly Tool[]): Pr
   })
 
   const program = new Command('plasma')
-    .description('A cluster in one program: an etcd-compatible store on Raft')
+    .description(
+      'Plasma is an actor-model cluster runtime for TypeScript, with a deterministic simulator.',
+    )
     .version(versionOfPackage())
     .showSuggestionAfterError()
     .exitOverride()
@@ -54,6 +57,7 @@ export async function runProgram(apps: Applications, tools: readonly Tool[]): Pr
   for (const { command, description, loadCommands } of tools) {
     await addOnDemand(program, command, description, loadCommands)
   }
+  groupCommands(program)
 
   try {
     // Node has already replaced the bytes of an argument that are not UTF-8.
@@ -285,7 +289,11 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
     () => import('./actors/bulk.ts'),
   ],
   ['effect', 'Pause and resume effects', () => import('./actors/effect.ts')],
-  ['queue', 'Show the queues of workers', () => import('./actors/queue.ts')],
+  [
+    'queue',
+    'Show the task queues from which your workers take effects',
+    () => import('./actors/queue.ts'),
+  ],
   [
     'flare',
     'Use and manage FlareDB: keys, namespaces, regions and stores',

@@ -86,7 +86,10 @@ function certificateFilter(spec: NodeSpec, log: Log): (leaf: X509Certificate) =>
       return keys.some((key) => !nodeCa?.publicKey.equals(key) && leaf.verify(key))
     }
   } catch (error) {
-    log.warn({ file, error }, 'tls.issuerCert is unreadable, so no certificate names an etcd user')
+    log.warn(
+      { file, error },
+      'tls.issuerCert is unreadable, so client certificates cannot authenticate etcd users',
+    )
     return () => false
   }
 }

@@ -217,7 +217,7 @@ function logSizing(config: NodeConfig, log: Log): void {
       fields,
       'actor processes may exceed the memory limit; raise it, or lower userThreads or limits.actorMemoryBytes',
     )
-  else log.info(fields, 'sized for the memory limit')
+  else log.info(fields, 'default settings were sized for the memory limit')
 }
 
 type CertificateDeps = Pick<NodeComponents, 'config' | 'spec' | 'shards' | 'http' | 'log'> &

@@ -241,7 +241,7 @@ export function limitCommand(
   const begin: Command['begin'] = (context, { data, repeats, lineage }) => {
     if (limiter.concurrency !== undefined && lineage.places.includes(hashOfActor(gate)))
       throw new TypeError(
-        `this run or a parent of it has a place at ${nameOf(gate)} already, so they could wait for each other forever; use another limiter or key`,
+        `this run or one of its parents already holds a permit of ${nameOf(gate)}, so they could wait for each other forever; use another limiter or key`,
       )
     const methods = context.request(limiter, key, { onResult: ON_PERMIT, data, repeats })
     const task = methods.acquire({ priority, onStall: HELD_BY })

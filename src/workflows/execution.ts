@@ -261,7 +261,11 @@ export class Execution {
       return
     }
     const { value, error } = load(this.#workflow.input, input)
-    if (error) this.steps.mismatch(`the input has an old ${error}`, 'let its schema accept that')
+    if (error)
+      this.steps.mismatch(
+        `the input has an old ${error}`,
+        'change the schema to accept the stored value',
+      )
     const at = (level: keyof Logger) => (message: string, fields?: object) =>
       this.#log?.[level](message, fields)
     const log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }

@@ -36,7 +36,7 @@ const WITHDRAWN: ResultError = {
 
 const TIMED_OUT: ResultError = {
   reason: 'timeout',
-  message: 'the request has failed until its timeout',
+  message: 'the request kept failing until it timed out',
   isUndetermined: false,
 }
 

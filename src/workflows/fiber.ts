@@ -39,7 +39,8 @@ export class Scheduler {
   readonly #ready: { fiber: Fiber; outcome: Outcome }[] = []
 
   get current(): Fiber {
-    if (this.#current === undefined) throw new TypeError('a flow works only within its own run')
+    if (this.#current === undefined)
+      throw new TypeError('a flow object can be used only within its own run')
     return this.#current
   }
 
@@ -97,7 +98,7 @@ export class Scheduler {
 }
 
 const asError = (thrown: unknown): Error =>
-  withoutStack(new Error(`it threw ${causesOf(thrown)[0]?.message}`, { cause: thrown }))
+  withoutStack(new Error(`the workflow threw ${causesOf(thrown)[0]?.message}`, { cause: thrown }))
 
 /** Clears an error's stack trace. Use it for an error that no line of the user's code has thrown. */
 export const withoutStack = (error: Error): Error => Object.assign(error, { stack: '' })

@@ -306,7 +306,14 @@ function remove(context: Context, request: string): void {
   const ticket = tickets.get(request)
   if (ticket === undefined) return
   const waiter = waiting.get(ticket)
-  if (waiter) context.reply(waiter, new ApplicationError('released', 'it has stopped waiting'))
+  if (waiter)
+    context.reply(
+      waiter,
+      new ApplicationError(
+        'released',
+        'the request for a permit was released while it was still waiting',
+      ),
+    )
   tickets.delete(request)
   waiting.delete(ticket)
   holders.delete(ticket)

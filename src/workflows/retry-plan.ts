@@ -214,7 +214,7 @@ function refuseDoubts(
   const reactions = own.filter((step) => step.followsCancellation || followsFailure(step))
   const unclear = [...reactions, ...compensations]
   if (unclear.length === 0) return
-  const choices = `name those that no longer stand with "undone", or none; the run has ${namesOf(own)}`
+  const choices = `list the steps whose work was undone in "undone", or pass an empty list; the run has ${namesOf(own)}`
   throw new ApplicationError(
     'unclear',
     `${namesOf(unclear)} may have undone earlier steps; ${choices}`,

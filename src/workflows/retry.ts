@@ -99,7 +99,7 @@ export function continueRetry(workflow: Settings, state: RunState, context: RunC
  * `Error`, which parks the parent.
  */
 export function retryChild(workflow: Settings, state: RunState, context: RunContext): void {
-  let reason = 'its journal is long'
+  let reason = 'its journal is too long to retry it together with its parent'
   try {
     if (retry(workflow, state, context, {}, undefined) !== undefined) return
   } catch (error) {
@@ -177,7 +177,7 @@ function beginRetry(
   if (sizeOf(row) > MAX_SUPERSEDED_BYTES)
     throw new ApplicationError(
       'too-many-steps',
-      `${plan.steps.length} steps would run again; choose a later one`,
+      `${plan.steps.length} steps would run again; that is too many, so retry from a later step`,
     )
   const message = shorten(`it was ${status}${error ? `: ${error.message}` : ''}`, 1000)
   const notes = status === 'parked' ? [unpark(state, context)] : []
@@ -230,7 +230,7 @@ function storedOutput({ effects }: Settings, { id, target }: PastStep, result: u
   if (error === undefined) return store(schema, given, data)
   throw new ApplicationError(
     'invalid-result',
-    `step "${id}" cannot have this ${describeIssue(error)}`,
+    `step "${id}" was given an invalid ${describeIssue(error)}`,
   )
 }
 

@@ -197,7 +197,7 @@ function set(options: ScheduleOptions, state: State, repeat: Repeat, context: Co
     if (byteLength(context.self.key) > MAX_KEY_BYTES)
       throw new RangeError(`a schedule's key has at most ${MAX_KEY_BYTES} bytes`)
     if (context.nextTime(repeat, context.nowMs) === undefined)
-      throw new RangeError('it would never run')
+      throw new RangeError('the schedule would never run; check its cron expression')
   } catch (error) {
     throw new ApplicationError('invalid-schedule', (error as Error).message)
   }

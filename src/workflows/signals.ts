@@ -49,7 +49,7 @@ export function addSignal(
   if (isAccepted !== true)
     throw new ApplicationError(
       'rejected',
-      `${nameOf(context.self)} does not accept this ${name} now`,
+      `${nameOf(context.self)} does not accept this ${name} now: the signal's "accept" function rejected it`,
     )
   if (sizeOf(stored) > MAX_SIGNAL_BYTES)
     throw new ApplicationError('too-large', `the signal ${name} exceeds 64 KiB`)

@@ -71,7 +71,10 @@ export function startChild(
   const isOfSameStep = !isOfEarlierRound && old?.step === owner.step
   // The parent's retry has given the step a new key.
   const isRenewed = isOfSameStep && state.origin !== originOf(request, context)
-  if (isRenewed && isLive(state)) throw new Error(`${nameOf(context.self)} has yet to end its run`)
+  if (isRenewed && isLive(state))
+    throw new Error(
+      `${nameOf(context.self)} has yet to end its previous run, so a new run cannot start`,
+    )
   if (state.status === 'none' || isRenewed || (isOfEarlierRound && !isLive(state)))
     beginRun(workflow, state, context, request)
   else if (!isOfSameStep) {

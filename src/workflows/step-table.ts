@@ -182,7 +182,8 @@ export class StepTable {
     // of the branches before it.
     const admit = () => !isKept && this.#scheduler.admitBranchOf(id)
     while (!this.#open.has(id) && (admit() || this.#passChange(id))) this.#scheduler.run()
-    if (this.#passed.has(id)) this.mismatch(`a step just before "${id}" is missing`, 'keep it')
+    if (this.#passed.has(id))
+      this.mismatch(`a step just before "${id}" is missing`, 'restore that step in the code')
     const step = this.#open.get(id) ?? this.#add(id)
     step.start = start
     step.isKept = isKept
@@ -249,7 +250,7 @@ export class StepTable {
       this.#requireEdit(
         start.id,
         `step "${id}" would repeat step "${start.id}"`,
-        'keep its name and its branch',
+        'keep the original name and branch of the step',
       )
     }
   }
@@ -310,11 +311,13 @@ export class StepTable {
     if (command.type !== start.type || (command.target !== start.target && !mayDiffer))
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
     if (start.told === 'refused' && command.told === 'value')
-      this.#contradict(start.answers, 'accept what it has refused')
+      this.#contradict(start.answers, 'accept the signal that the run has refused')
     const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
     const isFree = isExact || (step.isKept && !isWork(start))
     const difference = isFree ? undefined : findDifference(start, command.input, this.#omit)
-    const advice = step.isKept ? 'retry with it as "undone" to do it again' : undefined
+    const advice = step.isKept
+      ? 'retry the run with the step in "undone" to run the step again'
+      : undefined
     if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`, advice)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end === undefined) this.waits.add(start)
@@ -342,7 +345,11 @@ export class StepTable {
     }
     const { value, error } = load(command?.schema, end)
     if (error === undefined) waiter?.resume({ ok: true, value })
-    else this.mismatch(`step "${id}" has an old ${error}`, 'let its schema accept that')
+    else
+      this.mismatch(
+        `step "${id}" has an old ${error}`,
+        'change the schema to accept the stored value',
+      )
   }
 
   #interrupt(step: OpenStep, fiber: Fiber): void {

@@ -267,7 +267,10 @@ describe('checks', () => {
     const typo = await failureOf({ workload, effects: { ping: (input) => input.id } })
     assert.match(typo.message, /the fake of ping threw TypeError/)
     const shape = await failureOf({ workload, effects: { ping: () => 'pong' } })
-    assert.match(shape.message, /the fake of ping returned what its effect cannot/)
+    assert.match(
+      shape.message,
+      /the fake of ping returned a value that does not match the effect's output schema/,
+    )
   })
 
   it('fail a test whose seeds never reach a situation', async () => {
@@ -329,7 +332,7 @@ describe('a workload that sleeps for days', () => {
       },
     })
     assert.match(message, /c0 is in a sleep\(\) of 3d\n +at .*actor-level\.test\.ts:\d+/)
-    assert.match(message, /because the timer again of diary\/a is too near/)
+    assert.match(message, /because the timer again of diary\/a is due too soon/)
   })
 })
 

@@ -32,7 +32,7 @@ testBug('reused-child-key', /could not start a child.*step "sizes#2\/\d\/encode"
 testBug('forgetful-checkpoint', /was not announced.*starts again at a checkpoint/s)
 testBug(
   'nested-limit',
-  /is parked by .* has a place at encoders\/main already.*hd start\('[\w.-]+'\) from video/s,
+  /is parked by .* already holds a permit of encoders\/main.*hd start\('[\w.-]+'\) from video/s,
 )
 testBug('interruptible-cleanup', /folders are left.*step "sleep" is (stopped|refused)/s)
 testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s, {

@@ -236,7 +236,7 @@ describe('a cycle parks the run that would close it', () => {
     ],
     'of places': [
       (flow) => flow.all('g', [flow.limit('l', gate, 'x', flow.now())]),
-      /a place at gate\/x already/,
+      /already holds a permit of gate\/x/,
     ],
   }
   for (const [name, [last, message]] of Object.entries(CYCLES)) {

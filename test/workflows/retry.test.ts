@@ -362,7 +362,7 @@ it('an operator supplies the result of a parked step', () =>
     (flow) => call(flow, 'charge'),
     { charge: 'bug' },
     async ({ run, retry }) => {
-      await assert.rejects(retry({ result: 'seven' }), /cannot have this value: .*number/)
+      await assert.rejects(retry({ result: 'seven' }), /was given an invalid value: .*number/)
       await assert.rejects(retry({ result: 7, from: 'other' }), threw('no-step'))
       await retry({ result: 7, preview: true })
       assert.equal((await run.status()).status, 'parked')

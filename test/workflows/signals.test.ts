@@ -262,7 +262,7 @@ describe('a view', () => {
       assert.deepEqual([view.address, (await run.status()).status], ['a', 'running'])
       await assert.rejects(
         run.until(() => false),
-        /completed without such a view/,
+        /completed, and its view does not satisfy the condition/,
       )
       await run.startWith({ input: 'b', reuse: 'always' })
       await Promise.all([

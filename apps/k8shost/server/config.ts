@@ -42,7 +42,7 @@ const schema = z
       .optional(),
     ports: z
       .strictObject({ first: integer(65_535, 6443), last: integer(65_535, 6542) })
-      .refine(({ first, last }) => first <= last, 'first must not be above last')
+      .refine(({ first, last }) => first <= last, 'the first port must not be above the last port')
       .prefault({}),
     limits: z
       .strictObject({ total: integer(MAX_PLANES, 8), perProject: integer(MAX_PLANES, 2) })

@@ -38,7 +38,8 @@ export async function loadRecord(
     compare: [{ key, target: 'mod', is: '=', to: revision }],
     success: [{ op: 'put', key, value: JSON.stringify(renewed) }],
   })
-  if (!succeeded) throw new Error('another server has changed the certificates')
+  if (!succeeded)
+    throw new Error('another k8shost server has changed the certificates of this control plane')
   return renewed
 }
 
@@ -127,7 +128,8 @@ export async function removeStorage(client: PlasmaClient, id: string): Promise<v
     compare: [{ key: recordKey(id), target: 'mod', is: '=', to: stored.revision }],
     success: [recordKey(id), portKey(port)].map((key) => ({ op: 'delete', key })),
   })
-  if (!succeeded) throw new Error('another server has changed the record')
+  if (!succeeded)
+    throw new Error('another k8shost server has changed the record of this control plane')
 }
 
 /** Returns undefined if the request fails with this gRPC status. */

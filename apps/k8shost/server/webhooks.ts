@@ -91,7 +91,10 @@ export async function serveWebhooks(
     } catch (error) {
       if (performance.now() - warnedMs >= WARNING_INTERVAL_MS) {
         warnedMs = performance.now()
-        log.warn({ error: String(error) }, 'IAM did not decide a review')
+        log.warn(
+          { error: String(error) },
+          'cannot get a decision from IAM for a Kubernetes token or access review',
+        )
       }
       return [503]
     } finally {

@@ -59,7 +59,7 @@ export async function runAgentFrom(file: string, log: Log, signal: AbortSignal):
       throw new CommandError(`cannot use the data directory: ${messageOf(error)}`)
     }
     throw new CommandError(
-      `the host ${name} has another data directory than ${qemu.dataDirectory}. Correct "data" or "name" in ${file}, ` +
+      `the host ${name} is registered with a data directory other than ${qemu.dataDirectory}. Correct "data" or "name" in ${file}, ` +
         `or, to replace that host, power it off and run plasma vm host remove ${name}`,
     )
   } finally {

@@ -57,7 +57,7 @@ async function traceDivergence(
   const outcomes = [report, repeat].map(({ hash, verdict }) => `${hash} (${verdict})`).join(' and ')
   const message =
     report.hash === repeat.hash
-      ? `two runs of one schedule did the same, but ended with ${outcomes}; look for a variable that outlives a run`
+      ? `two runs of one schedule had the same trace, but ended with ${outcomes}; look for a variable that outlives a run`
       : `two runs of one schedule had the trace hashes ${outcomes}\n${difference}`
   return {
     ...report,

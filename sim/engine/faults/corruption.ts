@@ -2,7 +2,7 @@
  * Damages durable bytes of a node that is down. The production checksums must notice it.
  *
  * The last record of a shard's log is spared: damage there looks like a torn write, and is a
- * documented limit (GUARANTEES.md).
+ * documented limit (docs/reference/guarantees/chainfire.md).
  */
 
 import type { Bytes } from '../../../src/base/bytes.ts'

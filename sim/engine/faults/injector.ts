@@ -477,7 +477,9 @@ export class Injector {
     this.#kill(node)
     this.#after(fault.restartUs, node.name, () => this.#start(node))
     if (!corrupt(node, fault, this.#randomOf(this.#step, 'corrupt'))) {
-      this.#skip(`${node.name} had too little in its ${fault.part}; write more before`)
+      this.#skip(
+        `${node.name} had too little in its ${fault.part} to corrupt; write more before this step`,
+      )
       return
     }
     this.#diskLost = true

@@ -112,7 +112,7 @@ function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Probl
       'maintenance',
     )
   if (workload.quotaBytes !== undefined && !workload.maintenance)
-    yield problem('needs maintenance', 'workload', 'quota')
+    yield problem('needs workload.maintenance', 'workload', 'quota')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)
@@ -153,7 +153,7 @@ function* checkStep(step: WrittenStep, schedule: WrittenSchedule): Problems {
   // Steps that are only attempts may be pointless.
   if (!schedule.expect.allSteps) return
   if (LASTING.includes(fault.kind)) {
-    if (forUs === 0) yield problem(`${fault.kind} needs a duration; add for, as in for: 5s`)
+    if (forUs === 0) yield problem(`${fault.kind} needs a duration; add "for", as in "for: 5s"`)
   } else if (forUs > 0 && fault.kind !== 'clock') {
     const fix = 'restartUs' in fault ? 'set its restart instead' : 'remove it'
     yield problem(`${fault.kind} has no duration; ${fix}`, 'for')
@@ -164,14 +164,14 @@ function* checkTiming({ atUs, everyUs, untilUs, on, afterUs }: WrittenStep): Pro
   if (on !== undefined) {
     for (const [key, value] of Object.entries({ at: atUs, every: everyUs, until: untilUs })) {
       if (value !== undefined)
-        yield problem('cannot be combined with on; use after for a delay', key)
+        yield problem('cannot be combined with "on"; use "after" for a delay', key)
     }
     yield* known('mark', on.mark, ALL_MARKS, 'on', 'mark')
-  } else if (afterUs !== undefined) yield problem('needs on; use at for a fixed time', 'after')
+  } else if (afterUs !== undefined) yield problem('needs "on"; use "at" for a fixed time', 'after')
   else if (everyUs === undefined) {
-    if (untilUs !== undefined) yield problem('needs every; use for to set a duration', 'until')
-    else if (atUs === undefined) yield problem('needs a time; add at, every or on')
-  } else if (untilUs === undefined) yield problem('needs until', 'every')
+    if (untilUs !== undefined) yield problem('needs "every"; use "for" to set a duration', 'until')
+    else if (atUs === undefined) yield problem('needs a time; add "at", "every" or "on"')
+  } else if (untilUs === undefined) yield problem('needs "until"', 'every')
   else if (untilUs < (atUs ?? everyUs)) yield problem('is before the first repetition', 'until')
   else if ((untilUs - (atUs ?? 0)) / everyUs > MAX_REPETITIONS)
     yield problem(`may repeat a step at most ${MAX_REPETITIONS} times`, 'every')
@@ -195,7 +195,7 @@ function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule)
     const own = [target].flat()
     for (const name of own) yield* knownNode(name, cluster, ROLES, ...path)
     if (own.includes('trigger') && on === undefined)
-      yield problem('trigger is the node that reached a mark, so the step needs on', ...path)
+      yield problem('"trigger" is the node that reached a mark, so the step needs "on"', ...path)
     if (own.includes('region-leader') && cluster.flare === undefined)
       yield problem('region-leader needs cluster.flare; use leader', ...path)
     if (ONE_NODE.includes(fault.kind) && (own.length > 1 || GROUP_ROLES.includes(own[0] ?? '')))
@@ -204,7 +204,7 @@ function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule)
   const others = names.filter((name) => name !== 'rest')
   if (names.length - others.length > 1) yield problem('may use rest only once')
   else if (names.includes('rest') && others.every((name) => name === 'all'))
-    yield problem('rest means the nodes that the step does not name otherwise; use all')
+    yield problem('"rest" means the nodes that the step does not name otherwise; use "all"')
 }
 
 function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
@@ -229,12 +229,14 @@ function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
       return yield* checkJoiningNode(fault.node, schedule, 'node')
     case 'replace':
       if (fault.by !== undefined) return yield* checkJoiningNode(fault.by, schedule, 'by')
-      if (!fault.dead) yield problem('needs by, or dead: true to replace only the disk')
+      if (!fault.dead) yield problem('needs "by", or "dead: true" to replace only the disk')
       return yield* checkDiskLoss(schedule)
     case 'wipe':
     case 'corrupt-disk':
       if (timeline.some((step) => ['remove', 'replace'].includes(step.fault.kind)))
-        yield problem('cannot be combined with remove or replace, which end --rejoin')
+        yield problem(
+          'cannot be combined with remove or replace, because --rejoin no longer works once a member was removed',
+        )
       return yield* checkDiskLoss(schedule)
     case 'call':
       return yield* checkCall(fault, schedule)

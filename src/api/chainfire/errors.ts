@@ -60,7 +60,10 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'import-not-empty': ofImport('not-empty', 'the target has keys or leases'),
   'import-other-source': ofImport('other-source', 'an import from another cluster is in progress'),
   'import-superseded': ofImport('superseded', 'another "plasma import" has taken over'),
-  'import-invalid': ofImport('invalid', 'the step does not follow from the state of the import'),
+  'import-invalid': ofImport(
+    'invalid',
+    'the request is not valid in the current state of the import',
+  ),
   'key-not-found': ETCD_ERRORS.keyNotFound,
   'duplicate-key': ETCD_ERRORS.duplicateKey,
   // Only the lease expirer can get this error.

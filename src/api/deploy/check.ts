@@ -223,7 +223,10 @@ class Check {
         0,
       )
       if (runs === MAX_RUNS || bytes > MAX_CONTEXT_BYTES)
-        throw new Refusal('invalid', `the check of ${kind} reads too much of ${nameOf(page)}`)
+        throw new Refusal(
+          'invalid',
+          `the check of ${kind} reads too much of ${nameOf(page)}; make the check read fewer rows`,
+        )
     }
     return range.from
   }

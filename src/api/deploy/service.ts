@@ -167,7 +167,7 @@ async function loadAndCommit(
   if (others.length > 0) {
     return failure(
       'invalid',
-      'the nodes have loaded different kinds; define them without regard to the environment',
+      'the nodes have loaded different kinds of actors from the same code; make sure that the definitions do not depend on the environment of a node',
     )
   }
   const kinds: KindManifest[] = JSON.parse(manifest)

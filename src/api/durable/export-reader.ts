@@ -67,7 +67,7 @@ export function checkExport(
     return `an export takes 1 to ${MAX_EXPORT_SELECTIONS} keys and prefixes`
   const hiding = selections.find(({ kind }) => kinds.get(kind)?.details?.omit.length)
   if (hiding && !withOmitted)
-    return `an export has the values that ${hiding.kind} omits; ask for those with --with-omitted, which needs the permission to take a backup`
+    return `the export would contain the values that ${hiding.kind} hides with history.omit; allow that with --with-omitted, which needs the permission to take a backup`
   const checkKey = ({ kind, key, isPrefix }: ActorSelection) => {
     if (isPrefix) return key === '' ? undefined : checkActorKey(key)
     return checkProjectKey(kinds.get(kind), key) ?? checkActorKey(key)

@@ -42,7 +42,7 @@ interface Source {
 export const STALE_POLICY = problem('unavailable', "this node's copy of the policy is stale")
 const TOO_FEW = problem(
   'unavailable',
-  'the list has passed too many other actors; narrow it with a prefix, or page with "from"',
+  'the list has skipped too many actors that it cannot return; narrow it with a prefix, or page with "from"',
 )
 const SCAN = { limit: 1000, reverse: false, keysOnly: false, readTs: undefined }
 /** The suffix that turns a key into the position just after that key. */

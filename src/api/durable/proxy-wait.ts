@@ -70,7 +70,13 @@ export class ProxyWait {
       this.#retry = setTimeout(() => this.#attach(), RETRY_MS).unref()
     else if (code === 'withdrawn') this.#finish({ ok: false, problem: push.problem })
     // Passing on any other code would wrongly tell the client that the handler has not run.
-    else this.#finish(problem('undetermined', `the call has run, and was waiting: ${text}`))
+    else
+      this.#finish(
+        problem(
+          'undetermined',
+          `the call has run, but waiting for its deferred reply failed: ${text}`,
+        ),
+      )
   }
 
   #finish(outcome: ServiceOutcome<CallAnswer>): void {

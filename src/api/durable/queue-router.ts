@@ -50,17 +50,20 @@ const RETRY_MS = 20
 const NO_ATTEMPTS = { ok: true, value: '[]' } as const
 const NO_ATTEMPT_ID = problem(
   'invalid',
-  'the attempt is not the "id" of one that a poll has returned',
+  'the attempt ID is invalid; pass the "id" of an attempt that a poll returned',
 )
 const NO_MATCHER = problem(
   'unavailable',
-  'no node matches workers with work; a majority of the voters must be running',
+  'no node is available to assign work to workers; a majority of the voters must be running',
 )
 const TOO_MANY_WORKERS = problem(
   'overloaded',
   'this credential has too many workers and polls, in this queue or in all together',
 )
-const NOT_STARTED = errorOutcome('overloaded', 'the report did not get its turn in time')
+const NOT_STARTED = errorOutcome(
+  'overloaded',
+  'the report timed out before it was processed, because the node is overloaded',
+)
 
 export interface QueueRouterOptions {
   readonly clients: Clients

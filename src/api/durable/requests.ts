@@ -74,7 +74,7 @@ function checkFields(call: ClientCall): string | undefined {
   )
 }
 
-const NO_WAIT_ID = 'the wait is not one that a call has returned'
+const NO_WAIT_ID = 'the wait ID is invalid; pass the ID that the deferred call returned'
 
 /** Returns whether a sequence number is valid. An actor stores `sequence + 1`, which must be a safe integer too. */
 const isSequence = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0
@@ -89,7 +89,7 @@ function checkNumbers({ id, order }: ClientCall): string | undefined {
     isSequence(each.sequence) && each.sequence < order.sequence
   const isValid = isSequence(order.sequence) && order.sequence > 0 && order.earlier.every(isEarlier)
   if (isValid && order.earlier.length <= MAX_EARLIER_CALLS) return undefined
-  return `an order names at most ${MAX_EARLIER_CALLS} calls, whose numbers are below its own`
+  return `a call's "order" may list at most ${MAX_EARLIER_CALLS} earlier calls, each with a lower sequence number than the call`
 }
 
 /** Converts a call to the form that its host receives, except for `trace` and `deployment`, which `router.ts` adds. */

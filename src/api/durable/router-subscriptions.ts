@@ -40,7 +40,10 @@ const MAX_UNSENT_BYTES = 2 * 1024 * 1024
 const MAX_QUEUED_BYTES = 16 * 1024 * 1024
 const QUEUE_FULL = errorOutcome('overloaded', 'too many connections and watches are being opened')
 const CHANGE_BYTES = 64
-const LEASE_ENDED = errorOutcome('unavailable', "the actor's host does not keep this node's lease")
+const LEASE_ENDED = errorOutcome(
+  'unavailable',
+  "this node could not renew its subscriptions with the actor's host",
+)
 
 export type OnPush = (push: Omit<Push, 'to'>) => void
 

@@ -70,7 +70,7 @@ const READS: ReadonlySet<string> = new Set([
 
 const DENIED = new Status(
   Code.PERMISSION_DENIED,
-  'membership: denied: this needs a client certificate with a SPIFFE ID, which no node has; pass --cert client.crt --key client.key from "plasma init"',
+  'membership: denied: this needs a client certificate with a SPIFFE ID, which node certificates do not have; pass --cert client.crt --key client.key from "plasma init"',
 )
 
 /**

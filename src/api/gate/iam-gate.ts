@@ -68,7 +68,10 @@ const NO_RULE = new Status(
   Code.PERMISSION_DENIED,
   'iam: denied: this method has no authorization rule',
 )
-const NO_PRINCIPAL = new Status(Code.PERMISSION_DENIED, 'iam: denied: the caller is no principal')
+const NO_PRINCIPAL = new Status(
+  Code.PERMISSION_DENIED,
+  'iam: denied: the caller is not an IAM principal',
+)
 
 /** Never sent: a denial that rests on a copy of the policy which may lack a new grant. */
 const UNCONFIRMED = new Status(Code.PERMISSION_DENIED, 'iam: denied')

@@ -37,14 +37,17 @@ export function defineCommand(actor: Command): void {
     .argument('<handler>')
     .argument('[input]', 'a JSON value, or - to read it from standard input')
     .option('--call-id <id>', 'repeat a call whose outcome was undetermined')
-    .option('--idempotency-key <key>', 'apply the calls with this key once')
+    .option(
+      '--idempotency-key <key>',
+      'apply the call only once, even if it is repeated with this key',
+    )
     .action(withActors(call))
   actor
     .command('list')
     .description('List the loaded kinds and their handlers, or the keys of a durable kind')
     .argument('[kind]')
     .option('--prefix <text>', 'list only keys that start with this, such as ORG/PROJECT/')
-    .option('--after <key>', 'list only greater keys')
+    .option('--after <key>', 'list only the keys after this key')
     .option('--limit <keys>', `maximum number of keys (default: ${TERMINAL_LIMIT}; all as JSON)`)
     .action(withActors(list))
   actor

@@ -7,8 +7,8 @@ import { EXIT, escapeText, printNotice } from '../output.ts'
 import { printTable, type Session, timeOf, withActorFlags, withActors } from './session.ts'
 
 const CHANGES = {
-  pause: 'Let no further attempt begin. The work waits, and uses up no attempts',
-  resume: 'End that pause',
+  pause: 'Stop starting attempts of an effect. Pending work waits, and uses up no attempts',
+  resume: 'Resume a paused effect or task queue',
 }
 
 export function defineCommand(effect: Command): void {
@@ -20,7 +20,7 @@ export function defineCommand(effect: Command): void {
     effect
       .command(`${name} [name]`)
       .description(CHANGES[name])
-      .option('--queue', 'the name is that of a queue')
+      .option('--queue', 'treat the name as a task queue instead of an effect')
       .option('--all', 'all effects, instead of a name')
       .action(withActors((session, target?: string) => change(session, name, target)))
 }
@@ -66,7 +66,7 @@ async function change(
     printNotice(`no queue ${name} is declared or in use; see plasma queue list`)
   if (reply.unconfirmed.length > 0)
     printNotice(
-      `not confirmed by ${reply.unconfirmed.join(', ')}; a node obeys once it reaches a majority`,
+      `not confirmed by ${reply.unconfirmed.join(', ')}; each of these nodes applies the change once it can reach a majority of the voters`,
     )
   return EXIT.ok
 }

@@ -22,7 +22,10 @@ export function defineExportCommand(actor: Command): void {
   actor
     .command('export')
     .description('Save actors at one instant, in a file from which a simulation can start')
-    .argument('[actors...]', 'KIND/KEY, or - to read such lines or those of a list')
+    .argument(
+      '[actors...]',
+      'KIND/KEY, or - to read KIND/KEY lines or the output of a list command from standard input',
+    )
     .requiredOption('--out <file>', 'the file to create')
     .option(
       '--prefix <kind/text>',
@@ -30,7 +33,10 @@ export function defineExportCommand(actor: Command): void {
       (prefix: string, earlier: string[] = []) => [...earlier, prefix],
     )
     .option('--force', 'replace the file if it exists')
-    .option('--with-omitted', 'allow a kind with history.omit, whose values the file then has')
+    .option(
+      '--with-omitted',
+      'allow kinds that set history.omit; the file then contains the omitted values',
+    )
     .action(withActors(exportActors))
 }
 

@@ -28,9 +28,12 @@ export function defineHistoryCommands(actor: Command): void {
     .description(
       'List the actors whose value in an index begins with these parts, each JSON or text',
     )
-    .option('--prefix <text>', 'the next part starts with this')
-    .option('--from <value>', 'the next part is at least this, such as 100 or "10m ago"')
-    .option('--to <value>', 'the next part is below this')
+    .option('--prefix <text>', 'require this prefix in the part after the given parts')
+    .option(
+      '--from <value>',
+      'lower bound (inclusive) of the part after the given parts, such as 100 or "10m ago"',
+    )
+    .option('--to <value>', 'upper bound (exclusive) of the part after the given parts')
     .option('--reverse', 'begin with the greatest value')
     .option(
       '--limit <entries>',

@@ -38,4 +38,4 @@ const rowOf = ({ queue, workers, backlog, oldestWaitMs, unserved }: QueueStatus)
 ]
 
 export const describeUnserved = ({ queue, unserved }: QueueStatus): string =>
-  `no worker of the queue ${queue} runs ${unserved.join(', ')}`
+  `no worker on the task queue "${queue}" implements ${unserved.length === 1 ? 'the effect' : 'the effects'} ${unserved.join(', ')}`

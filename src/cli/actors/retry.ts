@@ -13,7 +13,7 @@ export const withRetryFlags = (command: Command): Command =>
     .option('--from <step>', 'the ID of the step to go on from (default: the one that has failed)')
     .option(
       '--undone <names>',
-      'the steps whose work no longer stands, with commas, or "" for none',
+      'comma-separated steps whose work was undone and must be done again, or "" for none',
     )
     .option(
       '--keep-key <names>',
@@ -39,7 +39,7 @@ export function printPlan(out: Output, { steps, count }: RetryPlan): void {
   const rows = steps.map((step) => [
     step.id,
     `${step.type} ${step.target}`,
-    step.reason,
+    step.reason === 'later' ? 'at or after the retried step' : step.reason,
     describeKey(step),
   ])
   printTable(out, ['step', 'type', 'why', 'idempotency key'], rows)

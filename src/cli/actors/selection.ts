@@ -29,7 +29,7 @@ export const withWhereFlag = (command: Command): Command =>
 
 export const withSelectionFlags = (command: Command): Command =>
   withWhereFlag(command)
-    .addOption(new Option('--status <status>', 'only such runs').choices(RUN_STATUSES))
+    .addOption(new Option('--status <status>', 'only runs with this status').choices(RUN_STATUSES))
     .option('--step <name>', 'only runs that are in this step')
     .option('--error <text>', 'only runs whose line in "plasma workflow errors" begins with this')
 
@@ -79,7 +79,9 @@ export function conditionsOf({ options }: Session, kind: LoadedKind): Conditions
   for (const { index, option, value } of terms) {
     const known = conditions.get(index) ?? {}
     if (option in known)
-      throw new NodeError(`there are two such conditions for ${index}; a run must match all`)
+      throw new NodeError(
+        `there are two conditions with the same operator for ${index}; give only one, because a run must match all conditions`,
+      )
     conditions.set(index, {
       ...known,
       [option]: option === 'prefix' ? value : boundOf(kind, index, value),

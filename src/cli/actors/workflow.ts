@@ -53,16 +53,19 @@ export function defineCommand(workflow: Command): void {
   add('result <kind> <key>', 'Wait until a run has ended, and print its result', result)
   add('status <kind> <key>', "Show a run's status and steps", status)
   add('cancel <kind> <key>', 'Cancel a run', cancel)
-    .option('--reason <text>', 'the message of its error')
+    .option('--reason <text>', 'the message of the cancellation error')
     .option('--force', 'end it without running its compensations')
   add('resume <kind> [key]', 'Try a parked run again now', resume).option(
     '--all',
     'select all parked runs',
   )
   withRetryFlags(
-    add('retry <kind> <key>', 'Make a run that is parked or has ended go on from a step', retry),
+    add('retry <kind> <key>', 'Retry a parked or ended run from one of its steps', retry),
   )
-    .option('--result <json>', 'end the step at which it is parked with this value instead')
+    .option(
+      '--result <json>',
+      'use this value as the result of the parked step, instead of running the step again',
+    )
     .option('--dry-run', 'only list what would run again')
   withSelectionFlags(workflow.command('list [kind]'))
     .description('List the runs of a workflow, or of all')
@@ -236,7 +239,7 @@ export function marksOf({ isCompensation, isSupplied, isReplaced }: StepStatus):
   const marks = [
     isCompensation && 'compensation',
     isSupplied && 'supplied',
-    isReplaced && 'earlier try',
+    isReplaced && 'superseded',
   ].filter(Boolean)
   return marks.length > 0 ? ` (${marks.join(', ')})` : ''
 }
@@ -261,7 +264,9 @@ async function retry(session: Session, kind: string, key: string) {
     preview: options.dryRun,
   })
   const what =
-    result === undefined ? `${plan.count} of its steps` : 'its step has that result, and the rest'
+    result === undefined
+      ? `${plan.count} of its steps`
+      : 'the parked step gets the given result, and the later steps'
   out.result(
     { kind, key, ...plan },
     escapeText(
@@ -358,7 +363,10 @@ function describe(kind: string, key: string, run: RunStatus): string {
 
 function detailOf({ error, value, waitingFor, waits, isCancelling }: RunStatus): string {
   const unserved = new Set(waits.flatMap(({ queue, lacksWorker }) => (lacksWorker ? queue : [])))
-  const notes = Array.from(unserved, (queue) => `; the queue ${queue} has no worker for it`)
+  const notes = Array.from(
+    unserved,
+    (queue) => `; the task queue "${queue}" has no worker for this effect`,
+  )
   for (const effect of new Set(waits.flatMap(({ target, isPaused }) => (isPaused ? target : []))))
     notes.push(`; the effect ${effect} is paused`)
   for (const { step, lostAttempts, lastError } of waits) {

@@ -42,7 +42,7 @@ const ADDON_LOADERS = [
   '@mapbox/node-pre-gyp',
 ]
 
-/** Plasma's clients work without this addon. */
+/** msgpackr works without this addon. The clients of Plasma 0.4.0 import it. */
 const OWN_ADDON = 'msgpackr-extract'
 
 /** Throws `CommandError`, with the file and line of each problem. The same sources give the same bytes. */
@@ -129,11 +129,15 @@ async function build(root: string, entry: string, absent: readonly string[]) {
       // As in Node.js. By default esbuild renames functions and classes, and prefers the files meant for bundlers.
       keepNames: true,
       mainFields: ['main'],
-      conditions: ['module-sync', ...(importsCheckout(entry) ? ['plasma-source'] : [])],
+      conditions: [
+        'module-sync',
+        'plasma-deploy',
+        ...(importsCheckout(entry) ? ['plasma-source'] : []),
+      ],
       external: ['plasma-cluster/actors', ...ADDON_LOADERS],
       loader: { '.node': 'empty' },
       alias: Object.fromEntries(absent.map((name) => [name, `not-deployed:${name}`])),
-      plugins: [sharedZod(entry), missingPackages(absent)],
+      plugins: [FORWARD_SDK, sharedZod(entry), missingPackages(absent)],
       ...MARKERS,
     })
     .catch((error: BuildFailure) => {
@@ -141,6 +145,20 @@ async function build(root: string, entry: string, absent: readonly string[]) {
         location ? `${relative('.', join(root, location.file))}:${location.line}: ${text}` : text
       throw error.errors ? new CommandError(error.errors.map(describe).join('\n')) : error
     })
+}
+
+/**
+ * Treats an import of `plasma-sdk` as one of `plasma-cluster` where that is possible, so that the bundle has each class
+ * once. It is always possible for the library of actors, which the node provides.
+ */
+const FORWARD_SDK: Plugin = {
+  name: 'forward-sdk',
+  setup(build) {
+    build.onResolve({ filter: /^plasma-sdk\// }, async ({ path, kind, resolveDir }) => {
+      const found = await build.resolve(path.replace('sdk', 'cluster'), { kind, resolveDir })
+      return found.errors.length > 0 ? undefined : { path: found.path, external: found.external }
+    })
+  },
 }
 
 /** A package may load another only when it is needed, such as a database driver. If that is missing, it throws then. */

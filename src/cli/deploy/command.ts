@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { createLogUpdate } from 'log-update'
+import { plural } from '../../base/plural.ts'
 import type { PlasmaClient } from '../../client/connect.ts'
 import {
   type CheckReport,
@@ -39,7 +40,7 @@ export function defineCommand(deploy: Command): void {
     .addOption(
       new Option(
         '--check <extent>',
-        'try the code on the stored data: for 10 s, on all of it, without deploying, or not at all',
+        'check the code against the stored data: for 10 s (quick), completely (all), without deploying (only), or not at all (skip)',
       )
         .choices(['quick', 'all', 'only', 'skip'])
         .default('quick'),
@@ -117,13 +118,15 @@ async function run(
 }
 
 const countsOf = ({ actors, rows }: CheckReport): string =>
-  `${actors.toLocaleString('en')} actors and ${rows.toLocaleString('en')} rows`
+  `${plural(actors, 'actor')} and ${plural(rows, 'row')}`
 
 function printCheck(out: Output, check: CheckReport): void {
   for (const finding of check.findings.filter(({ isOld }) => isOld))
-    out.print(`also with the current code: ${describeFinding(finding)}`)
+    out.print(
+      `not a reason to refuse, because the current code has this problem too: ${describeFinding(finding)}`,
+    )
   const rest = check.unfinishedKinds.join(', ')
-  if (rest === '') out.print(`checked all ${countsOf(check)}`)
+  if (rest === '') out.print(`checked all stored data: ${countsOf(check)}`)
   else out.print(`checked ${countsOf(check)}, but not all of ${rest}; use --check all`)
   const workflows = check.unfinishedWorkflows.join(', ')
   if (workflows !== '')
@@ -155,7 +158,7 @@ function report(out: Output, result: DeployResult, isOnlyCheck: boolean): void {
   for (const { node, state, error } of nodes) {
     if (state === 'down') out.print(`${node} is down, and will load it when it returns`)
     if (state !== 'failed') continue
-    console.error(`plasma: ${node} does not run it: ${escapeText(error)}`)
+    console.error(`plasma: ${node} does not run the deployment: ${escapeText(error)}`)
     process.exitCode = EXIT.unavailable
   }
 }
@@ -164,7 +167,9 @@ function report(out: Output, result: DeployResult, isOnlyCheck: boolean): void {
 async function warnOfUnserved({ actors }: PlasmaClient): Promise<void> {
   for (const queue of await actors.queues().catch(() => [])) {
     if (queue.unserved.length > 0)
-      console.error(`plasma: warning: ${describeUnserved(queue)}; that work waits until one starts`)
+      console.error(
+        `plasma: warning: ${describeUnserved(queue)}; that work waits until you start a worker that does`,
+      )
   }
 }
 

@@ -44,4 +44,4 @@ export class Imports {
   }
 }
 
-const CLIENTS = /^plasma-cluster\/(?:client|browser|chainfire|flare|iam)$/
+const CLIENTS = /^plasma-(?:cluster|sdk)\/(?:client|browser|chainfire|flare|iam)$/

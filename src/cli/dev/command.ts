@@ -82,7 +82,7 @@ export async function runDev(
       for (const each of unserved)
         printLine(
           colors.yellow('warning:'),
-          `${describeUnserved(each)}; start one, or write ${workerFile} and save again`,
+          `${describeUnserved(each)}; start a worker that does, or write ${workerFile} and save again`,
         )
   }
   const deploying = keepDeployed(file, client, sources, ended.signal, serveQueues)

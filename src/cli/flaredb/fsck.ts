@@ -6,6 +6,7 @@
 import type { Command } from 'commander'
 import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
+import { plural } from '../../base/plural.ts'
 import {
   type FlareClient,
   type RecoverResponse,
@@ -188,7 +189,7 @@ const objectOf = (region: bigint, index: bigint, { replica, status }: CheckedRep
 })
 
 function summary(regions: number, replicas: number, bad: number, unknown: number): string {
-  const compared = `${replicas} replicas of ${regions} regions compared`
+  const compared = `${plural(replicas, 'replica')} of ${plural(regions, 'region')} compared`
   if (bad > 0)
     return colors.red(
       `${compared}: ${bad} damaged; wipe the affected node's data directory and restart it with --rejoin`,

@@ -20,7 +20,11 @@ const COLUMNS = [
 
 export function addNamespaceCommands(flare: Command): void {
   const ns = flare.command('ns').description('Manage namespaces')
-  ns.command('ls').description('List namespaces').argument('[name]').action(withSession(list))
+  ns.command('ls')
+    .alias('list')
+    .description('List namespaces')
+    .argument('[name]')
+    .action(withSession(list))
   ns.command('create')
     .description('Create a namespace')
     .argument('<name>')

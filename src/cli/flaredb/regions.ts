@@ -27,6 +27,7 @@ export function addRegionCommands(flare: Command): void {
   const region = flare.command('region').description('Manage regions')
   region
     .command('ls')
+    .alias('list')
     .description('List the regions of the namespace')
     .option('--all', 'list the regions of all namespaces')
     .action(withSession(list))

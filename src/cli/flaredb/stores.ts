@@ -25,6 +25,7 @@ export function addStoreCommands(flare: Command): void {
   const store = flare.command('store').description('Manage stores')
   store
     .command('ls')
+    .alias('list')
     .description('List stores and show the placement driver leader')
     .action(withSession(list))
   store
@@ -65,7 +66,7 @@ async function drain(session: Session, name: string) {
   async function obstacleOf(left: readonly Region[]): Promise<string | undefined> {
     const { stores } = await db.admin.stores()
     if (stores.some((store) => store.name === name && store.state === 'up'))
-      return `store ${name} was set up again`
+      return `store ${name} was returned to service before it was empty`
     // Only the placement driver knows which stores are learners, or too full.
     for (const { id, doing } of left) {
       if (doing !== '') return undefined

@@ -28,7 +28,7 @@ export function addIssuerCommands(iam: Command): void {
       collect,
     )
     .action(withAdminSession(put))
-  clusterCommand(issuer, 'ls', 'List trusted issuers').action(withAdminSession(list))
+  clusterCommand(issuer, 'ls', 'List trusted issuers').alias('list').action(withAdminSession(list))
   clusterCommand(issuer, 'rm <id>', 'Remove a trusted issuer').action(withAdminSession(remove))
 }
 

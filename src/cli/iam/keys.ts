@@ -28,9 +28,9 @@ export function addKeyCommands(iam: Command): void {
     .option('--scope <scope>', 'restrict the key to this scope')
     .option('--days <number>', 'days until the key expires')
     .action(withAdminSession(create))
-  clusterCommand(key, 'ls <principal>', 'List the keys of a principal').action(
-    withAdminSession(list),
-  )
+  clusterCommand(key, 'ls <principal>', 'List the keys of a principal')
+    .alias('list')
+    .action(withAdminSession(list))
   clusterCommand(
     key,
     'rm <principal> <id>',

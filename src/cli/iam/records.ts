@@ -45,6 +45,7 @@ export function addRecordCommands(iam: Command): void {
     const addCommand: Add = (text, description) => clusterCommand(group, text, description)
     const change: Add = (text, description) => withChangeFlags(addCommand(text, description))
     addCommand('ls', `List ${kind}s`)
+      .alias('list')
       .option('--within <scope>', 'limit to an org or project, such as acme/shop')
       .action(withAdminSession((session, flags) => list(session, flags, kind)))
     addCommand('show <id>', `Show the given ${kind}`).action(

@@ -70,7 +70,7 @@ export function defineCommand(cert: Command): void {
   add(
     'renew',
     'Renew certificates of nodes or clients in place, and keep their keys',
-    "each certificate's own",
+    'the directory of each certificate',
   )
     .argument('<files...>', 'the certificates')
     .option('--host <host>', "a host to add to a node's certificate (repeatable)", collect)

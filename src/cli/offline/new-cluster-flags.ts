@@ -21,13 +21,13 @@ export function withNewClusterFlags(command: Command): Command {
     .option('--reason <text>', 'recorded in the audit log')
     .option(
       '--bump-revision <count>',
-      "more than the old cluster's writes that can be missing",
+      'how far to raise revisions; must exceed the number of writes that may have been lost',
       upTo(MAX_BUMP_REVISION),
       DEFAULT_BUMP_REVISION,
     )
     .option(
       '--bump-seconds <seconds>',
-      "more than the old cluster's time can have been ahead of this machine's clock",
+      "how far to advance timestamps; must exceed how far the old cluster's time may have been ahead of this machine's clock",
       upTo(MAX_BUMP_SECONDS),
       DEFAULT_BUMP_SECONDS,
     )

@@ -92,7 +92,7 @@ const NAMESPACE_COLUMNS = ['namespace', ['regions held', 'right'], 'keys not hel
 
 function printAssessment(out: Output, assessment: Assessment, warnings: readonly string[]): void {
   const { node, oldClusterId, groups, namespaces } = assessment
-  out.print(`${node} holds this of cluster ${oldClusterId}:\n`)
+  out.print(`${node} holds the following data of cluster ${oldClusterId}:\n`)
   out.table(
     GROUP_COLUMNS,
     groups.map((facts) => {

@@ -111,10 +111,10 @@ function describeLoss({ backup: { header }, work, pauses }: Restored): string {
   const isPaused = pauses.some(({ scope }) => scope === 'all')
   const next = isPaused
     ? 'Effects are paused; run plasma effect resume --all when you are ready.\n'
-    : 'It begins at the start. To look first, empty the data directory, and restore with --pause-effects.\n'
+    : 'This work resumes as soon as the cluster starts. To inspect it first, empty the data directory, and restore with --pause-effects.\n'
   if (lines.length === 0) return lost + (isPaused ? next : '')
   return (
-    `${lost}This work goes on from the backup, so it repeats what it has done since:\n${lines.join('')}` +
+    `${lost}The following work continues from its state in the backup, so it repeats whatever it did after the backup:\n${lines.join('')}` +
     `Steps of workflows and effects in progress keep their idempotency keys. The later effects of other actors get new ones, unless they have a key.\n${next}`
   )
 }

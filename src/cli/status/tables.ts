@@ -94,7 +94,9 @@ function collectionLines(statuses: readonly NodeStatus[]): string[] {
     .flatMap(({ stalledCollection }) => stalledCollection ?? [])
     .map(({ ageSeconds, reason }) => {
       const hours = Math.floor(ageSeconds / 3600)
-      return colors.yellow(` the collection of actors' remains is ${hours} h behind, at ${reason}`)
+      return colors.yellow(
+        ` garbage collection of actor data is ${hours} h behind; cause: ${reason}`,
+      )
     })
 }
 

@@ -40,7 +40,7 @@ export async function awaitReply(
   const lost = (cause: ActorError): ActorError =>
     new ActorError(
       'undetermined',
-      `${call} has run, but its reply cannot be had: ${cause.message}`,
+      `${call} has run, but its reply cannot be retrieved: ${cause.message}`,
       {
         cause,
         retry: () => awaitReply(transport, follower, given),

@@ -104,7 +104,10 @@ async function awaitView(
     if (view !== undefined && test(view)) return view
     if (endedMs !== undefined && error !== undefined) throw failureOf(status, error)
     if (endedMs !== undefined)
-      throw new ActorError('not-found', 'the run has completed without such a view')
+      throw new ActorError(
+        'not-found',
+        'the run has completed, and its view does not satisfy the condition',
+      )
   }
   throw signal?.aborted ? signal.reason : errorOf(CLOSED)
 }

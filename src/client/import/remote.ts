@@ -98,7 +98,7 @@ export class Remote {
   #fixOf({ message, codeName }: CallFailed): string | undefined {
     if (message.endsWith('database space exceeded')) {
       return (
-        'if "etcdctl alarm list" shows NOSPACE, raise limits.quotaBytes on all nodes, restart them ' +
+        'if "etcdctl alarm list" shows NOSPACE, raise limits.quotaBytes on all nodes, reload their configs ' +
         'and run "etcdctl alarm disarm", or else free disk space; then run the command again to resume'
       )
     }

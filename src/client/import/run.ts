@@ -90,7 +90,8 @@ async function checkTarget(source: Reader, target: Reader, status: ImportStatus)
   if (revision === 1) return
   // Revision 0 is the latest one for each page, so no compaction interrupts the list.
   for await (const { key, modRevision } of source.keys(0)) {
-    if (modRevision <= revision) throw refuse(`${used} to the ${modRevision} of ${formatKey(key)}`)
+    if (modRevision <= revision)
+      throw refuse(`${used} to ${modRevision}, the revision of the key ${formatKey(key)}`)
   }
 }
 

@@ -112,7 +112,10 @@ export class QueueWorker {
     const { lost } = assignment
     // Another attempt has reserved the process (see `isolation.ts`) since this poll was sent.
     if (isolation.ended)
-      void attempt.giveBack({ reason: 'busy', message: 'it runs another attempt alone' })
+      void attempt.giveBack({
+        reason: 'busy',
+        message: 'it is running another attempt in isolation',
+      })
     else attempt.begin(lost ? isolation.reserve(lost, attempt.finished) : undefined)
     isolation.add(attempt.finished)
     this.#running.add(attempt)

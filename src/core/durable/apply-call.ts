@@ -63,7 +63,7 @@ const NO_ID: Rejected = {
 const PASSED: Rejected = {
   type: 'rejected',
   code: 'invalid',
-  text: 'an earlier attempt of the call was refused or given up, and later calls have passed it',
+  text: 'an earlier attempt of the call was refused or given up, and later calls have overtaken it; make a new call',
 }
 
 const NOTHING_TO_DO: CallAnswer = { type: 'returned', reply: 'false' }

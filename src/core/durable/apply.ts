@@ -25,7 +25,7 @@ import { applyWithdrawal, confirm } from './withdrawals.ts'
 const NO_COLLECTION: Rejected = {
   type: 'rejected',
   code: 'invalid',
-  text: 'connections take one collection, and this actor has none left',
+  text: 'connections are stored in a collection, but this actor already has the maximum number of collections',
 }
 
 /**

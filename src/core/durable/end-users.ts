@@ -35,7 +35,7 @@ export const closedToUsers = (kind: string): string =>
 export const RESULT_NOT_KEPT: Rejected = {
   type: 'rejected',
   code: 'undetermined',
-  text: 'the call has already run, but its result was not kept, because this user has too many large ones; see users.storedBytes',
+  text: 'the call has already run, but its result was not kept, because this user has too many large results stored; see users.storedBytes',
 }
 
 export const OUT_OF_TIME: Rejected = {

@@ -67,7 +67,7 @@ export const fellBehind = (reason: string): { ok: false; problem: ActorProblem }
   ok: false,
   problem: {
     code: 'fell-behind',
-    text: `${reason}; query the actor's state again, and subscribe after the lastEvent of that`,
+    text: `${reason}; query the actor's state again, and subscribe after the lastEvent that the query returns`,
   },
 })
 

@@ -15,8 +15,13 @@ import {
   struct,
   text,
 } from '../../base/schema.ts'
-import { abbreviate, MAX_ACTOR_KEY_BYTES, MAX_ERROR_LENGTH, MAX_RUNS } from './limits.ts'
-import { nameSchema } from './record.ts'
+import {
+  abbreviate,
+  MAX_ACTOR_KEY_BYTES,
+  MAX_ERROR_LENGTH,
+  MAX_NAME_LENGTH,
+  MAX_RUNS,
+} from './limits.ts'
 
 /** A check keeps up to this many new findings, any of which refuses the deployment, and as many old ones. */
 export const MAX_FINDINGS = 10
@@ -31,7 +36,7 @@ const sentence = text(3 * MAX_ERROR_LENGTH)
 /** All that is wrong with one part of a kind. */
 export interface Finding extends Infer<typeof findingSchema> {}
 const findingSchema = struct({
-  kind: nameSchema,
+  kind: text(MAX_NAME_LENGTH),
   /** The affected part of the kind, such as `state` or `messages for add`. */
   subject: sentence,
   /** What is wrong with the first example. */

@@ -76,7 +76,7 @@ export function changePauses(
   if (isPaused && scope !== 'all' && others.length >= MAX_PAUSES - 1)
     return failure(
       'invalid',
-      `at most ${MAX_PAUSES - 1} effects and queues can be paused; pause all`,
+      `at most ${MAX_PAUSES - 1} effects and queues can be paused individually; pause all effects instead`,
     )
   const own = isPaused ? [known ?? { scope, name, ...origin }] : []
   return success({ number: number + 1, all: [...others, ...own] })

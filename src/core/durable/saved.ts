@@ -5,18 +5,12 @@
  */
 
 import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
-import {
-  checkSize,
-  MAX_COLLECTIONS,
-  MAX_SAVED_BYTES,
-  MAX_SAVED_NAME_BYTES,
-  MAX_SAVED_VALUES,
-  utf8Length,
-} from './limits.ts'
+import { MAX_COLLECTIONS, MAX_SAVED_VALUES } from './limits.ts'
 import { OwnCollection } from './own-collections.ts'
 import type { TimedTaskStore } from './own-tasks.ts'
 import { addOwnTask } from './own-tasks.ts'
 import { type ActorRecord, isBeforeDeletion, rowRecord, type Task } from './record.ts'
+import { checkSaved, NOTHING_SAVED } from './saved-limits.ts'
 import { readTask, removeTask } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
 import type { SavedValues } from './types.ts'
@@ -27,8 +21,6 @@ export const FORGET = '$forget'
 /** Each row is `{ attempt, number, value }`. */
 export const savedRows = new OwnCollection('$saved')
 
-export const NOTHING_SAVED: SavedValues = new Map()
-
 export interface SavedValue {
   readonly name: string
   readonly json: string
@@ -37,20 +29,6 @@ export interface SavedValue {
 }
 
 const ROW = /^\{"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
-
-/** Returns an error message if the value cannot be added to `saved`. */
-export function checkSaved(saved: SavedValues, name: unknown, json: string): string | undefined {
-  if (typeof name !== 'string' || !/^[^\0]+$/.test(name) || !name.isWellFormed())
-    return 'the name of a saved value must be a non-empty string of valid Unicode'
-  let bytes = utf8Length(name) + utf8Length(json)
-  for (const [other, text] of saved)
-    if (other !== name) bytes += utf8Length(other) + utf8Length(text)
-  if (bytes > MAX_SAVED_BYTES)
-    return `the saved values would have ${bytes} bytes, and the limit is ${MAX_SAVED_BYTES}; store them elsewhere, and save a reference`
-  if (saved.size >= MAX_SAVED_VALUES && !saved.has(name))
-    return `an effect can save ${MAX_SAVED_VALUES} values; save a position under one name instead`
-  return checkSize('the name of a saved value', name, MAX_SAVED_NAME_BYTES)
-}
 
 function readRows(record: ActorRecord, rows: ActorRows, task: number) {
   const found = new Map<string, SavedValue & { readonly attempt: number }>()

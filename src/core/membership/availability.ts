@@ -59,7 +59,7 @@ export function storeObstacle(
   if (regionHosts(roster).some(canReceive)) return undefined
   return (
     `the FlareDB regions of ${member.name} would have nowhere to go, because all other stores are ` +
-    'down or draining; first start one, set one up, or add a node'
+    'down or draining; first start a store, return a store to service with plasma flare store up, or add a node'
   )
 }
 

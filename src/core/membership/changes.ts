@@ -175,7 +175,7 @@ function rejoin(roster: Roster, identity: NodeIdentity): ChangeOutcome {
   }
   if (member.key === key) return accept(roster, member)
   if (!roster.secretAdmits) {
-    const reason = 'the cluster secret admits no node since a member was removed'
+    const reason = 'a member was removed, so the cluster secret alone no longer admits a node'
     return refuse('invalid', `${reason}; use plasma member replace ${name}`)
   }
   const rejoined: Member = { ...member, key, incarnation, state: 'joining' }
@@ -289,6 +289,6 @@ function checkReplacement(roster: Roster, { replaces, role }: Member): Refusal |
 function checkNotReplaced({ members }: Roster, member: Member): Refusal | undefined {
   const other = members.find(({ replaces }) => replaces === member.id)
   if (other === undefined) return undefined
-  const advice = `let that one join, or cancel it with plasma member remove ${other.id}`
+  const advice = `let the replacement join, or cancel it with plasma member remove ${other.id}`
   return refuse('invalid', `member ${other.id} is already replacing ${member.name}; ${advice}`)
 }

@@ -55,7 +55,7 @@ const MAX_SUSPENSION_MS = 300_000
 const FIRST_BLOCKED_MS = 300_000
 const MAX_BLOCKED_MS = 86_400_000
 const MOVE_TO_QUEUE =
-  'move it to a worker: give it a queue with declareEffect, and its code to serve of plasma-cluster/worker'
+  'move it to a worker: give it a queue with declareEffect, and pass its code to serve() from plasma-cluster/worker'
 
 export interface IncidentLogDeps {
   readonly node: string

@@ -92,7 +92,7 @@ function* collisions(config: NodeConfig, other: NodeConfig): Iterable<Finding> {
     yield ['node', `another file configures ${config.node} too`, 'give each node its own name']
   const machine = machineOf(config)
   if (machine === undefined || machine !== machineOf(other)) return
-  const taken = `is also that of ${other.node}, on the same machine`
+  const taken = `is also used by ${other.node}, on the same machine`
   if (config.data === other.data) yield ['data', taken, 'give each node its own directory']
   for (const key of ['client', 'http', 'links'] as const) {
     const [ours, theirs] = [config[key], other[key]]

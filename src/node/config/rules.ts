@@ -124,7 +124,7 @@ const RULES: readonly Rule[] = [
     if (users === undefined || url?.protocol === 'https:' || isLocal) return undefined
     return {
       path: ['users', users.jwks === undefined ? 'issuer' : 'jwks'],
-      message: 'is no URL from which the keys can be fetched safely',
+      message: 'is not a URL from which the keys can be fetched safely',
       fix: 'begin users.issuer with https://, or set users.jwks to an https URL or to an http URL of 127.0.0.1',
     }
   },

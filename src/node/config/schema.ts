@@ -307,7 +307,10 @@ const users = z
       .string()
       .min(1)
       .describe("The iss claim of end users' tokens, exactly as it is written there"),
-    audience: z.string().min(1).describe('What their aud claim must contain'),
+    audience: z
+      .string()
+      .min(1)
+      .describe("The value that the aud claim of end users' tokens must contain"),
     jwks: webUrl
       .optional()
       .describe(
@@ -317,7 +320,7 @@ const users = z
     port: port
       .optional()
       .describe('Opens a TCP port that serves only end users. Port 0 picks a free port'),
-    tls: flag().default(true).describe('Use TLS on that port if the client port does'),
+    tls: flag().default(true).describe('Use TLS on users.port if the client port does'),
     requestsPerSecond: integer(1, 1_000_000)
       .default(100)
       .describe(
@@ -325,7 +328,9 @@ const users = z
       ),
     totalRequestsPerSecond: integer(1, 1_000_000)
       .default(10_000)
-      .describe('The same for all users together. Beyond it, the busiest get equal parts'),
+      .describe(
+        'Rate limit for all users together on each thread of a node. Above it, the busiest users get equal shares',
+      ),
     handlerMsPerSecond: integer(1, 1000)
       .default(DURABLE_LIMITS.userMsPerSecond)
       .describe(
@@ -367,7 +372,7 @@ const audit = z
     keepBytes: integer(0, 1024 * 1024 * MIB)
       .default(AUDIT_DEFAULTS.keepBytes)
       .describe(
-        'Audit log size in bytes above which a node deletes records of those who have the most. 0 keeps all',
+        "Size limit of a node's audit log, in bytes. Above it, the node deletes records of the tenants and principals that exceed their share of the log. 0 keeps all records",
       ),
   })
   .describe('Audit log settings, used when access is iam')
@@ -382,7 +387,7 @@ const join = z
       .string()
       .min(1)
       .optional()
-      .describe('A file that holds such a ticket, relative to this file'),
+      .describe('A file that holds a ticket from plasma invite, relative to this file'),
   })
   .describe('Makes a node without data join an existing cluster. A member ignores this section')
 
@@ -407,12 +412,14 @@ const s3 = z
       .string()
       .min(1)
       .optional()
-      .describe("Default: the AWS SDK's usual sources, such as the machine's role"),
+      .describe(
+        "ID of the access key. Default: the AWS SDK's usual sources, such as the machine's role",
+      ),
     secretAccessKeyFile: z
       .string()
       .min(1)
       .optional()
-      .describe('A file with the secret of that access key, relative to this file'),
+      .describe('A file with the secret access key for accessKeyId, relative to this file'),
     partBytes: integer(5 * MIB, 1024 * MIB)
       .default(16 * MIB)
       .describe(

@@ -159,7 +159,7 @@ function refusedKey(peer: NodeProfile, node: NodeFacts): Verdict | undefined {
   if (isMember(roster, peer) || mayRejoin(roster, node.config.members, peer.name)) return undefined
   return error(
     roster.removed.some(({ key }) => key === peer.key) ? 'removed' : 'unknown-key',
-    `${peer.name} runs with a key that is not a member's`,
+    `${peer.name} runs with a key that belongs to no member of the cluster`,
     'run plasma doctor there',
   )
 }

@@ -115,7 +115,7 @@ const NAT_VERDICTS: Readonly<Record<NatType, Verdict | undefined>> = {
     'nat',
     'a firewall drops unsolicited UDP, so links are dialed from here, punched or relayed',
   ),
-  nat: ok('nat', 'behind NAT; telling its type takes two reachable addresses'),
+  nat: ok('nat', 'behind NAT; two reachable addresses are needed to detect the type of NAT'),
   consistent: ok('nat', 'behind a NAT that keeps one outside port, so hole punching can work'),
   symmetric: warning(
     'nat',
@@ -238,7 +238,7 @@ function clockVerdicts(target: AddressFacts): Verdict[] {
   return [
     warning(
       'clock',
-      `its clock is ${seconds} s ${offsetMs > 0 ? 'ahead of' : 'behind'} this machine's; links do not mind, but tokens, tickets and certificates do`,
+      `its clock is ${seconds} s ${offsetMs > 0 ? 'ahead of' : 'behind'} this machine's; links are not affected, but tokens, tickets and certificates may be rejected as expired or not yet valid`,
       'run NTP on both machines',
     ),
   ]

@@ -51,7 +51,11 @@ export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
     () => membership.confirmedRoster?.clusterVersion ?? membership.diskVersion,
   )
   return (lane) => {
-    server.accept(lane).catch((error: unknown) => thread.log.error({ error }, 'redemption failed'))
+    server
+      .accept(lane)
+      .catch((error: unknown) =>
+        thread.log.error({ error }, 'cannot redeem the ticket of a joining node'),
+      )
   }
 }
 

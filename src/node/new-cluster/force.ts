@@ -73,7 +73,7 @@ export async function forceNewCluster(
     const isInterrupted = isRecovering(path)
     if (wouldHaveQuorum(old, isInterrupted ? '' : node, answers.running)) {
       const advice = isInterrupted
-        ? `${node} can no longer return to it, so use plasma member replace ${node}`
+        ? `${node} can no longer return to that cluster, so use plasma member replace ${node}`
         : `Start ${node}, and remove the lost nodes with plasma member remove`
       throw new NodeError(
         `cluster ${old.clusterId} has not lost its majority: ${answers.running.join(', ')} answered. ` +

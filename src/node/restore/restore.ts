@@ -111,7 +111,7 @@ function firstNodeOf(configs: readonly [NodeConfig, ...NodeConfig[]]): NodeConfi
   const first = firstOf(configs[0])
   throw new NodeError(
     first === undefined
-      ? `the config of ${configs[0].node} has no cluster.nodes; write those of a new cluster with plasma init`
+      ? `the config of ${configs[0].node} has no cluster.nodes; create the configs of a new cluster with plasma init`
       : `only ${first} is restored, because it sorts first in cluster.nodes; run this command with the config of ${first}, and start ${configs[0].node} with an empty data directory`,
   )
 }

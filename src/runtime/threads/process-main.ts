@@ -39,7 +39,7 @@ function checkMemory(isHeapFull = false): void {
 /** Users' code can throw anything. */
 function onFailure(error: unknown): void {
   if (Object(error).code === 'ERR_WORKER_OUT_OF_MEMORY') checkMemory(true)
-  else end(error instanceof Error ? error.message : 'it threw a value that is no Error')
+  else end(error instanceof Error ? error.message : 'it threw a value that is not an Error')
 }
 
 closeInheritedFiles()

@@ -105,7 +105,10 @@ export class UserShard {
     const response = await process.request(FINISH)
     process.kill()
     if (!response.ok && !this.#isStopped)
-      log.error({ shard, reason: response.reason }, 'effects of earlier code were interrupted')
+      log.error(
+        { shard, reason: response.reason },
+        'effects that were still running the previously deployed code were interrupted',
+      )
   }
 
   async #start(given: ActorProcess | undefined): Promise<void> {

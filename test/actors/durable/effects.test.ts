@@ -396,7 +396,7 @@ test('a request can be repeated only under the ID of one that has ended', async 
   const id = Number((await call('ask')).reply)
   assert.equal((await call('ask', id)).reply, `${id}`)
   assert.match((await call('ask', 2 * id)).message, /repeats must be a result/)
-  assert.match((await call('twice', id)).message, /has not repeated since/)
+  assert.match((await call('twice', id)).message, /has not already repeated/)
   assert.deepEqual(await world.state('repeater/r'), { results: [id, id] })
 })
 
@@ -448,7 +448,10 @@ test('a message from a node with other code cannot forge a result', async () => 
   world.cluster.start(node)
   await world.cluster.world.advance(25_000)
   const [letter] = await world.tasks('buyer/b', '$dead-letters')
-  assert.equal(letter?.error, 'buyer.answered cannot take a message')
+  assert.equal(
+    letter?.error,
+    'buyer.answered cannot take a message, because it is a result handler',
+  )
 })
 
 test('an async handler is a type error, and is rejected before it can run', () => {

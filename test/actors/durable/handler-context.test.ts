@@ -161,7 +161,7 @@ test('the queues of an actor leave one place for its other tasks', () => {
     verdictOf(
       run((c) => times(count + 1, (i) => c.run(work, '', { onResult: `r${1 + (i % count)}` }))),
     )
-  assert.match(start(63), /may wait for effects in 62 result handlers/)
+  assert.match(start(63), /pending effects may use at most 62 result handlers/)
   assert.equal(start(62), 'ok')
 })
 

@@ -46,5 +46,5 @@ test('a position names no hidden actor, and no part of a character', () => {
 
 test('a client that knows no positions gets no empty page, and learns why it fails', () => {
   assert.deepEqual(list({ after: 'e' }), { keys: ['l'], more: false })
-  assert.match(`${list({})}`, /passed too many other actors/)
+  assert.match(`${list({})}`, /skipped too many actors/)
 })

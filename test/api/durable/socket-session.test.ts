@@ -111,7 +111,7 @@ describe("an end user's socket", { timeout: 60_000 }, () => {
     do reply = await logIn({ changes })
     while (reply.type === 'ready' && ++changes < ALLOWANCE)
     assert.equal(reply.problem?.code, 'overloaded')
-    assert.match(reply.problem.detail, /sends too much to renew its token/)
+    assert.match(reply.problem.detail, /not renewed, because this user sends too much/)
     assert.ok(changes > ALLOWANCE / 2, `only ${changes} changes were allowed`)
     assert.equal((await closed)[0], 1008)
   })

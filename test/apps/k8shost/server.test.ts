@@ -21,7 +21,7 @@ test('an invalid config says how to fix it', (t) => {
   t.after(() => rmSync(directory, { recursive: true }))
   const cases = {
     'host: 0.0.0.0': /also set advertise/,
-    'ports: { first: 9000, last: 8000 }': /first must not be above last/,
+    'ports: { first: 9000, last: 8000 }': /the first port must not be above the last port/,
     'limits: { total: 101 }': /from 1 to 100/,
     [`data: ${'d'.repeat(80)}`]: /too long for the Unix sockets/,
     'programs: { kube-apiserver: ./absent }': /not an executable file; install .*conda-forge/,

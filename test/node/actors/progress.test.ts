@@ -45,7 +45,7 @@ test('only a call that has failed can have its name again', async () => {
   assert.equal(await once('call', () => 'retried'), 'retried')
   await assert.rejects(
     once('call', () => 'another'),
-    /name call twice; give each call its own/,
+    /twice with the name call; give each call a different name/,
   )
 })
 

@@ -265,7 +265,7 @@ describe('the diagnosis of the node itself', () => {
     }
     assert.equal(nat(HOST), 'unknown')
     assert.match(nat(HOST, 1, 1), /^ok nat: no NAT/)
-    assert.match(nat('203.0.113.1', 1), /takes two reachable addresses/)
+    assert.match(nat('203.0.113.1', 1), /two reachable addresses are needed/)
     assert.match(nat('203.0.113.1', 1, 1), /hole punching can work/)
     assert.match(nat('203.0.113.1', 1, 2), /^warning nat: .*symmetric/)
   })

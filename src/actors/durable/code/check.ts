@@ -87,9 +87,10 @@ interface Trial extends ActorId {
 
 const MIGRATE = 'accept the stored values, or raise the version and convert them in a migration'
 const MOVE = 'accept the stored keys until their rows are deleted, or use a new collection'
-const KEEP = 'keep accepting them until none is pending, and change that in a later deployment'
+const KEEP =
+  'keep accepting this work until none is pending, and make the change in a later deployment'
 const REINDEX =
-  'make the indexes work for these actors; rename one that calls code that has changed, so that it is rebuilt'
+  'make the indexes work for these actors; if an index calls code that has changed, rename the index so that it is rebuilt'
 const REVISE = 'change the code so that these actors pass its check'
 /** A placeholder for a pending task's outcome, so that a trial covers only the result handler and its `data`. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'

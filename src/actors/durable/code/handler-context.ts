@@ -332,7 +332,8 @@ export class HandlerContext
 
   readonly probe = (requester: Requester, options: ResultOptions): number => {
     const { kind, key, id } = checkRequester(requester)
-    if (kind === CLIENT) throw new TypeError('only an actor can be probed, and this is a client')
+    if (kind === CLIENT)
+      throw new TypeError('only an actor can be probed, and this requester is a client')
     return this.#request(newSend({ kind, key }, PROBE, `${id}`), options)
   }
 
@@ -386,7 +387,9 @@ export class HandlerContext
       this.#taskIndexes ?? new Set(this.#draft.record.taskIndexes.map(({ name }) => name))
     if (taskIndexes.size >= MAX_TASK_INDEXES - 1 && !taskIndexes.has(name)) {
       const limited = queue === undefined ? 'result handlers' : 'result handlers and chosen queues'
-      throw new RangeError(`an actor may wait for effects in ${MAX_TASK_INDEXES - 2} ${limited}`)
+      throw new RangeError(
+        `an actor's pending effects may use at most ${MAX_TASK_INDEXES - 2} ${limited}`,
+      )
     }
     this.#taskIndexes = taskIndexes.add(name)
     this.#rows.charge('write', taskIndexRow(this.#rows.tasks.actor, name, 0, 0), undefined)
@@ -632,7 +635,7 @@ export class HandlerContext
     const isFree = isOwn && this.#readTask('repeats', id) === undefined
     if (isFree && [retries, failures].every(isCount)) return id
     throw new TypeError(
-      'repeats must be a result that this actor has got, and has not repeated since',
+      'repeats must be a result that this actor has received, and whose effect or request it has not already repeated',
     )
   }
 

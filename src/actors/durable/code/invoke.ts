@@ -141,7 +141,8 @@ export function checkHandler(actor: DurableActor, source: Invocation['source'], 
   }
   // Results go to result handlers, and nothing else does. Check again here, because the sender may run other code.
   if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
-    return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
+    const reason = `it is ${source === 'result' ? 'not ' : ''}a result handler`
+    return rejected('invalid', `${kind}.${handler} cannot take a ${source}, because ${reason}`)
   }
   return undefined
 }

@@ -133,7 +133,7 @@ export class WorkerReports {
       reason === 'invalid-input' ? waitUntilMs(task.createdMs, environment) : environment.nowMs,
       task.worker.startedMs + 1,
     )
-    const error = abbreviate(`the worker ${task.worker.name} has not begun it: ${message}`)
+    const error = abbreviate(`the worker ${task.worker.name} has not begun the attempt: ${message}`)
     replaceTask(tx, task, givenBack(task, error, dueMs))
     environment.attempts.onInterrupted(tx, actor, task, { type: 'not-begun', message: error })
     return this.#accepted(task)

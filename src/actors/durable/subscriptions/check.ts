@@ -192,7 +192,10 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Subs
   )
   if (type === 'stream' && !streams.includes(name)) {
     const known = [...new Set(streams)].join(', ') || 'none'
-    return rejected('not-found', `${kind} has no effect ${name} with a chunk; it has: ${known}`)
+    return rejected(
+      'not-found',
+      `${kind} has no effect ${name} with a "chunk" schema; it has: ${known}`,
+    )
   }
   return undefined
 }

@@ -204,7 +204,7 @@ export class Admin {
     const to = candidates.find(({ name }) => name === action.to)
     if (to !== undefined) return { to, remove, reason: `manual, to ${action.to}` }
     const names = candidates.map(({ name }) => name).join(', ')
-    const advice = names === '' ? 'no store can' : `choose one of ${names}`
+    const advice = names === '' ? 'no other store can either' : `choose one of ${names}`
     return `${action.to} cannot accept a replica; ${advice}`
   }
 

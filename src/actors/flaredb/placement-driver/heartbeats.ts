@@ -42,7 +42,11 @@ export class StoreHeartbeats {
     )
     if (error !== undefined) {
       if (error === 'gone')
-        reject(caller, 'stale', `store ${store} was removed; set it up to rejoin`)
+        reject(
+          caller,
+          'stale',
+          `store ${store} was removed; to let it rejoin, run plasma flare store up ${store}`,
+        )
       else reject(caller, 'replaced', `store ${store} has registered another data directory`)
       return
     }

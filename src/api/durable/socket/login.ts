@@ -23,7 +23,10 @@ import { problemOf } from '../status.ts'
 import type { SocketServices } from './session.ts'
 import { REQUEST_MS } from './session.ts'
 
-const OTHER_CALLER = problem('unavailable', 'the new token is of another caller; open a new socket')
+const OTHER_CALLER = problem(
+  'unavailable',
+  'the new token belongs to another caller; open a new socket',
+)
 const IGNORED_TOKEN: ServiceProblem = {
   code: 'unauthenticated',
   text: 'this node would ignore the token, and skip authorize; set users.issuer and users.audience, or pass no token',

@@ -74,7 +74,9 @@ interface Operation {
 const overloaded = (text: string): ServiceProblem => ({ code: 'overloaded', text })
 const TOO_MANY = overloaded(`a socket may have ${MAX_OPERATIONS} operations at a time`)
 const UNREAD = overloaded('too many results wait for this client; read faster, or watch less')
-const RENEWED_TOO_FAST = overloaded('this user sends too much to renew its token')
+const RENEWED_TOO_FAST = overloaded(
+  'the token was not renewed, because this user sends too much; send less',
+)
 const SUBSCRIPTIONS: readonly string[] = ['subscribe', 'watch', 'stream', 'connect', 'wait']
 
 /** Caches the text of each page, because subscribers at the same position share the page object. */

@@ -364,8 +364,8 @@ export class FlareRouter {
 function wrongMode({ name, mode }: Namespace): Failure {
   const advice =
     mode === 'eventual'
-      ? 'versions, compare-and-swap and transactions need a strong one; use KvRaw'
-      : 'KvRaw is for eventual ones; use Kv or KvCas'
+      ? 'versions, compare-and-swap and transactions need a strong namespace; use KvRaw'
+      : 'KvRaw is for eventual namespaces; use Kv or KvCas'
   return errorOutcome(
     'namespace-mode',
     `namespace ${name} is ${mode}: ${advice}, or another namespace`,

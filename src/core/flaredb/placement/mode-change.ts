@@ -42,7 +42,9 @@ export function nextModeStep(
 ): ModeStep {
   const { phase, epoch, to } = change
   if (mode.epoch < epoch) {
-    return phase === 'convert' ? wait('its seal') : { step: 'send', action: phase }
+    return phase === 'convert'
+      ? wait('its replicas to be sealed against writes')
+      : { step: 'send', action: phase }
   }
   switch (phase) {
     case 'seal':

@@ -116,7 +116,7 @@ const leaveLearners: Rule = {
     const { descriptor } = region
     const misplaced = votersOf(region).find(({ store }) => view.replication.learners.has(store))
     if (misplaced === undefined) return noOperator('no replica is on a learner')
-    const reason = `${misplaced.store} is a learner, on which no majority may depend`
+    const reason = `${misplaced.store} is a learner, so it must not hold a voting replica`
     const to = bestStore(
       view,
       view.candidates(descriptor),
@@ -313,11 +313,11 @@ const balanceWork: Rule = {
   check(region, view) {
     const { leader } = region
     const work = view.busyMs(region)
-    if (leader === undefined || work === 0) return noOperator('it has no noticeable work')
+    if (leader === undefined || work === 0) return noOperator('the region has no noticeable load')
     const to = bestSuccessor(region, view, 'busyMs')
     if (to === undefined) return noOperator(NO_SUCCESSOR)
     const [from, target] = [view.load(leader).busyMs, view.load(to.store).busyMs]
-    const reason = `it works ${work} ms/s; ${leader} works ${from}, ${to.store} ${target}`
+    const reason = `the region's load is ${work} ms/s; ${leader} has ${from} ms/s, and ${to.store} has ${target} ms/s`
     if (from - target <= WORK_GAP_FACTOR * work + WORK_GAP_MS) return noOperator(reason)
     return { type: 'transfer', to: to.peer, reason }
   },
@@ -338,7 +338,8 @@ const balanceLeaders: Rule = {
     if (lacksCode(leader, region, view)) {
       return { type: 'transfer', to: to.peer, reason: `${leader} cannot run the deployed code` }
     }
-    if (view.busyMs(region, WORK_MEMORY_MS) > 0) return noOperator('it is placed by its work')
+    if (view.busyMs(region, WORK_MEMORY_MS) > 0)
+      return noOperator('the region is busy, so its leader is placed by load instead of by count')
     const reason = `${leader} leads ${from} regions, ${to.store} ${target}`
     return from - target < 2 ? noOperator(reason) : { type: 'transfer', to: to.peer, reason }
   },

@@ -15,6 +15,7 @@ export function clusterWatermark(regions: readonly RegionInfo[]): LowWatermark {
   if (countGaps(regions) > 0) return { timeMs: 0, reason: 'some keys have no region' }
   const lowest = regions.reduce((a, b) => ((a.low?.timeMs ?? 0) <= (b.low?.timeMs ?? 0) ? a : b))
   const { timeMs = 0, reason = '' } = lowest.low ?? {}
-  const silence = lowest.leader === undefined ? 'it has no leader' : 'it has not finished a pass'
+  const silence =
+    lowest.leader === undefined ? 'it has no leader' : 'it has not finished a scan of its actors'
   return { timeMs, reason: `region ${lowest.descriptor.id}: ${reason || silence}` }
 }

@@ -42,7 +42,7 @@ export function federatedPrincipal(
   ) {
     return failure(
       'denied',
-      'the token was issued to another client; to accept that client, require its azp',
+      'the token was issued to another client; to accept that client, register the issuer with --require azp=CLIENT_ID',
     )
   }
   const [subject, ...others] = claimAt(claims, subjectClaim)

@@ -125,7 +125,7 @@ test('an administrator can split a region, transfer its leader and have it expla
   assert.match(replicaChecker?.reason ?? '', /3 replicas, as configured/)
   assert.ok(verdicts.every(({ acts }) => !acts))
   const moved = await driver.ask(operator(id, { action: 'move', from: to, to: nodeName('n9') }))
-  assert.match(errorOf(moved).text, /n9 cannot accept a replica; no store can/)
+  assert.match(errorOf(moved).text, /n9 cannot accept a replica; no other store can either/)
   await putKeys(cluster, 20, 'again')
 })
 
