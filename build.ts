@@ -36,7 +36,7 @@ const LIBRARIES = EXPORTS.map((target) => target['plasma-source'])
 /** Browser code, which is read by path. */
 const PAGES = ['src/api/admin/console', 'sim/engine/html/page']
 
-const COMMON: BuildOptions = {
+export const BUNDLE_OPTIONS: BuildOptions = {
   absWorkingDir: import.meta.dirname,
   bundle: true,
   splitting: true,
@@ -72,7 +72,7 @@ export async function buildPackage(): Promise<void> {
 export async function buildProgram(directory: string): Promise<void> {
   const dist = join(directory, 'dist')
   await build({
-    ...COMMON,
+    ...BUNDLE_OPTIONS,
     entryPoints: PROGRAM,
     // The applications import this package by its name. `module` is esbuild's default.
     conditions: ['plasma-source', 'module'],
@@ -89,7 +89,7 @@ export async function buildProgram(directory: string): Promise<void> {
 /** Bundles the libraries into `<directory>/dist`. */
 export async function buildLibraries(directory = import.meta.dirname): Promise<void> {
   await build({
-    ...COMMON,
+    ...BUNDLE_OPTIONS,
     // A worker starts its thread by path, and the benchmark deploys the last one, as a user would.
     entryPoints: [...LIBRARIES, 'src/worker/thread.ts', 'bench/orders.ts'],
     external: [manifest.name, ...DEPENDENCIES],
@@ -97,7 +97,7 @@ export async function buildLibraries(directory = import.meta.dirname): Promise<v
     outdir: join(directory, 'dist'),
   })
   await build({
-    ...COMMON,
+    ...BUNDLE_OPTIONS,
     entryPoints: [BROWSER['plasma-source']],
     splitting: false,
     platform: 'browser',
@@ -110,19 +110,24 @@ export async function buildLibraries(directory = import.meta.dirname): Promise<v
   })
 }
 
+const tsc = (...args: string[]): string =>
+  execFileSync('node_modules/.bin/tsc', args, { cwd: import.meta.dirname, encoding: 'utf8' })
+
 /** The compiler writes a declaration file for every source. Only those that the exports reach are kept. */
 function buildDeclarations(): void {
   const cwd = import.meta.dirname
-  const tsc = (...args: string[]): string =>
-    execFileSync(join(cwd, 'node_modules/.bin/tsc'), args, { cwd, encoding: 'utf8' })
   // `npm run check` checks the types. With threads, the order of a union's members varies between runs.
   tsc('-p', 'tsconfig.build.json', '--noCheck', '--singleThreaded')
-  const roots = EXPORTS.map(({ types }) => types)
-  const listed = tsc('--ignoreConfig', '--listFilesOnly', '--module', 'nodenext', ...roots)
-  const reached = new Set(listed.split('\n'))
+  const reached = new Set(declarationsReachedFrom(EXPORTS.map(({ types }) => types)))
   for (const file of globSync('dist/**/*.d.ts', { cwd })) {
     if (!reached.has(join(cwd, file))) rmSync(join(cwd, file))
   }
 }
+
+/** Returns the absolute paths of `roots`, and of the files in `dist` that they import, directly or not. */
+export const declarationsReachedFrom = (roots: readonly string[]): string[] =>
+  tsc('--ignoreConfig', '--listFilesOnly', '--module', 'nodenext', ...roots)
+    .split('\n')
+    .filter((file) => file.startsWith(join(import.meta.dirname, 'dist/')))
 
 if (import.meta.main) await buildPackage()

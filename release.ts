@@ -1,6 +1,7 @@
 /**
- * `npm run release [DIRECTORY]`: writes the checked tarball, its SBOM and their checksums. It publishes nothing.
- * The same sources give the same tarball, and with the same `SOURCE_DATE_EPOCH`, the same SBOM.
+ * `npm run release [DIRECTORY]`: writes the checked tarballs of `plasma-cluster` and `plasma-sdk`, an SBOM, and their checksums.
+ * It publishes nothing. The SBOM is that of `plasma-cluster`, which includes everything that the SDK has.
+ * The same sources give the same tarballs, and with the same `SOURCE_DATE_EPOCH`, the same SBOM.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -11,12 +12,14 @@ import {
   mkdirSync,
   mkdtempDisposableSync,
   readFileSync,
+  realpathSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import nodePackage from './bin/node/package.json' with { type: 'json' }
 import { buildPackage } from './build.ts'
+import { buildSdk, SDK_NAME } from './build-sdk.ts'
 import manifest from './package.json' with { type: 'json' }
 import lock from './package-lock.json' with { type: 'json' }
 
@@ -31,32 +34,36 @@ const ROOT = import.meta.dirname
 const directory = resolve(process.argv[2] ?? 'release')
 const release = `${manifest.name}-${manifest.version}`
 const tarball = `${release}.tgz`
+const sdkTarball = `${SDK_NAME}-${manifest.version}.tgz`
 const sbom = `${release}.spdx.json`
 
-const check = (program: string, ...args: string[]) =>
-  execFileSync(program, [...args, join(directory, tarball)], { cwd: ROOT, stdio: 'inherit' })
+const check = (file: string, program: string, ...args: string[]) =>
+  execFileSync(program, [...args, join(directory, file)], { cwd: ROOT, stdio: 'inherit' })
 const npm = (cwd: string, ...args: string[]) =>
   JSON.parse(execFileSync('npm', [...args, '--json'], { cwd, encoding: 'utf8' }))
 const checksumOf = (file: string): string => hash('sha256', readFileSync(join(directory, file)))
 
-export async function writeTarball(): Promise<void> {
+export async function writeTarballs(): Promise<void> {
   mkdirSync(directory, { recursive: true })
   await buildPackage()
-  pack()
+  pack(ROOT)
+  using sdk = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'plasma-sdk-'))
+  await buildSdk(sdk.path)
+  pack(sdk.path)
 }
 
 export function writeSbomAndChecksums(): void {
   writeFileSync(join(directory, sbom), `${JSON.stringify(describe(), null, 2)}\n`)
-  const sums = [tarball, sbom].map((file) => `${checksumOf(file)}  ${file}\n`)
+  const sums = [tarball, sdkTarball, sbom].map((file) => `${checksumOf(file)}  ${file}\n`)
   writeFileSync(join(directory, 'SHA256SUMS'), sums.join(''))
 }
 
 /** npm fixes the order and times of the files, but keeps their modes, which depend on the umask. So it packs a copy. */
-function pack(): void {
+function pack(source: string): void {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'plasma-release-'))
-  const [{ files }] = npm(ROOT, 'pack', '--ignore-scripts', '--dry-run')
+  const [{ files }] = npm(source, 'pack', '--ignore-scripts', '--dry-run')
   for (const { path, mode } of files) {
-    cpSync(join(ROOT, path), join(copy.path, path))
+    cpSync(join(source, path), join(copy.path, path))
     chmodSync(join(copy.path, path), mode & 0o100 ? 0o755 : 0o644)
   }
   npm(copy.path, 'pack', '--ignore-scripts', '--pack-destination', directory)
@@ -93,8 +100,10 @@ function creationTime(): string {
 }
 
 if (import.meta.main) {
-  await writeTarball()
-  check('publint', '--strict')
-  check('attw', '--profile=esm-only', '--no-definitely-typed')
+  await writeTarballs()
+  for (const file of [tarball, sdkTarball]) {
+    check(file, 'publint', '--strict')
+    check(file, 'attw', '--profile=esm-only', '--no-definitely-typed')
+  }
   writeSbomAndChecksums()
 }

@@ -1,6 +1,6 @@
 /** Packs the package, installs it in an empty directory, and runs it with the host's Node. */
 
-// @covers build.ts release.ts bin src/cli/init/new* src/{actors,workflows,worker,client,cli}/index.ts sim/index.ts
+// @covers build.ts build-sdk.ts release.ts bin src/cli/init/new* src/{actors,workflows,worker,client,cli}/index.ts sim/index.ts
 
 import assert from 'node:assert/strict'
 import {
@@ -25,9 +25,11 @@ import { isAlive, until } from '../support/cluster.ts'
 import { Container, instructions, unlessContainers } from '../support/container.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { Lab } from '../support/lab.ts'
+import { replaceLinks } from '../support/markdown.ts'
 import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
 import { refuseReadmeEdit, simulateReadme } from './readme.ts'
+import { useSdk } from './sdk.ts'
 import {
   CHROMIUM,
   deployUnderLoad,
@@ -62,7 +64,7 @@ describe('the packed package', () => {
     const args = ['run', 'release', '--', directory]
     const packed = await runProgram('npm', args, { cwd: ROOT, env: SBOM_TIME, timeoutMs: 300_000 })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
-    await shell(directory, `npm init --yes && npm install ./*.tgz zod@${OLDEST_ZOD}`)
+    await shell(directory, `npm init --yes && npm install ./plasma-cluster-*.tgz zod@${OLDEST_ZOD}`)
     // The package brings no Node. On an old host, the launcher switches to one that is installed beside it.
     const nodePackage = `node_modules/node-${process.platform}-${process.arch}`
     assert.ok(!existsSync(join(directory, nodePackage)))
@@ -73,10 +75,11 @@ describe('the packed package', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('contains the build, docs and example configs, but no sources or node data', () => {
+  it('contains the build, docs and examples, but no sources or node data', () => {
     assert.deepEqual(readdirSync(installed).sort(), [
       'ARCHITECTURE.md',
       'CHANGELOG.md',
+      'CONTRIBUTING.md',
       'GUARANTEES.md',
       'LICENSE',
       'README.md',
@@ -87,17 +90,26 @@ describe('the packed package', () => {
       'docs',
       'examples',
       'package.json',
+      'proto',
       'sim',
     ])
     const examples = readdirSync(join(installed, 'examples'), { recursive: true, encoding: 'utf8' })
-    assert.deepEqual(
-      examples.filter((path) => path.includes('.') && !path.endsWith('.yaml')),
-      [],
-    )
+    assert.ok(examples.includes('shop/shop.ts'))
     assert.ok(
       !examples.some((path) => path.endsWith('data')),
       'the package must not contain a data directory',
     )
+  })
+
+  it('has no dead link', () => {
+    const dead: string[] = []
+    for (const page of globSync('**/*.md', { cwd: installed })) {
+      replaceLinks(page, readFileSync(join(installed, page), 'utf8'), (target) => {
+        if (!existsSync(join(installed, target))) dead.push(`${page}: ${target}`)
+        return target
+      })
+    }
+    assert.deepEqual(dead, [])
   })
 
   it('has checksums and an SBOM, and installs no Node', async () => {
@@ -122,7 +134,7 @@ describe('the packed package', () => {
 
   it('starts a node in a clone without the development tools', async (t) => {
     const clone = mkdtempSync(join(tmpdir(), 'plasma-clone-'))
-    const commands = `tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist . | tar -x
+    const commands = `tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site . | tar -x
 npm ci --omit=dev
 node bin/plasma.js init mine --nodes n1 --access open`
     await shell(clone, commands, { env: { ROOT } })
@@ -158,10 +170,10 @@ node bin/plasma.js init mine --nodes n1 --access open`
   it('is the same when it is built later, in another directory and with another umask', async () => {
     const copy = mkdtempSync(join(directory, 'copy-'))
     const script = `const release = await import('./release.ts')
-await release.writeTarball()
+await release.writeTarballs()
 release.writeSbomAndChecksums()`
     const commands = `umask 077
-tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist . | tar -xm --no-same-permissions
+tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site . | tar -xm --no-same-permissions
 ln -s "$ROOT/node_modules" .
 node --input-type=module -e "$SCRIPT"
 cat release/SHA256SUMS`
@@ -337,6 +349,16 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
     const run = await runProgram(process.execPath, args, { cwd: directory, timeoutMs: 30_000 })
     assert.equal(run.stdout, 'plasma-cluster/actors,zod\n', run.stderr)
   })
+
+  it('has examples that run when they are copied into a project', async () => {
+    const commands = `cp -R node_modules/plasma-cluster/examples . && "${process.execPath}" examples/objects/main.ts`
+    await shell(directory, `npm pkg set type=module && ${commands}`, {
+      env: { PLASMA_ENDPOINTS: readReady(directory).client },
+    })
+  })
+
+  it('comes with a small package, which works alone and beside this one', (t) =>
+    useSdk(t, directory, readReady(directory).client))
 
   it('shuts down cleanly on SIGTERM', async () => {
     const { pid } = readReady(directory)
