@@ -72,8 +72,10 @@ async function bundle(path: string): Promise<Response> {
     bundle: true,
     format: 'esm',
     jsx: 'automatic',
-    // Only in this repository, where the package is not built.
-    conditions: ['plasma-source'],
+    // A clone of Plasma's repository has the package's sources instead of its build.
+    conditions: import.meta.resolve('plasma-cluster/browser').endsWith('.ts')
+      ? ['plasma-source']
+      : [],
     write: false,
   })
   return new Response(outputFiles[0]?.text, { headers: { 'content-type': 'text/javascript' } })

@@ -26,7 +26,7 @@ const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string
   'unused code': ['knip'],
   'files that only tests use': ['knip', '--production', '--include', 'files'],
   'generated code': ['node', 'proto/generate.ts', '--check'],
-  'API reference': ['node', 'test/architecture/api-reference.ts', '--check'],
+
   'test tiers': ['node', 'test/runner/check.ts'],
 }
 

@@ -4,12 +4,13 @@ import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import manifest from '../../package.json' with { type: 'json' }
 import { MUTANTS } from '../../sim/mutants/catalogue.ts'
 import { checkConfig } from '../../src/node/config/load.ts'
 import { headingsOf } from '../support/markdown.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const EXCLUDED = ['node_modules', 'dist', '**/data']
+const EXCLUDED = ['node_modules', 'dist', 'site', '**/data']
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 const paths = globSync('**/*.md', { cwd: ROOT, exclude: EXCLUDED })
 const pages = paths.map((path) => ({
@@ -51,6 +52,23 @@ test('every relative link has a target, and its anchor a heading', () => {
   assert.deepEqual(broken, [])
 })
 
+test('the table of contents lists every guide, concept and reference page', () => {
+  const contents = read('docs/README.md')
+  const listed = globSync('{concepts,guides,reference,internals}/**/*.md', {
+    cwd: join(ROOT, 'docs'),
+  })
+  assert.deepEqual(
+    listed.filter((path) => !contents.includes(`](${path})`)),
+    [],
+  )
+})
+
+test('the README, the CLI and the console describe Plasma as package.json does', () => {
+  for (const path of ['README.md', 'src/cli/program.ts', 'src/api/admin/console/main.js']) {
+    assert.ok(read(path).includes(manifest.description), path)
+  }
+})
+
 test('every source path that a page names exists', () => {
   const pattern = /`((?:src|sim|test|bench|proto)\/[\w./-]+)`/g
   assert.deepEqual(
@@ -70,7 +88,7 @@ test('every page and anchor that a source file names exists', () => {
 })
 
 test('every mutant that the guarantees cite exists', () => {
-  const lists = readFileSync(join(ROOT, 'GUARANTEES.md'), 'utf8').match(/Mutants:[^.]+/g) ?? []
+  const lists = pages.flatMap(({ prose }) => prose.match(/Mutants:[^.]+/g) ?? [])
   const cited = lists.flatMap((list) => list.match(/(?<=`)[\w-]+(?=`)/g) ?? [])
   assert.ok(cited.length > 0)
   assert.deepEqual(

@@ -67,7 +67,7 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     await writer
     assert.equal(code, 0, stdout + stderr)
     assert.equal(stdout.match(/ ok +$/gm)?.length, 3, stdout)
-    assert.match(stdout, /3 replicas of 1 regions compared: all consistent/)
+    assert.match(stdout, /3 replicas of 1 region compared: all consistent/)
   })
 
   it('reports the region and node of a flipped byte with exit code 6, and the cluster keeps serving', async () => {

@@ -22,7 +22,7 @@ import { PLASMA } from '../support/program.ts'
 const EXAMPLE = 'examples/guarded'
 const SOURCE = join(import.meta.dirname, '../..', EXAMPLE)
 const [START = '', ...STEPS] = [
-  ...readFileSync(join(SOURCE, 'README.md'), 'utf8').matchAll(/^```\n(.*?)^```$/gms),
+  ...readFileSync(join(SOURCE, 'README.md'), 'utf8').matchAll(/^```sh\n(.*?)^```$/gms),
 ].map(([, commands = '']) => commands)
 
 describe(EXAMPLE, { timeout: 240_000 }, () => {

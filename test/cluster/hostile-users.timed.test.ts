@@ -20,7 +20,7 @@ import { IS_FULL_TIER } from '../support/tier.ts'
 
 const HOSTILE = join(import.meta.dirname, '../support/hostile')
 /**
- * Calls time out if the budgets allow more than the machine can do (GUARANTEES.md). The default ones do that where three
+ * Calls time out if the budgets allow more than the machine can do (docs/reference/guarantees/actors.md). The default ones do that where three
  * nodes and the attack share two slow cores, and so does a single costly input of a megabyte.
  */
 const LOAD = IS_FULL_TIER

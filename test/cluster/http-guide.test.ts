@@ -1,4 +1,4 @@
-/** The actor of the HTTP guide on three real nodes: the guide's commands, and its rules for web pages. */
+/** The actor of the HTTP guide on three real nodes: the rules for web pages, and events while nodes are killed. */
 
 // @covers src/api/durable/http src/api/durable/contracts.ts
 
@@ -14,10 +14,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { DurableActor, Handler } from 'plasma-cluster/actors'
 import { chromium } from 'playwright-core'
 import { type BrowserClient, connect } from '../../src/client/browser/index.ts'
-import { runProgram } from '../support/child.ts'
 import { SHORT_TICKS, TestCluster, until } from '../support/cluster.ts'
 import { unlessInstalled } from '../support/etcd.ts'
-import { codeBlocks, stepsOf } from '../support/guide.ts'
+import { codeBlocks } from '../support/guide.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
 const ROOT = join(import.meta.dirname, '../..')
@@ -64,20 +63,6 @@ describe('the HTTP guide', { timeout: 300_000 }, () => {
     site.close().closeAllConnections()
     await cluster?.stop()
     rmSync(project, { recursive: true })
-  })
-
-  it('its commands work', { skip: unlessInstalled('/usr/bin/curl') }, async () => {
-    const steps = stepsOf('http.md', 'call', 'repeat', 'events', 'openapi')
-    async function run(commands: string): Promise<string> {
-      const local = commands.replaceAll('127.0.0.1:2379', `${cluster.endpoints[0]}`)
-      return (await runProgram('sh', ['-c', local])).stdout
-    }
-    const { messages, lastEvent } = JSON.parse(await run(steps.call))
-    assert.deepEqual([messages[0].text, lastEvent], ['hello', 1])
-    assert.equal(await run(steps.repeat), '')
-    const events = /^id: 0\n\nid: 1\nevent: said\ndata: .*"hello".*\n\nid: 2\n.*\n.*"passed".*\n\n$/
-    assert.match(await run(steps.events), events)
-    assert.ok(JSON.parse(await run(steps.openapi)).paths['/v1/actors/room/{key}/say'])
   })
 
   it('a page is told that it fell behind, and another site reaches nothing', {

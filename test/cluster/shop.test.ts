@@ -1,4 +1,4 @@
-/** Workflows on real nodes: examples/shop with a payment API that fails, and the guide. */
+/** Workflows on real nodes: examples/shop with a payment API that fails, and the CLI's commands. */
 
 // @covers workflows effects src/cli/actors/workflow.ts
 
@@ -13,7 +13,6 @@ import { type ActorError, connect, type PlasmaClient } from '../../src/client/in
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
-import { codeBlocks, stepsOf } from '../support/guide.ts'
 import { PLASMA } from '../support/program.ts'
 import { IS_FULL_TIER } from '../support/tier.ts'
 
@@ -24,6 +23,48 @@ const KEY = 'qZ7vXk2LmW9p'
 const ORDERS = IS_FULL_TIER ? 1000 : 300
 const NEEDS_APPROVAL = 100_000
 const IN_STOCK = { pot: ORDERS, cup: ORDERS / 10 }
+
+/** A workflow that waits for a plain signal, and one with a view and a signal that has a reply. */
+const CHECKOUT_AND_PARCEL = `import { ApplicationError, z } from 'plasma-cluster/actors'
+import { defineWorkflow } from 'plasma-cluster/workflows'
+import { charge, refund } from './payments.ts'
+import { stock } from './shop.ts'
+
+export const checkout = defineWorkflow({
+  kind: 'checkout',
+  input: z.object({ sku: z.string(), cents: z.int() }),
+  signals: { approve: z.boolean() },
+  effects: [charge, refund],
+  *run({ sku, cents }, flow) {
+    yield* flow.request('reserve', stock, sku).reserve(1)
+    flow.onFailure(flow.send('release', stock, sku).add(1), { undoes: 'reserve' })
+
+    const { answer } = yield* flow.race('approval', { answer: flow.signal('approve'), late: flow.sleep(86_400_000) })
+    if (!answer) throw new ApplicationError('not-approved')
+
+    flow.onFailure(flow.run('refund', refund, { order: flow.key }), { undoes: 'charge' })
+    yield* flow.run('charge', charge, { order: flow.key, cents })
+    return 'paid'
+  },
+})
+
+export const parcel = defineWorkflow({
+  kind: 'parcel', input: z.string(), view: z.enum(['open', 'sent']), indexes: { stage: (_, view) => view },
+  signals: { amend: { input: z.string(), accept: (_, view) => view !== 'sent', reply: z.string() } },
+  *run(address, flow) {
+    flow.publish('open')
+    yield* flow.beside('grace', flow.sleep(3_600_000), function* () {
+      for (;;) yield* flow.answer('amend', (next) => 'now ' + (address = next))
+    })
+    flow.publish('sent')
+    return address
+  },
+})`
+
+const CHECKOUT_COMMANDS = `plasma workflow start checkout order-18 '{"sku": "tea", "cents": 500}'
+plasma workflow signal checkout order-18 approve true
+plasma workflow result checkout order-18
+plasma workflow status checkout order-18`
 
 /** Its journal has 12 MB, three times what a query may read. */
 const DOWNLOAD = `import { defineEffect, z } from 'plasma-cluster/actors'
@@ -68,12 +109,6 @@ async function shell(commands: string, expected = 0): Promise<string> {
   return code === 0 ? stdout.trim() : stderr
 }
 
-/** The guide's definitions of workflows. */
-const guideCode = (): string =>
-  codeBlocks('workflows.md', 'ts')
-    .filter((block) => block.includes('defineWorkflow({'))
-    .join('\n')
-
 const workflow = async (args: string) => JSON.parse(await shell(`plasma workflow ${args}`))
 const inProject = (file: string): string => join(cluster.directory, 'project', file)
 const deploy = (check = 'quick', code = 0) =>
@@ -84,7 +119,7 @@ function createProject(): void {
   cpSync(SHOP, inProject(''), { recursive: true })
   mkdirSync(inProject('node_modules'))
   symlinkSync(ROOT, inProject('node_modules/plasma-cluster'))
-  writeFileSync(inProject('checkout.ts'), guideCode())
+  writeFileSync(inProject('checkout.ts'), CHECKOUT_AND_PARCEL)
   writeFileSync(inProject('download.ts'), DOWNLOAD)
   const lines = ['shop', 'checkout', 'download'].map((name) => `export * from './${name}.ts'`)
   writeFileSync(inProject('all.ts'), lines.join('\n'))
@@ -195,8 +230,8 @@ describe('workflows on three nodes', () => {
   })
   after(stop)
 
-  it("runs the guide's workflow with the guide's commands", async () => {
-    const output = await shell(stepsOf('workflows.md', 'commands').commands)
+  it('starts, signals and shows a run from the command line', async () => {
+    const output = await shell(CHECKOUT_COMMANDS)
     const [started, signalled, result, run] = output.split('\n').map((line) => JSON.parse(line))
     assert.deepEqual([started.applied, signalled.applied, result], [true, true, 'paid'])
     assert.deepEqual([run.status, run.steps.at(-1).id], ['completed', 'charge'])

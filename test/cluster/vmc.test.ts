@@ -215,7 +215,10 @@ sharedDisks: ../shared\n${name === 'h2' ? 'fence: { command: [../fence], afterSe
 
   it('gives a name to another data directory only after its host is removed', async () => {
     fs.renameSync(path('h1/data'), path('h1/old'))
-    await fails('plasma vm agent -c h1/agent.yaml', /the host h1 has another data directory/)
+    await fails(
+      'plasma vm agent -c h1/agent.yaml',
+      /the host h1 is registered with a data directory other than/,
+    )
     await shell('plasma vm host remove h1 --yes')
     await fails('plasma vm start acme/shop/db', /its disk is on host h1, which was removed/)
     await shell('plasma vm delete acme/shop/db; plasma vm delete acme/shop/web')

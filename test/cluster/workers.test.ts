@@ -107,7 +107,10 @@ after(async () => {
 })
 
 test('a deployment, a run, the list and the metrics show a queue without a worker', async () => {
-  assert.match(await deploy(), /warning: no worker of the queue tests runs labour/)
+  assert.match(
+    await deploy(),
+    /warning: no worker on the task queue "tests" implements the effect labour/,
+  )
   await runOf('first').start([{ ms: 0 }])
   await becomes(
     'the run does not say so',

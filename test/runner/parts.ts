@@ -46,6 +46,7 @@ export const PARTS: readonly Part[] = [
     timeoutMinutes: 20,
   },
   { name: 'cli', pattern: 'test/cli/**', concurrency: 2, ...PROCESSES },
+  { name: 'docs', pattern: 'test/docs/**', concurrency: 2, ...PROCESSES },
   // This folder is split by the files' first letters, so that each third stays within the time limit of a part.
   { name: 'cluster-a-d', pattern: 'test/cluster/**', concurrency: 2, ...PROCESSES },
   { name: 'cluster-e-k', pattern: 'test/cluster/[e-k]*', concurrency: 2, ...PROCESSES },
