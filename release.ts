@@ -101,8 +101,10 @@ function creationTime(): string {
 
 if (import.meta.main) {
   await writeTarballs()
+  check(tarball, 'publint', '--strict')
+  // publint warns of the SDK's fallback arrays, which do not work in Node.js. Only TypeScript reads them.
+  check(sdkTarball, 'publint', '--level=error')
   for (const file of [tarball, sdkTarball]) {
-    check(file, 'publint', '--strict')
     check(file, 'attw', '--profile=esm-only', '--no-definitely-typed')
   }
   writeSbomAndChecksums()

@@ -4,13 +4,13 @@
  */
 
 import { join } from 'node:path'
-import { Application, Converter, ReflectionKind } from 'typedoc'
+import { Application, Converter, makeRecursiveVisitor } from 'typedoc'
 import manifest from '../package.json' with { type: 'json' }
 
 const ROOT = join(import.meta.dirname, '..')
 
 /** The documented exports. A declaration that several have is shown in the first. */
-export const EXPORTS = [
+const EXPORTS = [
   'actors',
   'workflows',
   'client',
@@ -22,6 +22,13 @@ export const EXPORTS = [
   'iam',
   'cli',
 ] as const
+
+/** Shortens a type such as `DurableContext<Timer, C, E, B>` to its name. Such arguments serve only the inference of types. */
+const WITHOUT_LONG_ARGUMENTS = makeRecursiveVisitor({
+  reference(type) {
+    if (type.reflection && type.typeArguments?.length > 2) type.typeArguments = undefined
+  },
+})
 
 export async function writeApiReference(out: string): Promise<void> {
   const entryPoints = EXPORTS.map((name) =>
@@ -35,7 +42,7 @@ export async function writeApiReference(out: string): Promise<void> {
     tsconfig: join(ROOT, 'tsconfig.build.json'),
     // The second plugin adds pages for the types that the exports use, but that are not exported themselves.
     plugin: ['typedoc-plugin-markdown', 'typedoc-plugin-missing-exports'],
-    placeInternalsInOwningModule: true,
+    internalModule: 'related-types',
     // `npm run check` checks the types.
     skipErrorChecking: true,
     excludeExternals: true,
@@ -62,15 +69,20 @@ export async function writeApiReference(out: string): Promise<void> {
     expandParameters: true,
     indexFormat: 'table',
     parametersFormat: 'table',
-    pageTitleTemplates: { member: '{rawName}', module: `${manifest.name}/{name}` },
+    pageTitleTemplates: {
+      member: '{rawName}',
+      module: ({ rawName }) =>
+        rawName === 'related-types' ? 'Related types, which are not exported' : `${manifest.name}/${rawName}`,
+    },
   })
   app.converter.on(Converter.EVENT_RESOLVE_END, ({ project }) => {
-    for (const [i, module] of project.getReflectionsByKind(ReflectionKind.Module).entries()) {
+    for (const [i, module] of project.children.entries()) {
       module.name = EXPORTS[i]
     }
     for (const reflection of Object.values(project.reflections)) {
       // TypeScript infers nearly all type parameters from the user's schemas, so their tables would only distract.
       if ('typeParameters' in reflection) reflection.typeParameters = undefined
+      reflection.type?.visit(WITHOUT_LONG_ARGUMENTS)
     }
   })
   const project = await app.convert()

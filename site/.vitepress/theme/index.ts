@@ -21,7 +21,10 @@ const Diagram = defineComponent({
       ).svg
     }
     onMounted(() => watch(isDark, draw, { immediate: true }))
-    return () => h('div', { class: 'diagram', innerHTML: svg.value })
+    return () => {
+      const width = /viewBox="\S+ \S+ (\S+)/.exec(svg.value)?.[1] ?? 0
+      return h('div', { class: 'diagram', style: `--width: ${width}px`, innerHTML: svg.value })
+    }
   },
 })
 

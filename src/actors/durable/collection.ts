@@ -87,7 +87,9 @@ export interface CollectionOptions<Key> {
  * Declares a collection of JSON values, for the `collections` option of `defineDurableActor`. Like the schema of the
  * state, `value` may add defaults but must not transform values.
  *
- *     collections: { posts: collection(z.object({ text: z.string() }), { key: z.number() }) }
+ * ```ts
+ * collections: { posts: collection(z.object({ text: z.string() }), { key: z.number() }) }
+ * ```
  */
 export function collection<Value extends z.ZodType, Key extends RowKey = string>(
   value: Value,

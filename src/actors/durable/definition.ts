@@ -306,11 +306,13 @@ export interface DurableActor<
  * Defines a kind of durable actor. Export the result from a file that you deploy, or that the config lists under
  * `actors`. Throws a `TypeError` if an option is invalid.
  *
- *     export const counter = defineDurableActor({
- *       kind: 'counter',
- *       state: z.object({ count: z.number().default(0) }),
- *       handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
- *     })
+ * ```ts
+ * export const counter = defineDurableActor({
+ *   kind: 'counter',
+ *   state: z.object({ count: z.number().default(0) }),
+ *   handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+ * })
+ * ```
  */
 export function defineDurableActor<
   Schema extends z.ZodType,

@@ -234,7 +234,9 @@ export interface DurableContext<
    * Sends a request to another actor. It works like `send`, but the result handler `options.onResult` gets the reply or
    * the exception. Each method returns the ID of its request.
    *
-   *     context.request(stock, 'apples', { onResult: 'reserved' }).reserve({ count: 3 })
+   * ```ts
+   * context.request(stock, 'apples', { onResult: 'reserved' }).reserve({ count: 3 })
+   * ```
    */
   request<A extends Receiver>(
     actor: A,
@@ -266,7 +268,9 @@ export interface DurableContext<
    * Starts an effect after the commit, and returns its ID. The result handler `options.onResult` gets the output or the
    * error.
    *
-   *     context.run(charge, { cents: 500 }, { onResult: 'charged' })
+   * ```ts
+   * context.run(charge, { cents: 500 }, { onResult: 'charged' })
+   * ```
    */
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
@@ -386,11 +390,19 @@ type DeclareHandler<Role extends HandlerRole> = <
  * `run` is synchronous, changes `state` in place, and returns a JSON value or nothing. If it throws, the call fails and
  * nothing changes.
  *
- *     add: handler(z.number(), (state, amount) => (state.count += amount))
+ * ```ts
+ * add: handler(z.number(), (state, amount) => (state.count += amount))
+ * ```
+ *
+ * @function
  */
 export const handler: DeclareHandler<'call'> = (input, run) => declare('call', input, run)
 
-/** Declares a handler that only actors can send to, and clients cannot call. It otherwise works like `handler`. */
+/**
+ * Declares a handler that only actors can send to, and clients cannot call. It otherwise works like `handler`.
+ *
+ * @function
+ */
 export const internalHandler: DeclareHandler<'internal'> = (input, run) =>
   declare('internal', input, run)
 
