@@ -6,12 +6,14 @@ import { MaintenanceDefinition } from '../rpc/proto/etcdserverpb/maintenance.ts'
 import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
 import { CallFailed } from './failure.ts'
 
+/** One piece of a backup that is being downloaded. The chunks' bytes, joined in order, form the backup file. */
 export interface BackupChunk {
   readonly bytes: Uint8Array
   /** The server's estimate of the bytes that follow. It may grow. */
   readonly remainingBytes: number
 }
 
+/** The options for downloading a backup of the cluster. */
 export interface BackupOptions {
   /** The backup fails if the server sends nothing for this many milliseconds. Default: 60 000. */
   readonly idleMs?: number

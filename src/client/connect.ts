@@ -19,6 +19,7 @@ import { Members } from './membership/members.ts'
 import type { UserCredentials } from './password-login.ts'
 import type { Text } from './values.ts'
 
+/** The options of `connect`, which say how to reach the cluster and how to authenticate. */
 export interface ConnectOptions {
   /**
    * `host:port`, optionally prefixed with `http://` or `https://`. Requests fail over between them.

@@ -40,6 +40,7 @@ export interface RouteHint {
   onUnreachable(): void
 }
 
+/** A credential that one call uses instead of the client's own, for example to act on behalf of a user. */
 export interface CredentialOptions {
   /**
    * An access token or API key for this call alone. It replaces the client's token, login or
@@ -48,6 +49,7 @@ export interface CredentialOptions {
   readonly token: string
 }
 
+/** The options of one request to the cluster, such as its timeout, its credential and whether it is retried. */
 export interface CallOptions {
   readonly credential?: CredentialOptions | undefined
   /** The timeout for the request, including retries. */

@@ -9,6 +9,7 @@ import { type ServiceError, status } from '@grpc/grpc-js'
  */
 export type FailureOutcome = 'refused' | 'not-done' | 'unknown'
 
+/** The error thrown when a request to the cluster fails. `outcome` tells whether the request may have been applied. */
 export class CallFailed extends Error {
   override readonly name = 'CallFailed'
   /** The gRPC status code. */

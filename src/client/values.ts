@@ -10,6 +10,10 @@ import { encodeUtf8 } from '../rpc/protobuf.ts'
  */
 export type Text = string | Bytes
 
+/**
+ * A Chainfire key with its value and metadata, as in etcd. `version` counts the puts since the key's creation, starting at
+ * 1, and `lease` is 0n if the key has no lease.
+ */
 export interface KeyValue {
   readonly key: Bytes
   readonly value: Bytes
@@ -21,6 +25,7 @@ export interface KeyValue {
 
 export const bytesOf = (text: Text): Bytes => (typeof text === 'string' ? encodeUtf8(text) : text)
 
+/** Decodes a key or value as UTF-8. Invalid bytes become U+FFFD, and a leading byte order mark is kept. */
 export const textOf = (bytes: Bytes): string =>
   new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
 

@@ -17,6 +17,7 @@ import { Attempts } from './attempts.ts'
 import type { Implementation } from './implement.ts'
 import type { ThreadData, ToMain, ToThread } from './messages.ts'
 
+/** The options of `serve`, which say how a worker connects to the cluster and takes work from task queues. */
 export interface ServeOptions extends Pick<ConnectOptions, 'tls' | 'user'> {
   /** The addresses of the nodes, as for `connect`. Default: `PLASMA_ENDPOINTS`, or else `127.0.0.1:2379`. */
   readonly endpoints?: readonly string[] | undefined

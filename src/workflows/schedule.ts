@@ -30,6 +30,7 @@ import type { RunOutcome } from './status.ts'
 import type { Workflow } from './types.ts'
 import { byteLength, hasProperties } from './values.ts'
 
+/** The options of `defineSchedule`: which workflow to start, and what to do when runs overlap or are late. */
 export interface ScheduleOptions<Input = unknown> {
   /** The schedule's name, which must be unique among workflows and actors. */
   readonly kind: string
@@ -54,6 +55,9 @@ export interface ScheduleOptions<Input = unknown> {
   readonly iam?: ActorIam
 }
 
+/**
+ * The reply to a schedule's `status` query: when the next run is due, which runs are in progress, and counts of past runs.
+ */
 export interface ScheduleStatus {
   /** The schedule's interval or cron expression. Undefined until `set` is called. */
   readonly repeat?: Repeat | undefined

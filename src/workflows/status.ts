@@ -24,6 +24,7 @@ export interface RunError {
   readonly causes?: readonly Cause[] | undefined
 }
 
+/** How a workflow run has ended: with a value if it completed, or with an error if it failed or was cancelled. */
 export type RunOutcome<Value = unknown> =
   | { readonly status: 'completed'; readonly value: Value }
   | { readonly status: 'failed' | 'cancelled'; readonly error: RunError }
@@ -56,6 +57,7 @@ export interface RunWait {
   readonly heldBy?: readonly ActorId[] | undefined
 }
 
+/** The current state of a workflow run, including the steps that it waits for. */
 export interface RunStatus<Value = unknown, View = unknown> {
   /**
    * The state of the run. `none` means that the key was never started, or that its run has expired. `parked` means that
@@ -81,6 +83,7 @@ export interface RunStatus<Value = unknown, View = unknown> {
   readonly endedMs?: number | undefined
 }
 
+/** The options for retrying a workflow run, such as the step from which it continues. */
 export interface RunRetryOptions {
   /** The ID of the step or group to go on from. Default: the step that has failed. */
   readonly from?: string | undefined

@@ -104,6 +104,7 @@ type Methods<A, Hidden, Fixed = never> = A extends { inputs: infer I }
       }
     : never
 
+/** The options of `flow.onFailure`, which registers a compensation: code that undoes earlier steps if the run fails. */
 export interface CompensationOptions {
   /**
    * The names of the steps or groups whose work this compensation reverses, or `[]` if it reverses none. If the run is
@@ -288,6 +289,7 @@ export interface Flow<
   checkpoint(input: Input): Step<never>
 }
 
+/** The options of `defineWorkflow`, which describe a workflow, including its name, its input and its signals. */
 export interface WorkflowOptions<
   Input extends z.ZodType = z.ZodType,
   Value = unknown,

@@ -72,6 +72,7 @@ export interface CollectionDefinition<Key = RowKey, Value extends z.ZodType = z.
   readonly reverseMigrations: Readonly<Record<number, (value: unknown) => unknown>>
 }
 
+/** The options of `collection`: the schema of the keys, and how rows are converted between versions of the actor. */
 export interface CollectionOptions<Key> {
   /** The schema of the keys, which are strings, numbers, or tuples of strings and numbers. Default: any string. */
   readonly key?: z.ZodType<Key>

@@ -116,6 +116,7 @@ type ConnectionHandler<State, Context> = (
   context: Context,
 ) => Ignored
 
+/** The options of `defineDurableActor`, which describe a kind of actor, including its name, state and handlers. */
 export interface DurableActorOptions<
   Schema extends z.ZodType,
   Timer extends string,
@@ -382,6 +383,7 @@ export function declareDurableActor<I extends Schemas>(
   return { declared: true, kind, inputs }
 }
 
+/** The type of an actor's state, given the actor's definition, as in `StateOf<typeof counter>`. */
 export type StateOf<A extends DurableActor> = z.output<A['state']>
 
 export type EffectOf<A extends DurableActor> = NonNullable<A['types']>['effect']

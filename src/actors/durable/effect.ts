@@ -52,6 +52,7 @@ export interface EffectContext<Secret extends string = never, Chunk = unknown> {
   once<T>(name: string, run: (idempotencyKey: string) => T | PromiseLike<T>): Promise<T>
 }
 
+/** The options of `defineEffect`: the effect's name, schemas and limits, and the function that does its work. */
 export interface EffectOptions<
   Input extends z.ZodType,
   Output extends z.ZodType,
@@ -93,6 +94,7 @@ export interface EffectOptions<
   ): Promise<z.input<Output>>
 }
 
+/** The options of `declareEffect`, which describe an effect that your own worker processes run. */
 export interface DeclaredEffectOptions<
   Input extends z.ZodType,
   Output extends z.ZodType,

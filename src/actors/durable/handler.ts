@@ -25,6 +25,9 @@ import type {
 import type { Effect } from './effect.ts'
 import type { Logger } from './logger.ts'
 
+/**
+ * An object type with no known properties. It is the default where a definition declares nothing, such as no collections.
+ */
 export type None = Record<never, never>
 export type Schemas = Readonly<Record<string, z.ZodType>>
 
@@ -160,6 +163,7 @@ export interface ResultOptions {
     | undefined
 }
 
+/** The option that lets a handler choose the name from which an effect's idempotency key is derived. */
 export interface KeyOption {
   /**
    * A name for the work within this actor, such as `charge-17`, of up to 2 KiB. The effect's idempotency key is then
@@ -168,6 +172,7 @@ export interface KeyOption {
   readonly key?: string | undefined
 }
 
+/** The option that selects the task queue in which an effect waits for a worker. */
 export interface QueueOption {
   /** The task queue to use instead of the effect's default. Only an effect from `declareEffect` accepts this option. */
   readonly queue?: string | undefined
@@ -450,6 +455,10 @@ export type Result<Value, Data = undefined> = {
   | { readonly ok: false; readonly error: ResultError }
 )
 
+/**
+ * What a result handler receives results from: an effect, another actor's handler, or the schema of a reply. The source
+ * determines the type of a result's value.
+ */
 export type ResultSource = Effect | z.ZodType | ((...args: never) => unknown)
 
 type ValueOf<Source> = Source extends Effect

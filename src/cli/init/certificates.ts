@@ -29,6 +29,7 @@ export interface CertificateWithKey {
   readonly key: string
 }
 
+/** The subject, host names and lifetime of a certificate to issue. */
 export interface CertificateRequest {
   /** The subject's common name. */
   readonly name: string

@@ -13,6 +13,7 @@ import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
 import { shareableTlsFiles } from '../local-node.ts'
 import type { Output } from '../output.ts'
 
+/** The service account, permissions and config file to set up for a program that needs access to the cluster. */
 export interface ServiceSetup {
   /** The ID of the service account, its role and their binding, which belong to the system. */
   readonly account: string

@@ -8,6 +8,7 @@ import type { Credentials } from '../auth/credentials.ts'
 export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const
 export type Service = (typeof SERVICES)[number]
 
+/** What each smoke check receives: clients and credentials for the cluster, and a way to register cleanups. */
 export interface SmokeContext {
   /** `host:port` of each node. */
   readonly endpoints: readonly string[]

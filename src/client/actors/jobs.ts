@@ -18,6 +18,7 @@ import { ActorError } from './error.ts'
 const LAST_MS = 9e12
 const QUERY = { isQuery: true }
 
+/** Starts, inspects and stops bulk jobs. A job runs in the cluster, and acts on all actors of a kind that match a search. */
 export class Jobs {
   readonly #client: ActorClient
 

@@ -4,6 +4,7 @@ import type { RowKey } from '../../core/durable/collection-keys.ts'
 import type { ActorId, ActorSnapshot } from '../../core/durable/types.ts'
 import type { ActorError } from './error.ts'
 
+/** The options that apply to all of a client's requests to actors. */
 export interface ActorClientOptions {
   /** The timeout per request in milliseconds, including retries. Default: 10 000. */
   readonly timeoutMs?: number | undefined
@@ -11,6 +12,7 @@ export interface ActorClientOptions {
   readonly onWarning?: ((error: ActorError) => void) | undefined
 }
 
+/** The options of the calls made through a handle on an actor or a workflow run. */
 export interface ActorOptions {
   /**
    * A key of up to 256 bytes that deduplicates calls, such as the ID of a webhook. For 24 hours, this principal's calls
@@ -32,6 +34,7 @@ export interface ActorOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** The options of one call to an actor's handler. */
 export interface CallOptions extends ActorOptions {
   /**
    * The `callId` of an `undetermined` error, to repeat that call with the same actor, handler and
@@ -62,16 +65,19 @@ export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'st
   readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
 }
 
+/** The options for receiving live updates from an actor. */
 export interface FollowOptions {
   /** Ends the iteration, or the connection. */
   readonly signal?: AbortSignal | undefined
 }
 
+/** The options of a subscription to an actor's events: where it starts, and how to end it. */
 export interface SubscribeOptions extends FollowOptions {
   /** The number of the last event that you have, or a handler's `lastEvent`. Default: only new events. */
   readonly after?: number | undefined
 }
 
+/** An event that an actor has emitted. Pass its `number` as `after` to resume a subscription from the next event. */
 export interface ActorEvent {
   readonly number: number
   readonly name: string

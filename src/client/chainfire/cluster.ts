@@ -4,6 +4,7 @@ import { ClusterDefinition, type Member } from '../../rpc/proto/etcdserverpb/clu
 import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
 
+/** The status that one node reports, including its version, its Chainfire leader and its progress in the Raft log. */
 export interface EndpointStatus {
   readonly version: string
   readonly memberId: bigint
@@ -18,6 +19,7 @@ export interface EndpointStatus {
   readonly errors: readonly string[]
 }
 
+/** Reads the member list and a node's status through the etcd API. Use it as `client.cluster`. */
 export class Cluster {
   readonly #endpoints: Endpoints
 

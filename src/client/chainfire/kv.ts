@@ -22,6 +22,7 @@ export interface GetOptions extends Span, CallOptions {
   readonly countOnly?: boolean
 }
 
+/** The result of `kv.get`. `count` is the number of keys in the whole range, and `more` is true if `limit` left some out. */
 export interface GetResult {
   readonly revision: number
   readonly kvs: readonly KeyValue[]
@@ -29,11 +30,13 @@ export interface GetResult {
   readonly more: boolean
 }
 
+/** The options of `kv.put`. `lease` attaches the key to a lease, and `prevKv` returns the entry that the put replaces. */
 export interface PutOptions extends CallOptions {
   readonly lease?: bigint
   readonly prevKv?: boolean
 }
 
+/** A get, put or delete within a Chainfire transaction. */
 export type Operation =
   | { readonly op: 'get'; readonly key: Text; readonly options?: GetOptions }
   | { readonly op: 'put'; readonly key: Text; readonly value: Text; readonly lease?: bigint }
@@ -55,12 +58,14 @@ export type Condition =
     }
   | { readonly key: Text; readonly target: 'lease'; readonly is: '=' | '!='; readonly to: bigint }
 
+/** An atomic Chainfire transaction. It runs `success` if all conditions in `compare` hold, and `failure` otherwise. */
 export interface Transaction {
   readonly compare: readonly Condition[]
   readonly success: readonly Operation[]
   readonly failure?: readonly Operation[]
 }
 
+/** The result of a Chainfire transaction: whether all its conditions held, and the response to each operation that ran. */
 export interface TxnResult {
   readonly revision: number
   readonly succeeded: boolean
@@ -76,6 +81,7 @@ const RESULTS = {
   '!=': Compare_CompareResult.NOT_EQUAL,
 } as const
 
+/** Reads and writes the keys of Chainfire, the etcd-compatible store. Use it as `client.kv`. */
 export class Kv {
   readonly #endpoints: Endpoints
 

@@ -6,6 +6,7 @@ import type { CallOptions, Endpoints } from '../endpoints.ts'
 const SERVICE = LeaseDefinition.fullName
 const METHODS = LeaseDefinition.methods
 
+/** A lease's remaining and granted time to live, in seconds, and its attached keys if the `keys` option was set. */
 export interface LeaseTimeToLive {
   /** -1 if the lease does not exist. */
   readonly ttl: number
@@ -13,6 +14,7 @@ export interface LeaseTimeToLive {
   readonly keys: readonly Uint8Array[]
 }
 
+/** Grants, renews and revokes Chainfire leases. When a lease expires or is revoked, the keys attached to it are deleted. */
 export class Lease {
   readonly #endpoints: Endpoints
 

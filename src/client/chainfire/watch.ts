@@ -23,6 +23,7 @@ export interface WatchOptions extends Span {
   readonly signal?: AbortSignal | undefined
 }
 
+/** A put or delete of one watched Chainfire key. It has the key's previous entry only if the watch asked for `prevKv`. */
 export interface WatchEvent {
   readonly type: 'put' | 'delete'
   readonly kv: KeyValue

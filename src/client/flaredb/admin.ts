@@ -20,23 +20,32 @@ const REGIONS_PER_PAGE = 1024
 const RECOVER_TIMEOUT_MS = 10_000
 const DIGEST_TIMEOUT_MS = 20_000
 
+/**
+ * The consistency mode of a namespace. A `strong` namespace has linearizable reads and transactions, while in an `eventual`
+ * namespace any replica accepts writes and the last writer wins.
+ */
 export type ModeName = 'strong' | 'eventual'
+/** Whether a store is in service (`up`), is having its replicas moved away (`draining`), or has been removed (`gone`). */
 export type StoreStateName = 'up' | 'draining' | 'gone'
 
+/** The description of a FlareDB namespace, as `admin.namespaces` returns it. */
 export interface NamespaceInfo extends Omit<NamespaceMessage, 'mode'> {
   readonly mode: ModeName
 }
 
+/** The storage limits that `admin.limitNamespace` sets. An omitted limit is unchanged, and 0 means no limit. */
 export interface NamespaceLimits {
   readonly maxBytes?: number | bigint | undefined
   /** Includes overwritten and deleted versions until they are garbage-collected. */
   readonly maxKeys?: number | bigint | undefined
 }
 
+/** The status of a store, which is a node that holds replicas of FlareDB's data. */
 export interface StoreInfo extends Omit<Store, 'state'> {
   readonly state: StoreStateName
 }
 
+/** The cluster's FlareDB stores, and the leader of the placement driver, which assigns replicas to them. */
 export interface Stores {
   readonly stores: readonly StoreInfo[]
   /** The node and term of the placement driver's leader. */

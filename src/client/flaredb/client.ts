@@ -15,6 +15,7 @@ import {
   transact,
 } from './transaction.ts'
 
+/** The options of FlareDB's `connect`. The inherited options `user` and `onWarning` are ignored. */
 export interface FlareOptions extends ConnectOptions {
   /**
    * Tags writes for deduplication, so that they can be retried after a lost response. Default:
@@ -23,12 +24,17 @@ export interface FlareOptions extends ConnectOptions {
   readonly sessions?: boolean
 }
 
+/** A block of consecutive timestamps that the cluster has issued. */
 export interface Timestamps {
   /** The first of `count` consecutive timestamps. */
   readonly first: bigint
   readonly count: number
 }
 
+/**
+ * A client for FlareDB's namespaces, transactions and administration. Create it with `connect`, and `close` it when you are
+ * done.
+ */
 export class FlareClient {
   readonly admin: Admin
   readonly #calls: Calls

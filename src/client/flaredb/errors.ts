@@ -2,6 +2,7 @@
 
 import { CallFailed } from '../failure.ts'
 
+/** The error of a failed FlareDB request, and the base class of more specific errors such as `Conflict`. */
 export class FlareError extends Error {
   override readonly name: string = 'FlareError'
   /**

@@ -15,11 +15,13 @@ const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
 /** Eventual writes are safe to retry: a duplicate has the same effect as a single later write. */
 const REPEATABLE = { repeatable: true }
 
+/** The options of a put in an eventual namespace. */
 export interface EventualPutOptions extends PutOptions {
   /** A previously read version that the new version must exceed. */
   readonly after?: bigint
 }
 
+/** The options of a delete in an eventual namespace. `after` is a previously read version that the delete must supersede. */
 export interface EventualDeleteOptions extends CallOptions {
   readonly after?: bigint
 }
@@ -31,12 +33,14 @@ export interface EventualPageOptions extends Range, CallOptions {
   readonly keysOnly?: boolean
 }
 
+/** One page of the rows in a key range of an eventual namespace. */
 export interface EventualPage {
   readonly rows: readonly Row[]
   /** The options for the next page; undefined on the last page. */
   readonly next: EventualPageOptions | undefined
 }
 
+/** A put or delete in a batch of writes to an eventual namespace. */
 export type EventualOp =
   | {
       readonly op: 'put'
@@ -57,6 +61,10 @@ export interface EventualPart {
   readonly error: FlareError | undefined
 }
 
+/**
+ * A handle on an eventually consistent namespace. Any replica serves reads and writes, so a read may be stale, and the last
+ * writer wins a conflict.
+ */
 export class EventualNamespace {
   readonly name: string
   readonly #calls: Calls

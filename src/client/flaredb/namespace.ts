@@ -20,6 +20,7 @@ import { Watch, type WatchOptions } from './watch.ts'
 const KV = KvDefinition
 const CAS = KvCasDefinition
 
+/** The options of a read from a strong namespace. */
 export interface ReadOptions extends CallOptions {
   /** The snapshot timestamp. By default, each key is read linearizably. */
   readonly at?: bigint
@@ -32,16 +33,22 @@ export interface PageOptions extends Range, ReadOptions {
   readonly keysOnly?: boolean
 }
 
+/** One page of the rows in a key range of a strong namespace. */
 export interface Page {
   readonly rows: readonly Row[]
   /** The options for the next page; undefined on the last page. */
   readonly next: PageOptions | undefined
 }
 
+/** The options of a FlareDB put. With a positive `ttlMs`, the key expires after that many milliseconds. */
 export interface PutOptions extends CallOptions {
   readonly ttlMs?: number
 }
 
+/**
+ * A put or delete in a batch of writes to a strong namespace. `expect` is the version that the key must have, or 0n if the
+ * key must not exist.
+ */
 export type BatchOp =
   | {
       readonly op: 'put'
@@ -67,6 +74,7 @@ export interface BatchPart {
   readonly error: FlareError | undefined
 }
 
+/** The number, total size and hash of the rows in a key range at one timestamp. */
 export interface Checksum {
   readonly rows: number
   readonly bytes: number
@@ -75,6 +83,7 @@ export interface Checksum {
   readonly at: bigint
 }
 
+/** A handle that reads, writes and watches the keys of a strongly consistent namespace. Get one from `client.namespace`. */
 export class Namespace {
   readonly name: string
   readonly #calls: Calls

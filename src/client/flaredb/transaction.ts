@@ -26,6 +26,10 @@ type ScanOptions = Omit<PageOptions, 'at' | 'keysOnly'>
 /** The version of an uncommitted row. */
 const NO_VERSION = 0n
 
+/**
+ * One attempt of a FlareDB transaction, which `transact` passes to your function. Its reads see one snapshot plus its own
+ * writes, which are buffered until the commit.
+ */
 export class Transaction {
   /** The snapshot timestamp of all reads. */
   readonly start: bigint
@@ -49,6 +53,7 @@ export class Transaction {
   }
 }
 
+/** A handle that reads and writes one strong namespace within a transaction. Get one from `transaction.namespace`. */
 export class TxnNamespace {
   readonly #namespace: Namespace
   readonly #startTs: bigint
@@ -164,6 +169,7 @@ const nameOf = (key: Bytes): string => Buffer.from(key).toString('latin1')
 
 const { fullName: SERVICE, methods: METHODS } = TxnDefinition
 
+/** The options of `transact`, including how many times it attempts a transaction that conflicts with others. */
 export interface TransactOptions extends CallOptions {
   /** The maximum number of attempts. Default: 10. */
   readonly tries?: number

@@ -35,6 +35,7 @@ export interface WatchOptions extends Range {
   readonly signal?: AbortSignal | undefined
 }
 
+/** A committed put or delete of one key, as a FlareDB watch delivers it. */
 export interface Change {
   readonly type: 'put' | 'delete'
   readonly key: Uint8Array
@@ -47,6 +48,7 @@ export interface Change {
   readonly previous: Row | undefined
 }
 
+/** The changes that a watch delivers together, and the timestamp from which a later watch can resume. */
 export interface ChangeBatch {
   readonly changes: readonly Change[]
   /** All changes up to this timestamp have been delivered, including this batch. */
@@ -64,6 +66,10 @@ const MAX_MISSED_PROGRESS_INTERVALS = 3
 /** The grace period that is added to those intervals. */
 const IDLE_GRACE_MS = 4000
 
+/**
+ * A stream of the changes to a key range, which you read with `for await`. Changes arrive in version order per key, but may
+ * be repeated after a reconnection.
+ */
 export class Watch implements AsyncIterable<Change> {
   readonly #calls: Calls
   readonly #namespace: string

@@ -9,10 +9,12 @@ import type { Endpoints } from '../endpoints.ts'
 
 export type { Invite }
 
+/** A new invite and the ticket with which one node can join the cluster. The ticket cannot be retrieved later. */
 export interface CreatedInvite extends CreateInviteResponse {
   readonly invite: Invite
 }
 
+/** The options of `invites.create`, such as the role of the joining node and how long its ticket is valid. */
 export interface NewInvite {
   /** Default: the role of `member`, or else `voter`. */
   readonly role?: 'voter' | 'learner' | 'store' | undefined
@@ -26,6 +28,7 @@ export interface NewInvite {
 
 const { fullName, methods } = MembershipDefinition
 
+/** Creates, lists and revokes invites, each of which lets one node join the cluster. Use it as `client.invites`. */
 export class Invites {
   readonly #endpoints: Endpoints
 

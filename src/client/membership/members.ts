@@ -10,12 +10,15 @@ import {
 import type { CallOptions, Endpoints, UnaryMethod } from '../endpoints.ts'
 
 export type { ClusterMember, UpgradeStatus }
+/** The cluster's members, as `members.list` returns them. If `stale` is set, this is only the endpoint's last known list. */
 export type MemberList = ListMembersResponse
 
+/** The result of adding, promoting or removing a member of the cluster. */
 export interface MemberChange extends WireChange {
   readonly member: ClusterMember
 }
 
+/** The name and role of a member to add with `members.add`, and the member that it replaces, if any. */
 export interface NewMember {
   /** Default: the joining node chooses. */
   readonly name?: string | undefined
@@ -32,6 +35,7 @@ interface ChangeOptions extends CallOptions {
 
 const { fullName, methods } = MembershipDefinition
 
+/** Lists and changes the cluster's members, and finalizes upgrades. Use it as `client.members`. */
 export class Members {
   readonly #endpoints: Endpoints
 

@@ -16,6 +16,7 @@ export const STATUS_INDEX = 'status'
 /** Counts by name: `KIND/status/STATUS`, `KIND/dead-letters` or `KIND/backlog/HANDLER`. A count of 0 is left out. */
 export type Counts = Map<string, number>
 
+/** The numbers of runs, dead letters and waiting effect attempts of one kind of actor or workflow. */
 export interface KindCounts {
   readonly kind: string
   /** The number of runs with each status, if the kind is a workflow. */
@@ -25,6 +26,7 @@ export interface KindCounts {
   readonly backlog: Readonly<Record<string, number>>
 }
 
+/** The cluster's numbers of runs, dead letters and waiting effect attempts, by kind, as `actors.counts` returns them. */
 export interface ClusterCounts {
   readonly kinds: readonly KindCounts[]
   /** False while a region's records are being counted after a split, a merge, a restore or an upgrade. */

@@ -86,6 +86,7 @@ export type HistoryAction =
 /** An entry as clients get it, with the text that `plasma actor history` and the simulator print for it. */
 export type DescribedEntry = HistoryEntry & { readonly heading: string; readonly notes: string[] }
 
+/** What an actor's history keeps, and for how long. The history records the runs of handlers and the attempts of effects. */
 export interface HistoryOptions {
   /** How long an entry is kept, in milliseconds. Default: 7 days. */
   readonly keepMs?: number

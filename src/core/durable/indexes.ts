@@ -21,6 +21,7 @@ type Part = string | number
  */
 export type IndexValue = Part | readonly Part[]
 
+/** One result of a search in an index: an actor's key, and the indexed value that matched. */
 export interface IndexEntry {
   /** The actor's key. */
   readonly key: string

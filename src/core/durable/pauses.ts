@@ -30,6 +30,7 @@ export interface PauseRequest extends PauseTarget {
   readonly isPaused: boolean
 }
 
+/** The result of pausing or resuming effects with `actors.pause` or `actors.resume`. */
 export interface PauseReply {
   /** All pauses that are now in force. */
   readonly pauses: readonly Pause[]

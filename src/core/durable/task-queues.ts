@@ -98,6 +98,7 @@ export interface QueuedEffect {
   readonly effect: string
 }
 
+/** The workers and the backlog of one task queue, as `actors.queues` returns them. */
 export interface QueueStatus {
   readonly queue: string
   /** The number of workers that have polled or renewed within the duration of one lease. */

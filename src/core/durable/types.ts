@@ -4,6 +4,7 @@ import type { Result } from '../../base/result.ts'
 import type { IdempotencyKey, Timestamp } from '../flaredb/region/types.ts'
 import type { Cause } from './causes.ts'
 
+/** Identifies a durable actor by its kind and its key, which is unique within the kind. */
 export interface ActorId {
   readonly kind: string
   readonly key: string

@@ -23,6 +23,10 @@ import type { AuthorizationRequest, Decision, Permission } from './types.ts'
 const scratchPath: ScopeNode[] = []
 const scratchHashes = newScopeHashes()
 
+/**
+ * Decides whether the policy in `snapshot` allows a request, without contacting the cluster. Guardrails and deny bindings
+ * take precedence over permissions, and a request that nothing allows is denied.
+ */
 export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   if (!isAction(request.action) || !isResource(request.resource)) return snapshot.malformed
   const isRange = request.resource.end !== undefined

@@ -40,6 +40,7 @@ export interface ConsideredRule {
   readonly missing: readonly string[]
 }
 
+/** An authorization decision, with the rules that were considered and the changes that would alter it. */
 export interface Explanation {
   readonly decision: Decision
   /** In evaluation order. */
@@ -50,6 +51,7 @@ export interface Explanation {
 
 const MAX_LISTED_SUBRANGES = 10
 
+/** Decides a request as `decide` does, and also returns the rules considered and what would change the decision. */
 export function explain(snapshot: Snapshot, request: AuthorizationRequest): Explanation {
   const decision = decide(snapshot, request)
   if (decision.reason === 'malformed') return { decision, considered: [], changes: [] }

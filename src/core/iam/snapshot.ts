@@ -41,6 +41,7 @@ export interface PolicyDelta {
   readonly guardrails: readonly Guardrail[] | undefined
 }
 
+/** An immutable, compiled IAM policy at one revision, against which `decide` and `explain` evaluate requests. */
 export class Snapshot {
   readonly revision: number
   readonly noPermission: Decision

@@ -40,6 +40,7 @@ export interface RequestContext {
   readonly attributes?: Readonly<Record<string, Scalar>>
 }
 
+/** The question that IAM decides: whether a principal may perform an action on a resource. */
 export interface AuthorizationRequest {
   readonly principal: PrincipalRef
   /** `service:resource:verb`. */
