@@ -88,6 +88,13 @@ export function mostSevereFirst(violations: readonly Violation[]): Violation[] {
   return violations.toSorted((a, b) => rank(a) - rank(b) || timeOf(a) - timeOf(b))
 }
 
+/** Returns the verdict in words that say whether the simulation has failed. */
+export function describeVerdict(verdict: Verdict): string {
+  if (verdict === 'unknown') return 'inconclusive'
+  if (verdict === 'expectation') return 'expectation not met'
+  return verdict === 'safety' || verdict === 'liveness' ? `${verdict} violation` : verdict
+}
+
 export function formatLine(report: RunReport): string {
   const first = report.violations[0]
   const result = first === undefined ? 'pass' : `${report.verdict}: ${first.invariant}`
@@ -100,11 +107,11 @@ export function formatSummary(report: RunReport): string {
   const faults = Object.entries(report.faults).map(([name, times]) => `${name} ${times}`)
   const totals = Object.entries(counts.totals).map(([name, times]) => `${times} ${name}`)
   return [
-    `${report.name}: ${report.verdict}`,
+    `${report.name}: ${describeVerdict(report.verdict)}`,
     `  seed ${report.seed}  trace ${report.hash}`,
-    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${counts.concurrentPairs} concurrent pairs`,
+    `  ${counts.operations} calls, ${plural(counts.indeterminate, 'write')} with an unknown outcome`,
     `  ${totals.join(', ')}`,
-    `  ${plural(counts.faults, 'fault')}, ${counts.disruptive} during a call, ${plural(counts.leaderChanges, 'leader change')}`,
+    `  ${plural(counts.faults, 'fault')}, ${plural(counts.leaderChanges, 'leader change')}`,
     `  ${formatService(report.service)}`,
     `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
     `  faults: ${faults.join(', ') || 'none'}`,

@@ -3,6 +3,7 @@
 import { plural } from '../../src/base/plural.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import {
+  describeVerdict,
   formatFailure,
   mostSevereFirst,
   type RunReport,
@@ -99,9 +100,9 @@ export function formatReport(report: RealReport): string {
   const { name, verdict, counts, service, violations } = report
   const faults = Object.entries(report.faults).map(([kind, times]) => `${kind} ${times}`)
   return [
-    `${name}: ${verdict === 'unknown' ? 'inconclusive' : verdict} on real processes`,
+    `${name}: ${describeVerdict(verdict)} on real processes`,
     ...report.doubts.map((doubt) => `  ${doubt}`),
-    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${plural(service.leaderChanges, 'leader change')}`,
+    `  ${counts.operations} calls, ${plural(counts.indeterminate, 'write')} with an unknown outcome, ${plural(service.leaderChanges, 'leader change')}`,
     `  ${formatService(service)}`,
     `  faults: ${faults.join(', ') || 'none'}`,
     ...(report.levels ?? []).map((each) => `  ${each.resource}, ${each.of}: ${formatLevel(each)}`),

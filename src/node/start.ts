@@ -310,7 +310,7 @@ function announce({ data }: NodeConfig, spec: NodeSpec, { address }: SwarmLinks,
   if (spec.access === 'open')
     log.warn(
       {},
-      "access is open; any client that can reach a port may read and write everything, except what etcd's users protect",
+      'access is open; any client that can reach a port may read and write without logging in; to require a login, see docs/guides/security.md',
     )
   log.info(ready, 'ready')
 }

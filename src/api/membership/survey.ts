@@ -111,7 +111,7 @@ class Survey {
   async #askRegions(): Promise<Quorum[]> {
     const { node, external } = this.#deps
     const driver = driverActor.ref(node, SYSTEM)
-    const noDriver = [leaderless("FlareDB's placement driver")]
+    const noDriver = [leaderless('FlareDB')]
     const listed = await askAsync(external, driver, { kind: 'list-stores' }, TIMEOUT_MS)
     if (!listed.ok) return noDriver
     this.#stores = listed.value.stores

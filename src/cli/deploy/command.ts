@@ -135,8 +135,7 @@ function printCheck(out: Output, check: CheckReport): void {
     )
 }
 
-const kindsOf = ({ kinds }: Deployment): string =>
-  kinds.map(({ kind, version }) => `${kind} v${version}`).join(', ')
+const kindsOf = ({ kinds }: Deployment): string => kinds.map(({ kind }) => kind).join(', ')
 
 const rowOf = (each: Deployment) => [
   each.number,

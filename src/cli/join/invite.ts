@@ -71,7 +71,8 @@ export function printTicket(out: Output, created: CreatedInvite, json: object = 
     '',
     `This ticket (invite ${invite.id}) admits one ${invite.role} until ${timeOf(invite.expiresMs)}. Keep it secret.`,
     'On the new machine, run: plasma join TICKET',
-    `It must reach the DHT of links.dht, if there is one, or one of these UDP addresses: ${addresses.join(', ')}. To add another, use --address.`,
+    `The new machine needs UDP access to one of these addresses: ${addresses.join(', ')}. You can add an address with --address.`,
+    `If your configs set links.dht, the new machine can find the cluster that way instead.`,
   ]
   console.error(lines.join('\n'))
   for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))
