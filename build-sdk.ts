@@ -47,11 +47,10 @@ export async function buildSdk(directory: string): Promise<void> {
   }
   for (const { name, default: own } of EXPORTS) {
     const names = outputs[relative(ROOT, join(directory, own))]?.exports.join(', ')
-    write(`forward/${name}.cjs`, chooser(name, own))
-    write(
-      `forward/${name}.js`,
-      `import library from './${name}.cjs'\nexport const { ${names} } = library\n`,
-    )
+    const exported = `export const { ${names} } = library\n`
+    write(`forward/${name}.js`, importEither(name, own) + exported)
+    write(`forward/${name}.cjs`, requireEither(name, own))
+    write(`forward/${name}.bundled.js`, `import library from './${name}.cjs'\n${exported}`)
     write(`forward/${name}.d.ts`, `export * from '#${name}'\n`)
   }
   // A page loads the browser client as one file, so the build of `plasma-cluster` replaces the one with shared chunks.
@@ -100,8 +99,16 @@ async function bundleGrpc(directory: string): Promise<void> {
   }
 }
 
-/** Only `require` can try a module synchronously, and bundlers accept a missing one inside `try`. */
-const chooser = (name: string, own: string): string => `try {
+/** For `import` in Node.js. `require` would fail there while another part of the program is importing the same module. */
+const importEither = (name: string, own: string): string =>
+  `const library = await import('${manifest.name}/${name}').catch((error) => {
+  if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
+  return import('.${own}')
+})
+`
+
+/** For CommonJS and for bundlers, which cannot always use a top-level `await`. They accept a missing module inside `try`. */
+const requireEither = (name: string, own: string): string => `try {
   module.exports = require('${manifest.name}/${name}')
 } catch (error) {
   // Node's codes with this prefix mean that the package is installed, but cannot be loaded.
@@ -118,7 +125,11 @@ function sdkManifest(): object {
       types: `./forward/${name}.d.ts`,
       // `plasma deploy` sets this condition, because it forwards the imports itself.
       'plasma-deploy': own,
-      node: `./forward/${name}.js`,
+      node: {
+        module: `./forward/${name}.bundled.js`,
+        require: `./forward/${name}.cjs`,
+        default: `./forward/${name}.js`,
+      },
       default: own,
     },
   ])

@@ -122,7 +122,7 @@ export function formatService({ longestOutage, successPpm, latencyUs }: ServiceM
   return [
     `longest outage ${lengthUs === 0 ? 'none' : `${formatTime(lengthUs)} (${formatPeriod(longestOutage)})`}`,
     `${PERCENTAGE.format(successPpm - (successPpm % 100))} of calls succeeded`,
-    ...(latencyUs ? [`latency ${latencies.join(' ')}`] : []),
+    ...(latencyUs ? [`their latency ${latencies.join(' ')}`] : []),
   ].join(', ')
 }
 

@@ -179,7 +179,10 @@ function beginRetry(
       'too-many-steps',
       `${plan.steps.length} steps would run again; that is too many, so retry from a later step`,
     )
-  const message = shorten(`the status was ${status}${error ? `: ${error.message}` : ''}`, 1000)
+  const message = shorten(
+    `before this retry, the run ${status === 'parked' || status === 'cancelled' ? 'was' : 'had'} ${status}${error ? ` (${error.message})` : ''}`,
+    1000,
+  )
   const notes = status === 'parked' ? [unpark(state, context)] : []
   collections.replaced.put(0, row)
   collections.result.delete(state.id)

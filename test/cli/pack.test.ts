@@ -42,6 +42,8 @@ import {
 
 const ROOT = join(import.meta.dirname, '../..')
 const { PATH } = USER_ENV
+/** Writes the working tree to the standard output, without what is installed or built. */
+const ARCHIVE = `tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site .`
 const SBOM_TIME = { SOURCE_DATE_EPOCH: '1700000000' }
 const OLDEST_ZOD = manifest.peerDependencies.zod.slice(1)
 
@@ -61,9 +63,17 @@ describe('the packed package', () => {
   before(async () => {
     directory = mkdtempSync(join(tmpdir(), 'plasma-pack-'))
     installed = join(directory, 'node_modules/plasma-cluster')
+    // A release deletes and rebuilds `dist`, which the tests in other lanes are using. So it is made from a copy.
+    const source = mkdtempSync(join(directory, 'source-'))
+    await shell(source, `${ARCHIVE} | tar -x && ln -s "$ROOT/node_modules" .`, { env: { ROOT } })
     const args = ['run', 'release', '--', directory]
-    const packed = await runProgram('npm', args, { cwd: ROOT, env: SBOM_TIME, timeoutMs: 300_000 })
+    const packed = await runProgram('npm', args, {
+      cwd: source,
+      env: SBOM_TIME,
+      timeoutMs: 300_000,
+    })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
+    rmSync(source, { recursive: true })
     await shell(directory, `npm init --yes && npm install ./plasma-cluster-*.tgz zod@${OLDEST_ZOD}`)
     // The package brings no Node. On an old host, the launcher switches to one that is installed beside it.
     const nodePackage = `node_modules/node-${process.platform}-${process.arch}`
@@ -134,7 +144,7 @@ describe('the packed package', () => {
 
   it('starts a node in a clone without the development tools', async (t) => {
     const clone = mkdtempSync(join(tmpdir(), 'plasma-clone-'))
-    const commands = `tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site . | tar -x
+    const commands = `${ARCHIVE} | tar -x
 npm ci --omit=dev
 node bin/plasma.js init mine --nodes n1 --access open`
     await shell(clone, commands, { env: { ROOT } })
@@ -173,7 +183,7 @@ node bin/plasma.js init mine --nodes n1 --access open`
 await release.writeTarballs()
 release.writeSbomAndChecksums()`
     const commands = `umask 077
-tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site . | tar -xm --no-same-permissions
+${ARCHIVE} | tar -xm --no-same-permissions
 ln -s "$ROOT/node_modules" .
 node --input-type=module -e "$SCRIPT"
 cat release/SHA256SUMS`

@@ -67,7 +67,11 @@ export async function useSdk(t: TestContext, release: string, endpoint: string):
   assert.match(await run(deployAndCall), /"warnings":\[\].*result 42/s)
   const bundling = { absWorkingDir: project, bundle: true, write: false }
   await build({ ...bundling, entryPoints: ['page.ts'], platform: 'browser' })
-  await build({ ...bundling, entryPoints: ['actors.ts'], platform: 'node', format: 'cjs' })
+  const server = { platform: 'node', format: 'cjs', write: true, outfile: 'server.cjs' } as const
+  await build({ ...bundling, ...server, entryPoints: ['actors.ts'] })
+  for (const path of ['./server.cjs', 'plasma-sdk/client']) {
+    assert.equal(await run(`"$NODE" -p "typeof require('${path}').connect"`), 'function\n')
+  }
 
   await run(`npm install --save-dev "${release}"/plasma-cluster-*.tgz`)
   await run(`${TSC} app.ts both.ts`)

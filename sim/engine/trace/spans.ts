@@ -52,7 +52,7 @@ export class SpanRecorder {
     const sinksOf = (node: string): string =>
       links.flatMap(([from, to]) => (from === node ? [to] : [])).join()
     const groups = Map.groupBy(new Set(links.map(([from]) => from)), sinksOf)
-    this.#links = [...groups].map(([sinks, sources]) => `${sources}→${sinks}`).join(' ')
+    this.#links = [...groups].map(([sinks, sources]) => `${sources}→${sinks}`).join(' and ')
   }
 
   onFault(kind: string, nodes: readonly string[]): void {

@@ -55,7 +55,8 @@ async function change(
   const scope = options.queue ? 'queue' : 'effect'
   const target: PauseTarget = name === undefined ? { scope: 'all', name: '' } : { scope, name }
   const reply = await actors[verb](target)
-  out.result(reply, describePauses(reply.pauses))
+  const resumed = verb === 'resume' ? `resumed ${name ?? 'effects'}; ` : ''
+  out.result(reply, resumed + describePauses(reply.pauses))
   if (verb === 'resume' && options.all && reply.pauses.length > 0)
     printNotice('the pauses of single effects and queues remain; resume each by its name')
   if (
@@ -76,7 +77,7 @@ function describePauses(pauses: readonly Pause[]): string {
     escapeText(
       `paused: ${name ? `the ${scope} ${name}` : 'all effects'}, by ${author} at ${timeOf(atMs)}`,
     )
-  return pauses.map(describe).join('\n') || 'nothing is paused'
+  return pauses.map(describe).join('\n') || 'nothing is paused now'
 }
 
 /** Tells a person why work may wait. It says nothing if the caller may not know. */

@@ -126,7 +126,10 @@ function printCheck(out: Output, check: CheckReport): void {
       `not a reason to refuse, because the current code has this problem too: ${describeFinding(finding)}`,
     )
   const rest = check.unfinishedKinds.join(', ')
-  if (rest === '') out.print(`checked all stored data: ${countsOf(check)}`)
+  if (rest === '')
+    out.print(
+      `checked this code against all stored actors and runs (${check.actors.toLocaleString('en')})`,
+    )
   else out.print(`checked ${countsOf(check)}, but not all of ${rest}; use --check all`)
   const workflows = check.unfinishedWorkflows.join(', ')
   if (workflows !== '')

@@ -45,6 +45,7 @@ export async function runNew(directory: string): Promise<void> {
   })
   const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`
   console.log(`created ${directory}. Next:\n\n${`cd ${path}\n${COMMANDS}`.replace(/^/gm, '  ')}`)
+  console.log('\nTo run three nodes instead of the development node, use npm start.')
 }
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`

@@ -72,7 +72,7 @@ export function printTicket(out: Output, created: CreatedInvite, json: object = 
     `This ticket (invite ${invite.id}) admits one ${invite.role} until ${timeOf(invite.expiresMs)}. Keep it secret.`,
     'On the new machine, run: plasma join TICKET',
     `The new machine needs UDP access to one of these addresses: ${addresses.join(', ')}. You can add an address with --address.`,
-    `If your configs set links.dht, the new machine can find the cluster that way instead.`,
+    `If all members are behind NAT, see docs/guides/networking.md.`,
   ]
   console.error(lines.join('\n'))
   for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))

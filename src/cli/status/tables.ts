@@ -163,7 +163,8 @@ export function shardsTable(statuses: readonly NodeStatus[]): string {
       shard.groups.map(groupText).join(' '),
     ]),
   )
-  return formatTable(SHARD_COLUMNS, rows)
+  const legend = ' A shard is a thread of a node. * marks the Raft groups that the node leads.'
+  return rows.length === 0 ? '' : `${formatTable(SHARD_COLUMNS, rows)}\n${colors.dim(legend)}`
 }
 
 export function chainfireOf(report: StatusReport): GroupReport | undefined {

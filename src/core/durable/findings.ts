@@ -98,7 +98,9 @@ export function addFinding(findings: Finding[], next: Finding): void {
 export function describeFinding(finding: Omit<Finding, 'isOld'>): string {
   const { kind, subject, problem, remedy, count, examples } = finding
   const affected = `${count} affected, such as ${examples.map((each) => JSON.stringify(abbreviate(each, 80))).join(', ')}`
-  const lines = [`${kind}, ${subject}: ${problem}`, `  ${affected}; ${remedy}`]
+  // The error of a kind's own check says what it is about.
+  const where = subject === 'check' ? kind : `${kind}, ${subject}`
+  const lines = [`${where}: ${problem}`, `  ${affected}; ${remedy}`]
   // Stored values must not control a terminal.
   return lines.map((line) => line.replace(/[\p{Cc}\p{Cf}]/gu, ' ')).join('\n')
 }

@@ -75,11 +75,10 @@ export function voterWarnings(roster: Roster, member: Member): string[] {
   const reserved = member.state === 'added' ? 1 : 0
   const voters = stayingMembers(roster).filter(({ role }) => role === 'voter').length + reserved
   if (voters % 2 === 1) return []
-  const tolerated = voters / 2 - 1
   const effect =
-    tolerated === 0
+    voters === 2
       ? 'it stops if either of them fails'
-      : `it survives the failure of ${tolerated} of them, the same as with ${voters - 1}`
+      : 'it survives no more failures than it would with one voter fewer'
   return [
     `the cluster will have ${voters} voters and needs ${voters / 2 + 1} for a majority, so ` +
       `${effect}; use an odd number of voters`,

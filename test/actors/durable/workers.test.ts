@@ -617,3 +617,12 @@ test('an input that the deployed schema rejects too fails, instead of waiting fo
   await report(await take(), 'fail', JSON.stringify({ reason: 'invalid-input', message: 'no' }))
   assert.partialDeepStrictEqual(await results(), [{ ok: false, error: { reason: 'threw' } }])
 })
+
+test('a worker gets no attempt whose lease could not be committed', async () => {
+  const { world, poll, take, start } = setUp()
+  await start('a', 'photo')
+  await world.setQuota(1)
+  assert.deepEqual(await poll(), [])
+  await world.setQuota(0)
+  assert.equal((await take()).attempt, 1)
+})

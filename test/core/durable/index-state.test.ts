@@ -57,7 +57,7 @@ test('the left part of a split keeps its buildVersion, and shares it', () => {
   }
 })
 
-test('after any other change a region begins a buildVersion, and only a first host may share', () => {
+test('after any other change a region begins a build version, and only a first host may share', () => {
   for (const [version, to] of [
     [6, 'x'],
     [6, ''],

@@ -91,7 +91,7 @@ const KEEP =
   'keep accepting this work until none is pending, and make the change in a later deployment'
 const REINDEX =
   'make the indexes work for these actors; if an index calls code that has changed, rename the index so that it is rebuilt'
-const REVISE = 'change the code so that these actors pass its check'
+const REVISE = 'change the code, and deploy again'
 /** A placeholder for a pending task's outcome, so that a trial covers only the result handler and its `data`. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'
 const MAX_PROBLEM_LENGTH = 400
