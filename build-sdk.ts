@@ -50,7 +50,7 @@ export async function buildSdk(directory: string): Promise<void> {
     const exported = `export const { ${names} } = library\n`
     write(`forward/${name}.js`, importEither(name, own) + exported)
     write(`forward/${name}.cjs`, requireEither(name, own))
-    write(`forward/${name}.bundled.js`, `import library from './${name}.cjs'\n${exported}`)
+    write(`forward/${name}.sync.js`, `import library from './${name}.cjs'\n${exported}`)
     write(`forward/${name}.d.ts`, `export * from '#${name}'\n`)
   }
   // A page loads the browser client as one file, so the build of `plasma-cluster` replaces the one with shared chunks.
@@ -58,6 +58,7 @@ export async function buildSdk(directory: string): Promise<void> {
     cpSync(join(ROOT, path), join(directory, path))
   }
   write('package.json', `${JSON.stringify(sdkManifest(), null, 2)}\n`)
+  write('forward/is-installed.cjs', IS_INSTALLED)
   write('README.md', README)
 }
 
@@ -99,23 +100,31 @@ async function bundleGrpc(directory: string): Promise<void> {
   }
 }
 
-/** For `import` in Node.js. `require` would fail there while another part of the program is importing the same module. */
-const importEither = (name: string, own: string): string =>
-  `const library = await import('${manifest.name}/${name}').catch((error) => {
-  if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
-  return import('.${own}')
-})
-`
-
-/** For CommonJS and for bundlers, which cannot always use a top-level `await`. They accept a missing module inside `try`. */
-const requireEither = (name: string, own: string): string => `try {
-  module.exports = require('${manifest.name}/${name}')
-} catch (error) {
-  // Node's codes with this prefix mean that the package is installed, but cannot be loaded.
-  if (error.code?.startsWith('ERR_')) throw error
-  module.exports = require('.${own}')
+/**
+ * A module that tells whether the same version of `plasma-cluster` is installed. That package is not declared as an optional
+ * peer, because npm would then install it in production even if the project needs it only for development.
+ */
+const IS_INSTALLED = `try {
+  module.exports = require('${manifest.name}/package.json').version === '${manifest.version}'
+} catch {
+  module.exports = false
 }
 `
+
+/** For `import` in Node.js. `require` would fail there while another part of the program is importing the same module. */
+const importEither = (name: string, own: string): string =>
+  `import isInstalled from './is-installed.cjs'
+let library
+${inTry(`library = isInstalled ? await import('${manifest.name}/${name}') : await import('.${own}')`)}`
+
+/** For CommonJS and for bundlers, which cannot always use a top-level `await`. */
+const requireEither = (name: string, own: string): string =>
+  inTry(
+    `module.exports = require('./is-installed.cjs') ? require('${manifest.name}/${name}') : require('.${own}')`,
+  )
+
+/** Bundlers accept the import of a package that is not installed only inside `try`. */
+const inTry = (code: string): string => `try {\n  ${code}\n} catch (error) {\n  throw error\n}\n`
 
 function sdkManifest(): object {
   const { version, license, type, peerDependencies, dependencies } = manifest
@@ -126,8 +135,8 @@ function sdkManifest(): object {
       // `plasma deploy` sets this condition, because it forwards the imports itself.
       'plasma-deploy': own,
       node: {
-        module: `./forward/${name}.bundled.js`,
-        require: `./forward/${name}.cjs`,
+        module: `./forward/${name}.sync.js`,
+        require: `./forward/${name}.sync.js`,
         default: `./forward/${name}.js`,
       },
       default: own,
@@ -145,8 +154,7 @@ function sdkManifest(): object {
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     imports: { ...Object.fromEntries(types), '#grpc': GRPC_FILE },
     dependencies: Object.fromEntries(DEPENDENCIES.map((name) => [name, dependencies[name]])),
-    peerDependencies: { ...peerDependencies, [manifest.name]: version },
-    peerDependenciesMeta: { [manifest.name]: { optional: true } },
+    peerDependencies,
   }
 }
 

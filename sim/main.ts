@@ -105,7 +105,14 @@ function addRunCommands(sim: Command): void {
     .description('Run schedule files')
     .argument('<files...>', 'schedules in YAML')
     .option('--suite <module>', 'module whose default export is the simulation to run them with')
-    .addOption(new Option('--real', 'run them against real processes').conflicts(['suite', 'html']))
+    .option(
+      '--seeds <seeds>',
+      "replace each file's seed by this one, or by each of a range such as 1..5",
+      parseSeeds,
+    )
+    .addOption(
+      new Option('--real', 'run them against real processes').conflicts(['suite', 'html', 'seeds']),
+    )
     .action((files: string[], flags) =>
       exitWith(async () => {
         const { runFiles, runRealFiles } = await import('./commands/run.ts')

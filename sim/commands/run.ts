@@ -26,6 +26,7 @@ export interface RunFlags extends OutputFlags {
   readonly suite?: string | undefined
   readonly html?: string
   readonly save?: string
+  readonly seeds?: SeedRange
 }
 
 export async function runSeeds(range: SeedRange, flags: RunFlags): Promise<number> {
@@ -52,12 +53,19 @@ const seedCommand = ({ name }: FuzzedSuite, seed: number): string =>
 
 export async function runFiles(paths: readonly string[], flags: RunFlags): Promise<number> {
   if (flags.html && paths.length > 1) throw new UsageError('--html needs a single schedule file')
+  const { seeds } = flags
+  if (flags.html && seeds && seeds.from < seeds.to)
+    throw new UsageError('--html needs a single seed')
   const files = paths.map((path) => ({ path, schedule: readSchedule(path, flags.suite) }))
   const suite = await loadSuite(flags.suite)
   let worst: number = EXIT.pass
   for (const { path, schedule } of files) {
-    const report = await runOne(suite, schedule, suite.replay(path), flags)
-    worst = Math.max(worst, EXIT[report.verdict])
+    const { from, to } = seeds ?? { from: schedule.seed, to: schedule.seed }
+    for (let seed = from; seed <= to; seed++) {
+      const replay = `${suite.replay(path)}${seeds ? ` --seeds ${seed}` : ''}`
+      const report = await runOne(suite, { ...schedule, seed }, replay, flags)
+      worst = Math.max(worst, EXIT[report.verdict])
+    }
   }
   return worst
 }

@@ -81,13 +81,13 @@ export function runAttempt(
   const later = <T>(code: () => T | Promise<T>): Promise<T> =>
     Promise.resolve().then(() => thread.runUserCode(label, code))
   const secrets = new Secrets(attempt.effect.secrets, thread.environment)
-  void later(() => perform(attempt, controller.signal, link, thread, secrets))
+  void later(() => performAttempt(attempt, controller.signal, link, thread, secrets))
     .catch((error: unknown) => failureOf(error, secrets, thread))
     .then((result) => result && link.end(result))
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
 
-async function perform(
+async function performAttempt(
   attempt: Attempt,
   signal: AbortSignal,
   link: AttemptLink,

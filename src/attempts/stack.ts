@@ -7,6 +7,9 @@ export const DEPLOYED_ROOT = '/deployed/'
 
 const DEPLOYED_FRAME = new RegExp(`([( ])(?:file://)?${DEPLOYED_ROOT}`, 'g')
 
+/** Matches the frames from which Plasma calls users' code. `performAttempt` is in `effects.ts`. */
+const CALLER_FRAME = /AsyncLocalStorage\.run| performAttempt \(/
+
 /** Returns the stack frames of an exception, down to where the node has called users' code, within `MAX_STACK_BYTES`. */
 export function stackOf(error: unknown): string {
   let stack = ''
@@ -16,7 +19,7 @@ export function stackOf(error: unknown): string {
     // A getter of the user has thrown.
   }
   const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
-  const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
+  const end = frames.findIndex((line) => CALLER_FRAME.test(line))
   const text = frames
     .slice(0, end < 0 ? undefined : end)
     .join('\n')

@@ -53,7 +53,8 @@ function check(target: string, flags: CheckFlags): void {
   }
   for (const each of errors) console.log(`${colors.red('error:')} ${formatProblem(each)}`)
   for (const each of warnings) console.log(`${colors.yellow('warning:')} ${formatProblem(each)}`)
-  if (tolerance !== undefined) console.log(tolerance.text)
+  if (tolerance !== undefined)
+    console.log(`Assuming that all these nodes are running:\n${tolerance.text}`)
   console.log(`files: ${files.length}, errors: ${errors.length}, warnings: ${warnings.length}`)
 }
 

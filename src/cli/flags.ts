@@ -113,3 +113,9 @@ export function parseSize(name: string, text: string): bigint {
     throw new NodeError(`${name} ${text} is not a valid size, such as 10GiB`)
   return BigInt(digits) * 1024n ** BigInt(UNITS.indexOf(unit?.toLowerCase() ?? ''))
 }
+
+/** Like `parseTime`, but also accepts the local times that `plasma dev` and the console show: `09:30:00` means today. */
+export function parseFilterTime(text: string): number {
+  const today = new Date().toLocaleDateString('sv')
+  return parseTime(/^\d\d:/.test(text) ? `${today}T${text}` : text.replace(' ', 'T'))
+}

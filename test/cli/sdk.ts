@@ -74,6 +74,11 @@ export async function useSdk(t: TestContext, release: string, endpoint: string):
   }
 
   await run(`npm install --save-dev "${release}"/plasma-cluster-*.tgz`)
+  const { packages } = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'))
+  assert.ok(
+    packages['node_modules/plasma-cluster'].dev,
+    'npm ci --omit=dev would install the server',
+  )
   await run(`${TSC} app.ts both.ts`)
   assert.match(await run('"$NODE" both.ts'), /simulated 4/)
   assert.match(await run(deployAndCall), /"warnings":\[\].*result 42/s)

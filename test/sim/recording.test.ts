@@ -69,7 +69,7 @@ it('finds the sender of every message between actors', () => {
 
 it('explains a violation by its faults, operations and messages', () => {
   const text = formatFailure(recorded)
-  assert.match(text, /faults before it:\n +2\.0+s partition n1→n2,n3 and n2,n3→n1: for=100ms\n/)
+  assert.match(text, /faults before it:\n +2\.0+s partition between n1 and n2,n3: for=100ms\n/)
   assert.match(text, /3\.0+s crash on n\d: .*restart=500ms/)
   assert.match(text, /operations involved:\n.* c\d calls /)
   assert.match(text, /led to it:\n.*receives write .*raft\.append .*the reply to write/s)

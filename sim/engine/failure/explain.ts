@@ -7,7 +7,7 @@ import { formatSchedule } from '../faults/format.ts'
 import { parseSchedule } from '../faults/parse.ts'
 import type { Schedule } from '../faults/schedule.ts'
 import { renderHtml } from '../html/render.ts'
-import { formatFailure, type RunReport } from '../report.ts'
+import { describeVerdict, formatFailure, type RunReport } from '../report.ts'
 import type { RunSchedule } from '../run.ts'
 import type { Failing } from './reductions.ts'
 import { confirmRun, recordRun } from './repeat.ts'
@@ -62,7 +62,7 @@ export async function explainFailure(
   const [before, after] = [sizeOf(original), sizeOf(smallest)]
   const unfinished = smallest.isCutShort ? ', when the limit for shrinking was reached' : ''
   const text = [
-    `${schedule.name}: ${report.verdict}`,
+    `${schedule.name}: ${describeVerdict(report.verdict)}`,
     ...(html ? [`shrunk to ${formatSize(after)} (from ${formatSize(before)})${unfinished}`] : []),
     formatFailure(report),
     html ? `diagram: ${html}` : `replay: ${options.replay(file)}`,

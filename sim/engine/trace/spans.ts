@@ -52,7 +52,10 @@ export class SpanRecorder {
     const sinksOf = (node: string): string =>
       links.flatMap(([from, to]) => (from === node ? [to] : [])).join()
     const groups = Map.groupBy(new Set(links.map(([from]) => from)), sinksOf)
-    this.#links = [...groups].map(([sinks, sources]) => `${sources}→${sinks}`).join(' and ')
+    const arrows = [...groups].map(([sinks, sources]) => `${sources}→${sinks}`)
+    const [one, other] = arrows[0]?.split('→') ?? []
+    const isBothWays = arrows.length === 2 && arrows[1] === `${other}→${one}`
+    this.#links = isBothWays ? `between ${one} and ${other}` : arrows.join(' and ')
   }
 
   onFault(kind: string, nodes: readonly string[]): void {

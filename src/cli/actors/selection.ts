@@ -11,10 +11,11 @@ import {
 import { RUN_STATUSES } from '../../core/durable/reserved-names.ts'
 import { jsonOrText } from '../../formats/actors.ts'
 import { NodeError } from '../../node/error.ts'
+import { parseFilterTime } from '../flags.ts'
 import type { Session } from './session.ts'
 
 const AGO = /^(\d+(?:\.\d+)?)([smhd]) ago$/
-const ISO_DATE = /^\d{4}-\d\d-\d\d/
+const LIKE_A_TIME = /^\d{4}-\d\d-\d\d|^\d\d?:\d\d/
 const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const OPERATORS = { '=': 'equals', '^=': 'prefix', '>=': 'from', '<': 'to' } as const
 /** Each of these usually leaves more runs than those before it, and than an index of the user. */
@@ -46,7 +47,11 @@ export function boundOf({ kind, timeIndexes }: LoadedKind, index: string, text: 
     throw new NodeError(
       `write an age like "30s ago", "10m ago", "1h ago" or "7d ago", not "${text}"`,
     )
-  return (isTime && ISO_DATE.test(text) && Date.parse(text)) || jsonOrText(text)
+  if (!isTime || !LIKE_A_TIME.test(text)) return jsonOrText(text)
+  const timeMs = parseFilterTime(text)
+  if (Number.isNaN(timeMs))
+    throw new NodeError(`${text} is not a valid time, such as 2027-01-31T09:00Z or "10m ago"`)
+  return timeMs
 }
 
 function termsOf({ status, step, error, where = [] }: Session['options']) {

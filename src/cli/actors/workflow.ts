@@ -109,7 +109,7 @@ async function change(
   const isSignal = !RUN_HANDLERS.includes(handler) || session.options.signal !== undefined
   const applied = reply !== false || (isSignal && run?.status === 'running')
   const answer = applied && reply !== true ? reply : undefined
-  const text = `${applied ? 'ok' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
+  const text = `${applied ? 'request accepted' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
   out.result({ kind, key, applied, reply: answer, status: run?.status }, text)
   if (answer !== undefined) out.print(escapeText(`reply: ${stringifyJson(answer)}`))
   return applied

@@ -6,7 +6,7 @@ import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
 import { isLate } from '../../core/iam/audit/record.ts'
 import { NodeError } from '../../node/error.ts'
-import { parseTime, UNIT_SECONDS } from '../flags.ts'
+import { parseFilterTime, UNIT_SECONDS } from '../flags.ts'
 import { EXIT, printNotice } from '../output.ts'
 import type { ClusterFlags } from '../session.ts'
 
@@ -114,9 +114,9 @@ function filterOf({ since, until, kind, principal, action, outcome }: AuditFlags
 }
 
 function timeOf(flag: string, text: string): bigint {
-  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
+  const [, count, unit = ''] = /^(\d+)([smhd])(?: ago)?$/.exec(text) ?? []
   const ago = Number(count) * (UNIT_SECONDS[unit] ?? 0) * 1000
-  const ms = count === undefined ? parseTime(text) : Date.now() - ago
+  const ms = count === undefined ? parseFilterTime(text) : Date.now() - ago
   if (Number.isNaN(ms)) {
     throw new NodeError(
       `${flag} ${text} is not a valid time, such as 2026-11-24T12:00Z, 90m, 12h or 7d`,

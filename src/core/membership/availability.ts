@@ -78,7 +78,7 @@ export function voterWarnings(roster: Roster, member: Member): string[] {
   const effect =
     voters === 2
       ? 'it stops if either of them fails'
-      : 'it survives no more failures than it would with one voter fewer'
+      : `it is no safer than a cluster of ${voters - 1} voters`
   return [
     `the cluster will have ${voters} voters and needs ${voters / 2 + 1} for a majority, so ` +
       `${effect}; use an odd number of voters`,

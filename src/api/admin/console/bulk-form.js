@@ -65,9 +65,9 @@ const sampleOf = async ({ kind, first: key }, input) =>
   key &&
   html`<p class="muted">For example, ${kind}/${key}:</p>${await retry({ kind, key }, { ...input, preview: true }).then(planTable, problem)}`
 
-/** @param {{ selections: readonly Selection[], chosen: readonly import('./selection.js').Run[], count: number, first: import('./selection.js').Run | undefined }} props `first` is the first run that matches */
-export function BulkForm({ selections, chosen, count, first }) {
-  const example = chosen[0] ?? first
+/** @param {{ selections: readonly Selection[], chosen: readonly import('./selection.js').Run[], count: number, shown: readonly import('./selection.js').Run[] }} props `shown` are the runs on the current page */
+export function BulkForm({ selections, chosen, count, shown }) {
+  const runs = shown.map(({ kind, key }) => ({ kind: kind.kind, key }))
   const [action, setAction] = useState(/** @type {keyof typeof ACTIONS | ''} */ (''))
   const [review, setReview] = useState(/** @type {Review & { chosen?: unknown }} */ ({}))
   const { jobs, sample, error } = review.chosen === chosen ? review : {}
@@ -102,7 +102,7 @@ export function BulkForm({ selections, chosen, count, first }) {
           ${Object.keys(ACTIONS).map((each) => html`<option value=${each}>${each}</option>`)}
         </select>
       </label>
-      ${action === 'retry' && example && html`<${StepChooser} run=${{ kind: example.kind.kind, key: example.key }} isForMany />`}
+      ${action === 'retry' && runs.length > 0 && html`<${StepChooser} runs=${runs} isForMany />`}
       ${action === 'cancel' && html`${field('reason', 'Reason')}${field('force', 'Without compensations', { type: 'checkbox' })}`}
       ${action === 'signal' && html`<label>Signal<select name="signal" required>${signals.map((name) => html`<option>${name}</option>`)}</select></label>${field('value', 'Value, as JSON')}`}
       ${action && html`${field('rate', 'Runs per second', { type: 'number', min: 1, max: 1000, placeholder: '100' })}<button>Review</button>`}

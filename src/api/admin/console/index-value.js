@@ -36,7 +36,10 @@ function parseTime(text, nowMs) {
   if (amount) return nowMs - Number(amount) * (UNITS_MS[unit] ?? 0)
   const today = new Date(nowMs).toLocaleDateString('sv')
   const dated = /^\d\d:\d\d/.test(text) ? `${today} ${text}` : text
-  return ISO_TIME.test(dated) ? Date.parse(dated.replace(' ', 'T')) : Number.NaN
+  // `Date.parse` would turn February 30 into March 2, and would read a date without a time as UTC.
+  const day = dated.slice(0, 10)
+  if (!ISO_TIME.test(dated) || !new Date(day).toJSON()?.startsWith(day)) return Number.NaN
+  return Date.parse(`${day}T${dated.slice(11) || '00:00'}`)
 }
 
 /** @param {string} text @returns {unknown} undefined unless it is JSON */

@@ -54,7 +54,7 @@ export function RetryForm({ id, takesResult }) {
       .then(refresh)
   return html`
     <form class="fields" onSubmit=${submitting((fields) => preview(fields).catch(onError))} onInput=${() => setPreview({})}>
-      <${StepChooser} run=${id} />
+      <${StepChooser} runs=${[id]} />
       ${takesResult && field('result', 'Or skip the step with this result (JSON)')}
       <button>Preview</button>
     </form>

@@ -111,7 +111,7 @@ function Results({ workflows, view }) {
     ${view[ERROR] && html`<p id="error-filter"><code>${view[ERROR]}</code> ${link('Remove this filter', hashWith({ [ERROR]: '', cursor: '' }))}</p>`}
     ${problem(page.error ?? counts.error)}
     ${errors.value?.length ? html`<${Section} id="errors" title="By error">${errorTable(errors.value, view)}<//>` : undefined}
-    ${count ? html`<${BulkForm} selections=${selections} chosen=${chosen} count=${count} first=${page.value?.runs[0]} />` : undefined}
+    ${count ? html`<${BulkForm} selections=${selections} chosen=${chosen} count=${count} shown=${page.value?.runs ?? []} />` : undefined}
     <div id="runs">${page.value && (runTable(page.value.runs, workflows, chosen, choose) ?? html`<p class="muted">No runs match.</p>`)}</div>
     <p class="actions">${pageLinks('cursor', page.value?.next ?? '')}</p>`
 }

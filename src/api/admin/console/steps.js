@@ -1,6 +1,7 @@
 /** Reads the steps of a run, and lets an operator choose among them for a retry. */
 
 import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
 import { post } from './actor-api.js'
 import { problem } from './parts.js'
 import { useRead } from './read.js'
@@ -37,15 +38,21 @@ export async function readSteps({ kind, key }, signal) {
 }
 
 /**
- * The fields of a retry that name steps. With `isForMany`, `run` is only an example of the runs to retry, so each checkbox
+ * The fields of a retry that name steps. With `isForMany`, `runs` are only a sample of the runs to retry, so each checkbox
  * stands for all steps with that name.
- * @param {{ run: ActorId, isForMany?: boolean }} props
+ * @param {{ runs: readonly ActorId[], isForMany?: boolean }} props
  */
-export function StepChooser({ run, isForMany = false }) {
-  const { value, error } = useRead((signal) => readSteps(run, signal), [run.kind, run.key], false)
-  const steps = (value?.steps ?? [])
+export function StepChooser({ runs, isForMany = false }) {
+  // The first sample is kept, because another one could silently take away a step that the operator has chosen.
+  const [sample] = useState(runs)
+  const { value = [], error } = useRead(
+    (signal) => Promise.all(sample.map((run) => readSteps(run, signal))),
+    [],
+    false,
+  )
+  const steps = value
+    .flatMap((each) => each.steps.slice(-MAX_CHOICES))
     .filter(({ isReplaced, isCompensation }) => !isReplaced && !isCompensation)
-    .slice(-MAX_CHOICES)
   // A retry can also begin at a whole group of branches, whose name is the first part of its steps' IDs.
   const starts = new Set(steps.flatMap(({ id }) => [id.split('/')[0], id]))
   const work = steps.filter(({ type }) => WORK_TYPES.includes(type))
@@ -55,15 +62,16 @@ export function StepChooser({ run, isForMany = false }) {
   return html`${problem(error)}
     <label>Retry from<select name="from">
       <option value="">the step that failed</option>
-      ${[...starts].map((id) => html`<option key=${id}>${id}</option>`)}
+      ${[...starts].map((id) => html`<option key=${id} value=${id}>${id}</option>`)}
     </select></label>
     <fieldset>
       <legend>Steps whose work was undone, and that run again with new idempotency keys (optional)</legend>
-      ${checkboxes('undone')}${checkbox('nothingUndone', 'none of these')}
+      ${checkboxes('undone')}${checkbox('nothingUndone', 'nothing was undone')}
     </fieldset>
     <fieldset>
       <legend>Steps that must keep their idempotency keys (optional)</legend>
       ${checkboxes('keepKey')}
+      ${isForMany && html`<p class="muted">These steps are taken from the runs on this page. To name other steps, use <code>plasma bulk retry</code>.</p>`}
     </fieldset>`
 }
 
