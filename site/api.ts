@@ -72,7 +72,9 @@ export async function writeApiReference(out: string): Promise<void> {
     pageTitleTemplates: {
       member: '{rawName}',
       module: ({ rawName }) =>
-        rawName === 'related-types' ? 'Related types, which are not exported' : `${manifest.name}/${rawName}`,
+        rawName === 'related-types'
+          ? 'Related types, which are not exported'
+          : `${manifest.name}/${rawName}`,
     },
   })
   app.converter.on(Converter.EVENT_RESOLVE_END, ({ project }) => {

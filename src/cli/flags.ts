@@ -117,5 +117,5 @@ export function parseSize(name: string, text: string): bigint {
 /** Like `parseTime`, but also accepts the local times that `plasma dev` and the console show: `09:30:00` means today. */
 export function parseFilterTime(text: string): number {
   const today = new Date().toLocaleDateString('sv')
-  return parseTime(/^\d\d:/.test(text) ? `${today}T${text}` : text.replace(' ', 'T'))
+  return parseTime(/^\d\d:/.test(text) ? `${today}T${text}` : text)
 }

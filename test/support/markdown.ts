@@ -9,7 +9,7 @@ export interface Heading {
   readonly offset: number
 }
 
-/** Returns the fragment that links to the first heading with this title. */
+/** Returns the fragment that links to the first heading with this title. @public because the site's config uses it. */
 export const anchorOf = (title: string): string =>
   title
     .toLowerCase()

@@ -118,7 +118,7 @@ async function run(
 }
 
 const countsOf = ({ actors, rows }: CheckReport): string =>
-  `${plural(actors, 'actor')} and ${plural(rows, 'row')}`
+  `${plural(actors, 'actor')} or ${actors === 1 ? 'run' : 'runs'} (${plural(rows, 'stored record')})`
 
 function printCheck(out: Output, check: CheckReport): void {
   for (const finding of check.findings.filter(({ isOld }) => isOld))

@@ -76,6 +76,6 @@ async function judge(targets: readonly StatusTarget[], nodes: readonly string[])
   if (stopped === undefined) return { exitCode: EXIT.ok, reason: `${names} may be stopped` }
   return {
     exitCode: EXIT.refused,
-    reason: `${names} may not be stopped, because no majority would remain: ${describeQuorum(stopped)}`,
+    reason: `${names} may not be stopped, because no majority would remain. At the moment, ${describeQuorum(stopped)}`,
   }
 }

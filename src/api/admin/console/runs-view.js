@@ -2,6 +2,7 @@
 
 import { html } from 'htm/preact'
 import { useMemo, useState } from 'preact/hooks'
+import { codeOf } from './actor-api.js'
 import { BulkForm } from './bulk-form.js'
 import { formatDate, formatNumber, formatSpan } from './display.js'
 import { formatValue } from './index-value.js'
@@ -110,6 +111,7 @@ function Results({ workflows, view }) {
     <nav id="statuses" class="tabs" aria-label="Status">${tab('', total)}${STATUSES.map((each, i) => tab(each, counts.value?.[i]))}</nav>
     ${view[ERROR] && html`<p id="error-filter"><code>${view[ERROR]}</code> ${link('Remove this filter', hashWith({ [ERROR]: '', cursor: '' }))}</p>`}
     ${problem(page.error ?? counts.error)}
+    ${codeOf(page.error) === 'invalid' && html`<p class="muted">Write a time as <code>1h ago</code>, <code>09:30</code> or <code>2027-01-31T09:30Z</code>, after <code>${'>='}</code> or <code>${'<'}</code>.</p>`}
     ${errors.value?.length ? html`<${Section} id="errors" title="By error">${errorTable(errors.value, view)}<//>` : undefined}
     ${count ? html`<${BulkForm} selections=${selections} chosen=${chosen} count=${count} shown=${page.value?.runs ?? []} />` : undefined}
     <div id="runs">${page.value && (runTable(page.value.runs, workflows, chosen, choose) ?? html`<p class="muted">No runs match.</p>`)}</div>
