@@ -107,7 +107,10 @@ it('accepts an emptied target only if its revision is below those of all keys', 
   const { source, target, run } = await start(t)
   await target.kv.put('k', '')
   await target.kv.delete('k')
-  await assert.rejects(run('once'), { reason: 'not-empty', message: /back to the 2 of a/ })
+  await assert.rejects(run('once'), {
+    reason: 'not-empty',
+    message: /back to 2, the revision of the key a/,
+  })
   await source.kv.put('a', 'w')
   await source.kv.put('b', 'w')
   await run('once')

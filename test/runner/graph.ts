@@ -75,6 +75,7 @@ async function importsOf(root: string, modules: readonly string[]): Promise<Grap
     platform: 'node',
     format: 'esm',
     packages: 'external',
+    loader: { '.css': 'empty' },
     // As in Node.js, only `import type` is dropped.
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     logLevel: 'silent',

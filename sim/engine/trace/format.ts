@@ -52,7 +52,7 @@ const timeOf = (atUs: number): string => formatTime(atUs).padStart(11)
 function lineOf({ atUs, process, actor, type, name, detail }: TraceEvent): string {
   const what = {
     fault: name,
-    invoke: `${process} calls ${name}`,
+    invoke: `${process} sends the request "${name}"`,
     return: `${process} gets`,
     message: `${process} ${actor} receives ${name}`,
     reply: `${process} ${actor} receives the reply to ${name}`,

@@ -163,7 +163,8 @@ export function shardsTable(statuses: readonly NodeStatus[]): string {
       shard.groups.map(groupText).join(' '),
     ]),
   )
-  const legend = ' A shard is a thread of a node. * marks the Raft groups that the node leads.'
+  const legend =
+    ' Each row above is one thread of a node. LEADERS counts the FlareDB regions that the thread leads, and * marks the other groups that it leads.'
   return rows.length === 0 ? '' : `${formatTable(SHARD_COLUMNS, rows)}\n${colors.dim(legend)}`
 }
 

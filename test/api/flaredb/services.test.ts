@@ -240,7 +240,7 @@ describe('flaredb.v1', { timeout: 20_000 }, () => {
         after: 0n,
       }),
       status.FAILED_PRECONDITION,
-      /^flaredb: namespace-mode: namespace default is strong: KvRaw is for eventual ones/,
+      /^flaredb: namespace-mode: namespace default is strong: KvRaw is for eventual namespaces/,
     )
     const { fullName, methods } = AdminDefinition
     const createRequest = { name: 'e', mode: NamespaceMode.EVENTUAL }

@@ -83,7 +83,7 @@ test('the number of voters and learners is limited', () => {
 })
 
 test('an even number of voters and too few stores are explained', () => {
-  assert.match(accepted(THREE, join('d')).warnings.join(), /4 voters.*failure of 1.*as with 3/)
+  assert.match(accepted(THREE, join('d')).warnings.join(), /4 voters.*no safer than a cluster of 3/)
   assert.match(accepted(THREE, add('d')).warnings.join(), /4 voters/)
   assert.match(accepted(THREE, remove('c')).warnings.join(), /either of them.*only 2 of 3 replicas/)
   assert.deepEqual(accepted(rosterOf({ a: {}, b: {} }), join('c')).warnings, [])
