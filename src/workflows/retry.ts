@@ -180,7 +180,7 @@ function beginRetry(
       `${plan.steps.length} steps would run again; that is too many, so retry from a later step`,
     )
   const message = shorten(
-    `before this retry, the run ${status === 'parked' || status === 'cancelled' ? 'was' : 'had'} ${status}${error ? ` (${error.message})` : ''}`,
+    `an operator retried this run after it ${status === 'parked' || status === 'cancelled' ? 'was' : 'had'} ${status}${error ? ` (${error.message})` : ''}`,
     1000,
   )
   const notes = status === 'parked' ? [unpark(state, context)] : []

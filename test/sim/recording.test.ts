@@ -71,7 +71,7 @@ it('explains a violation by its faults, operations and messages', () => {
   const text = formatFailure(recorded)
   assert.match(text, /faults before it:\n +2\.0+s partition between n1 and n2,n3: for=100ms\n/)
   assert.match(text, /3\.0+s crash on n\d: .*restart=500ms/)
-  assert.match(text, /operations involved:\n.* c\d calls /)
+  assert.match(text, /operations involved:\n.* c\d sends the request /)
   assert.match(text, /led to it:\n.*receives write .*raft\.append .*the reply to write/s)
   assert.doesNotMatch(text, /heartbeat/)
   assert.match(text, /\nreplay: the command$/)

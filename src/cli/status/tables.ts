@@ -145,8 +145,8 @@ const SHARD_COLUMNS: readonly Column[] = [
   ['actors', 'right'],
   ['clients', 'right'],
   ['regions', 'right'],
-  ['leaders', 'right'],
-  'groups',
+  ['regions led', 'right'],
+  'groups (* = leader)',
 ]
 
 export function shardsTable(statuses: readonly NodeStatus[]): string {
@@ -163,9 +163,7 @@ export function shardsTable(statuses: readonly NodeStatus[]): string {
       shard.groups.map(groupText).join(' '),
     ]),
   )
-  const legend =
-    ' Each row above is one thread of a node. LEADERS counts the FlareDB regions that the thread leads, and * marks the other groups that it leads.'
-  return rows.length === 0 ? '' : `${formatTable(SHARD_COLUMNS, rows)}\n${colors.dim(legend)}`
+  return formatTable(SHARD_COLUMNS, rows)
 }
 
 export function chainfireOf(report: StatusReport): GroupReport | undefined {
