@@ -11,7 +11,7 @@ import { accessKeyIn, NEEDS_MINIO, startMinio } from '../support/minio.ts'
 import { Site } from '../support/site.ts'
 
 const FIVE = [1, 2, 3, 4, 5]
-const HEALTHY = /can lose any 2 nodes.*\n It can lose any one zone/
+const HEALTHY = /can lose any 2 nodes.*\n.*\n The cluster can lose any one zone/
 
 const addressed = (machines: readonly number[]) => machines.map((i) => `n${i}=11.0.${i}.2`).join()
 

@@ -75,7 +75,7 @@ async function change(
 function describePauses(pauses: readonly Pause[]): string {
   const describe = ({ scope, name, author, atMs }: Pause) =>
     escapeText(
-      `paused: ${name ? `the ${scope} ${name}` : 'all effects'}, by ${author} at ${timeOf(atMs)}`,
+      `paused: ${name ? `the ${scope} ${name}` : 'all effects'}, since ${timeOf(atMs)}${author === 'anybody' ? '' : `, by ${author}`}`,
     )
   return pauses.map(describe).join('\n') || 'nothing is paused now'
 }

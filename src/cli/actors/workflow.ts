@@ -230,7 +230,7 @@ async function failingOf({ actors }: Session, kind: string, key: string, steps: 
 
 export function describeNote(note: RunNote) {
   const { type, atMs, input, message, endedMs, by } = note
-  const detail = endedMs ? ` for ${showDuration(endedMs - atMs)}` : by ? ` by ${by}` : ''
+  const detail = endedMs ? ` earlier, for ${showDuration(endedMs - atMs)}` : by ? ` by ${by}` : ''
   const heading = `${type}${input === undefined ? detail : ` with ${show(input)}`}`
   return { ...note, heading, notes: message ? [message] : [] }
 }

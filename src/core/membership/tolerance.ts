@@ -41,10 +41,12 @@ export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): 
   quorums.filter((quorum) => spareVoters(quorum, lost) < 0)
 
 /** Returns a clause such as "region 12 has 2 of 3 voters healthy (n1, n2)". */
-export function describeQuorum({ name, voters, healthy, isChanging }: Quorum): string {
-  if (healthy.length === 0) return `${name} has no leader`
-  if (isChanging) return `${name} is changing its voters`
-  return `${name} has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
+export const describeQuorum = (quorum: Quorum): string => `${quorum.name} ${conditionOf(quorum)}`
+
+function conditionOf({ voters, healthy, isChanging }: Quorum): string {
+  if (healthy.length === 0) return 'has no leader'
+  if (isChanging) return 'is changing its voters'
+  return `has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
 }
 
 /** `quorums` must not be empty. `zones` gives the zone of each node that has one. */
@@ -63,10 +65,13 @@ export function toleranceOf(
     return { spareNodes, criticalZones, text }
   }
   const nodes = ['no more nodes', 'any 1 node'][spareNodes] ?? `any ${spareNodes} nodes`
-  const sentences = [`The cluster can lose ${nodes}, because ${describeQuorum(weakest)}.`]
+  const sentences = [
+    `The cluster can lose ${nodes}.`,
+    `Its weakest part is ${weakest.name}, which ${conditionOf(weakest)}.`,
+  ]
   if (zones.size > 0 && unlabelled !== undefined)
     sentences.push(`The zone of ${unlabelled} is unknown, because it has no flare.labels.`)
-  if (criticalZones?.length === 0) sentences.push('It can lose any one zone.')
+  if (criticalZones?.length === 0) sentences.push('The cluster can lose any one zone.')
   for (const { zone, stopped } of losses)
     sentences.push(`The loss of zone ${zone} would stop ${stopped.name}.`)
   return { spareNodes, criticalZones, text: sentences.join(' ') }
