@@ -155,7 +155,7 @@ async function showSample(
   if (!first) return
   try {
     const plan = await actors.retry(kind, first.key, { ...retryOptionsOf(session), preview: true })
-    out.print(escapeText(`for example, ${kind}/${first.key} would do this again:`))
+    out.print(escapeText(`for example, ${kind}/${first.key} has these steps to run again:`))
     printPlan(out, plan)
   } catch (error) {
     if (!(error instanceof ActorError)) throw error

@@ -66,8 +66,8 @@ export function toleranceOf(
   }
   const nodes = ['no more nodes', 'any 1 node'][spareNodes] ?? `any ${spareNodes} nodes`
   const sentences = [
-    `The cluster can lose ${nodes}.`,
-    `Its weakest part is ${weakest.name}, which ${conditionOf(weakest)}.`,
+    `The cluster can lose ${nodes}${spareNodes > 0 ? ' and still serve all its data' : ''}.`,
+    `That limit is set by ${weakest.name}, which ${conditionOf(weakest)}.`,
   ]
   if (zones.size > 0 && unlabelled !== undefined)
     sentences.push(`The zone of ${unlabelled} is unknown, because it has no flare.labels.`)
