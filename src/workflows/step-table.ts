@@ -47,7 +47,8 @@ export interface OpenStep {
  * journal's end.
  */
 const MAX_SKIPPED = 10_000
-const ADVICE = 'put a deliberate change behind flow.changed(), and keep the code deterministic'
+const ADVICE =
+  'if you meant this change, guard it with flow.changed(); otherwise, make the code deterministic'
 
 export class StepTable {
   /**

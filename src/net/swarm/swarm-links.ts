@@ -462,7 +462,7 @@ class HyperswarmLinks implements SwarmLinks {
     if (this.#lastLoggedMs.has(source)) return
     if (!rejection.outbound && this.#lastLoggedMs.size >= MAX_LOGGED_REJECTIONS) return
     this.#lastLoggedMs.set(source, now)
-    this.#options.log.warn(rejection, 'no link to this node')
+    this.#options.log.warn(rejection, 'a link was refused')
   }
 
   #savePeers(): void {
