@@ -118,7 +118,7 @@ export class LiveView {
   freeze(): void {
     this.#stopped = true
     clearTimeout(this.#timer)
-    this.#render(colors.dim('shutting down; press Ctrl-C again to force'))
+    this.#render(colors.dim('shutting down; press Ctrl-C to stop at once'))
   }
 
   /** Leaves the last frame on the terminal. */

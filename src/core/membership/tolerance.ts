@@ -41,12 +41,10 @@ export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): 
   quorums.filter((quorum) => spareVoters(quorum, lost) < 0)
 
 /** Returns a clause such as "region 12 has 2 of 3 voters healthy (n1, n2)". */
-export const describeQuorum = (quorum: Quorum): string => `${quorum.name} ${conditionOf(quorum)}`
-
-function conditionOf({ voters, healthy, isChanging }: Quorum): string {
-  if (healthy.length === 0) return 'has no leader'
-  if (isChanging) return 'is changing its voters'
-  return `has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
+export function describeQuorum({ name, voters, healthy, isChanging }: Quorum): string {
+  if (healthy.length === 0) return `${name} has no leader`
+  if (isChanging) return `${name} is changing its voters`
+  return `${name} has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
 }
 
 /** `quorums` must not be empty. `zones` gives the zone of each node that has one. */
@@ -67,7 +65,7 @@ export function toleranceOf(
   const nodes = ['no more nodes', 'any 1 node'][spareNodes] ?? `any ${spareNodes} nodes`
   const sentences = [
     `The cluster can lose ${nodes}${spareNodes > 0 ? ' and still serve all its data' : ''}.`,
-    `That limit is set by ${weakest.name}, which ${conditionOf(weakest)}.`,
+    `${describeQuorum(weakest).replace(/^./, (first) => first.toUpperCase())}.`,
   ]
   if (zones.size > 0 && unlabelled !== undefined)
     sentences.push(`The zone of ${unlabelled} is unknown, because it has no flare.labels.`)
