@@ -81,7 +81,11 @@ function startOptions({ input, signals }: Settings): z.ZodType {
   const names = [...signals.keys()].join(', ') || 'none'
   const error = `it must be { name, value }; the signals are: ${names}`
   // A plain union would check a large input once for each signal.
-  const signal = z.discriminatedUnion('name', each as [(typeof each)[number]], { error })
+  // zod 4.2 throws for a union without members.
+  const [first, ...others] = each
+  const signal = first
+    ? z.discriminatedUnion('name', [first, ...others], { error })
+    : z.never({ error })
   const id = z.string().min(1).max(1000).optional()
   return withMember(
     'input',
