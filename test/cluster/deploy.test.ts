@@ -291,7 +291,7 @@ export const book = defineDurableActor({
   const value = 'z.number().refine(slowly).max(2400)'
   await assert.rejects(
     deployBook({ more: check }),
-    /check: ends at 0,0,0\n {2}1 affected, such as "small"/,
+    /book: ends at 0,0,0\n {2}1 affected, such as "small"/,
   )
   await assert.rejects(
     deployBook({ value, more: `check(_, { self }) { if (self.key === 'small') throw 1 },` }, 'all'),
