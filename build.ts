@@ -21,6 +21,7 @@ const PROGRAM = [
   'src/node/actors/thread.ts',
   'src/runtime/threads/process-main.ts',
   'sim/commands/worker.ts',
+  'sim/clients/register-actor.ts',
   'bench/runner.ts',
   'bench/actors.ts',
   'bench/echo.ts',
@@ -90,8 +91,14 @@ export async function buildProgram(directory: string): Promise<void> {
 export async function buildLibraries(directory = import.meta.dirname): Promise<void> {
   await build({
     ...BUNDLE_OPTIONS,
-    // A worker starts its thread by path, and the benchmark deploys the last one, as a user would.
-    entryPoints: [...LIBRARIES, 'src/worker/thread.ts', 'bench/orders.ts'],
+    // The libraries start their threads and processes by path, and the benchmark deploys the last file, as a user would.
+    entryPoints: [
+      ...LIBRARIES,
+      'src/worker/thread.ts',
+      'src/node/standalone/thread.ts',
+      'sim/real/runtime/process.ts',
+      'bench/orders.ts',
+    ],
     external: [manifest.name, ...DEPENDENCIES],
     chunkNames: 'libraries/[name]-[hash]',
     outdir: join(directory, 'dist'),

@@ -3,6 +3,21 @@
 import { installGuards } from './user/guards.ts'
 
 export { ActorError } from '../src/client/actors/error.ts'
+export {
+  defineRuntimeSimulation,
+  type RuntimeSeedOptions,
+  simulateRuntime,
+} from './runtime/define.ts'
+export { defineModel } from './runtime/model.ts'
+export type {
+  ModelOptions,
+  RuntimeCall,
+  RuntimeCheckContext,
+  RuntimeConditionContext,
+  RuntimeFault,
+  RuntimeSimulationOptions,
+  RuntimeWorkloadContext,
+} from './runtime/types.ts'
 export { type DefinedSimulation, defineSimulation } from './user/define.ts'
 export { retrying } from './user/retrying.ts'
 export { scenario } from './user/scenario.ts'

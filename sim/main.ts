@@ -2,6 +2,7 @@
 
 import { randomInt } from 'node:crypto'
 import { type Command, CommanderError, Option } from 'commander'
+import { collect, withConnectionFlags, withUserFlags } from '../src/cli/flags.ts'
 import { ConfigError } from '../src/node/config/problem.ts'
 import {
   parseSeed,
@@ -13,6 +14,7 @@ import {
   UsageError,
 } from './commands/arguments.ts'
 import { Output } from './commands/output.ts'
+import { REQUIREMENTS } from './configured/scenarios.ts'
 import { EXIT } from './engine/report.ts'
 import { SUITES } from './suites.ts'
 
@@ -21,6 +23,7 @@ const DAY_SECONDS = 86_400
 
 const HELP = `
 Examples:
+  plasma sim survive ./configs --latency 2ms --require any-one-zone
   plasma sim seed 7 --suite flare
   plasma sim run incident.yaml --html incident.html
   plasma sim run incident.yaml --real
@@ -30,7 +33,7 @@ Examples:
 
 Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
 4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed,
-7 a schedule's expectation was not met.`
+7 an expectation or a requirement was not met.`
 
 export function defineCommand(sim: Command): void {
   // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.
@@ -40,6 +43,7 @@ export function defineCommand(sim: Command): void {
   sim.helpCommand(true).addHelpText('after', HELP)
   addRunCommands(sim)
   addSearchCommands(sim)
+  addClusterCommands(sim)
 
   withJsonFlag(sim.command('soak'))
     .description('Run real nodes under load and faults, and draw their use of resources')
@@ -110,14 +114,50 @@ function addRunCommands(sim: Command): void {
       "replace each file's seed by this one, or by each of a range such as 1..5",
       parseSeeds,
     )
-    .addOption(
-      new Option('--real', 'run them against real processes').conflicts(['suite', 'html', 'seeds']),
-    )
     .action((files: string[], flags) =>
-      exitWith(async () => {
-        const { runFiles, runRealFiles } = await import('./commands/run.ts')
-        return flags.real ? runRealFiles(files, flags) : runFiles(files, flags)
-      }),
+      exitWith(async () => (await import('./commands/run.ts')).runFiles(files, flags)),
+    )
+}
+
+function addClusterCommands(sim: Command): void {
+  withJsonFlag(sim.command('survive'))
+    .description('Simulate a cluster from its config files, and show which failures it survives')
+    .argument(
+      '<path>',
+      'a directory of node configs, or a schedule with cluster.config and network',
+    )
+    .option('--latency <time>', 'one-way latency between zones, such as 2ms or 30ms..40ms')
+    .option('--loss <share>', 'packet loss between zones, such as 0.1%')
+    .option(
+      '--require <failures>',
+      `exit with 7 unless the cluster survives these (repeatable): ${REQUIREMENTS.join(', ')}`,
+      collect,
+    )
+    .option('--max-outage <time>', 'with --require, the longest acceptable outage, such as 5s')
+    .option('--only <name>', 'run only this row, or this group of --require (repeatable)', collect)
+    .option('--seed <seed>', 'selects the order of events (default: 1)', parseSeed)
+    .option('--real', 'use real processes on this machine, which takes about a minute per row')
+    .option('--out <directory>', 'directory for the schedule of each row', 'sim-survival')
+    .action((path: string, flags) =>
+      exitWith(async () => (await import('./commands/survive.ts')).runSurvive(path, flags)),
+    )
+
+  withHistoryFlag(withJsonFlag(withUserFlags(withConnectionFlags(sim.command('check')))))
+    .description('Write and read keys on an existing cluster, and check that this is linearizable')
+    .addOption(
+      new Option('--for <time>', 'how long, such as 90s or 10m')
+        .argParser(parseSoakTime)
+        .default(10e6, '10s'),
+    )
+    .option('--rate <count>', 'writes per second to each service', positiveInteger(100), 50)
+    .option('--prefix <text>', 'a random name below this prefix holds the keys', 'plasma-check/')
+    .addOption(
+      new Option('--service <name>', 'check only this one').choices(['chainfire', 'flaredb']),
+    )
+    .action((flags) =>
+      exitWith(async () =>
+        (await import('./real/existing.ts')).checkExisting(flags, new Output(flags)),
+      ),
     )
 }
 
@@ -166,8 +206,13 @@ const suiteOption = (fallback: string): Option =>
 const withJsonFlag = (command: Command): Command =>
   command.option('--json', 'print JSON, which is the default for a pipe')
 
+const withHistoryFlag = (command: Command): Command =>
+  command.option('--history <directory>', "write what the clients saw, in Jepsen's format")
+
 const withReportFlags = (command: Command): Command =>
-  withJsonFlag(command).option('--html <file>', 'write a space-time diagram of the run')
+  withHistoryFlag(withJsonFlag(command))
+    .option('--html <file>', 'write a space-time diagram of the run')
+    .addOption(new Option('--real', 'run against real processes').conflicts(['html', 'seeds']))
 
 /** Sets the exit code. Mistakes in arguments, schedules and paths are printed without a stack trace. */
 async function exitWith(action: () => Promise<number>): Promise<void> {

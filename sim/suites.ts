@@ -4,6 +4,7 @@ import { preferSources } from '../src/package/own-files.ts'
 import { CallsSuite, generateCallsSchedule } from './calls/suite.ts'
 import { generateChainfireSchedule, generateMaintenanceSchedule } from './chainfire/generate.ts'
 import { ChainfireSuite } from './chainfire/run.ts'
+import { runConfigured } from './configured/suite.ts'
 import { generateDurableSchedule } from './durable/generate.ts'
 import { DurableSuite } from './durable/run.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
@@ -79,6 +80,7 @@ export const scheduleForSeed = (
 ): Schedule => GENERATORS[suite ?? 'chainfire'](seed, operations)
 
 export const runSchedule: RunSchedule = (schedule, options) => {
+  if (schedule.cluster.configured) return runConfigured(schedule, options)
   if (schedule.workload.realtime)
     return runSuite(createRealtimeSuite, withActors(schedule), options)
   if (schedule.workload.workflows) return runWorkflows(schedule, options)

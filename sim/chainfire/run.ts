@@ -26,6 +26,7 @@ import { AlarmModel } from './checkers/maintenance.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
 import { checkValidations } from './checkers/validation.ts'
 import { checkWatches } from './checkers/watch.ts'
+import { chainfireHistories } from './histories.ts'
 import { SilentCorruption } from './silent-corruption.ts'
 import { BackupReaders } from './workload/backups.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
@@ -178,6 +179,7 @@ export class ChainfireSuite implements Suite {
     const { observer } = this.#world
     return {
       calls,
+      histories: () => chainfireHistories(calls, this.#schedule),
       served: calls.map(servedCall),
       indeterminate: calls.filter(isIndeterminate).length,
       totals: {

@@ -1,12 +1,14 @@
 /** `plasma sim seed` and `plasma sim run`. They use the main thread, so that a debugger can attach. */
 
 import { writeFile } from 'node:fs/promises'
+import { describeLimits } from '../engine/configs.ts'
 import { Counters, MIN_COVERAGE_SEEDS, requiredMarks } from '../engine/coverage.ts'
 import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
 import { recordRun } from '../engine/failure/repeat.ts'
 import { formatSchedule } from '../engine/faults/format.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { renderHtml } from '../engine/html/render.ts'
+import { writeHistories } from '../engine/jepsen.ts'
 import {
   EXIT,
   formatFailure,
@@ -19,13 +21,15 @@ import {
 import { SUITES } from '../suites.ts'
 import { Vacuity } from '../user/vacuity.ts'
 import { type SeedRange, UsageError } from './arguments.ts'
-import { loadSuite, readSchedule, rejectVacuous } from './load.ts'
+import { type LoadedSuite, loadSuite, readSchedule, rejectVacuous } from './load.ts'
 import { Output, type OutputFlags, shellCommand } from './output.ts'
 
 export interface RunFlags extends OutputFlags {
   readonly suite?: string | undefined
   readonly html?: string
   readonly save?: string
+  readonly history?: string
+  readonly real?: boolean
   readonly seeds?: SeedRange
 }
 
@@ -33,10 +37,12 @@ export async function runSeeds(range: SeedRange, flags: RunFlags): Promise<numbe
   const suite = await loadSuite(flags.suite)
   if (range.from < range.to) {
     if (flags.html || flags.save) throw new UsageError('--html and --save need a single seed')
+    if (flags.history || flags.real) throw new UsageError('--history and --real need a single seed')
     return runRange(suite, range, new Output(flags))
   }
   const schedule = suite.scheduleForSeed(range.from)
   if (flags.save) await writeFile(flags.save, formatSchedule(schedule))
+  if (flags.real) return runOneReal(suite, schedule, flags)
   const report = await runOne(suite, schedule, seedCommand(suite, range.from), flags)
   const vacuity = new Vacuity()
   vacuity.add(report)
@@ -52,14 +58,21 @@ const seedCommand = ({ name }: FuzzedSuite, seed: number): string =>
   shellCommand('plasma', 'sim', 'seed', String(seed), '--suite', name)
 
 export async function runFiles(paths: readonly string[], flags: RunFlags): Promise<number> {
-  if (flags.html && paths.length > 1) throw new UsageError('--html needs a single schedule file')
   const { seeds } = flags
-  if (flags.html && seeds && seeds.from < seeds.to)
-    throw new UsageError('--html needs a single seed')
-  const files = paths.map((path) => ({ path, schedule: readSchedule(path, flags.suite) }))
+  for (const flag of (['html', 'history'] as const).filter((each) => flags[each])) {
+    if (paths.length > 1) throw new UsageError(`--${flag} needs a single schedule file`)
+    if (seeds && seeds.from < seeds.to) throw new UsageError(`--${flag} needs a single seed`)
+  }
   const suite = await loadSuite(flags.suite)
+  const files = paths.map((path) => ({ path, schedule: readSchedule(path, suite) }))
   let worst: number = EXIT.pass
   for (const { path, schedule } of files) {
+    for (const line of describeLimits(schedule.cluster.configured ?? []))
+      new Output(flags).message(line)
+    if (flags.real) {
+      worst = Math.max(worst, await runOneReal(suite, schedule, flags))
+      continue
+    }
     const { from, to } = seeds ?? { from: schedule.seed, to: schedule.seed }
     for (let seed = from; seed <= to; seed++) {
       const replay = `${suite.replay(path)}${seeds ? ` --seeds ${seed}` : ''}`
@@ -70,14 +83,17 @@ export async function runFiles(paths: readonly string[], flags: RunFlags): Promi
   return worst
 }
 
-/** Plays schedules against real processes. */
-export async function runRealFiles(paths: readonly string[], flags: OutputFlags): Promise<number> {
-  const { runReal } = await import('../real/run.ts')
-  let worst: number = EXIT.pass
-  for (const schedule of paths.map((path) => readSchedule(path))) {
-    worst = Math.max(worst, await runReal(schedule, new Output(flags)))
-  }
-  return worst
+/** Plays a schedule against real processes, and returns the exit code. */
+async function runOneReal(
+  suite: LoadedSuite,
+  schedule: Schedule,
+  flags: RunFlags,
+): Promise<number> {
+  const output = new Output(flags)
+  const { histories, ...report } = await suite.runReal(schedule, output)
+  output.result(report)
+  if (flags.history) output.message(writeHistories(flags.history, histories()))
+  return EXIT[report.verdict]
 }
 
 /** Runs a schedule and prints its report. A run that fails or is drawn is repeated to record it. */
@@ -89,7 +105,10 @@ async function runOne(
 ): Promise<RunReport> {
   const output = new Output(flags)
   output.progress(`running ${schedule.name}`)
-  let report = await run(schedule)
+  const { histories = [], ...first } = await run(schedule, {
+    histories: flags.history !== undefined,
+  })
+  let report: RunReport = first
   if (report.verdict !== 'pass' || flags.html) {
     output.progress(`recording ${schedule.name}`)
     report = await recordRun(run, schedule, report, replay)
@@ -101,6 +120,7 @@ async function runOne(
     await writeFile(flags.html, renderHtml(trace))
     output.message(`diagram: ${flags.html}`)
   }
+  if (flags.history) output.message(writeHistories(flags.history, histories))
   return report
 }
 

@@ -24,7 +24,7 @@ export async function runShrink(path: string | undefined, flags: ShrinkFlags): P
   const output = new Output(flags)
   const suite = await loadSuite(flags.suite)
   const schedule =
-    path === undefined ? suite.scheduleForSeed(flags.seed ?? 0) : readSchedule(path, flags.suite)
+    path === undefined ? suite.scheduleForSeed(flags.seed ?? 0) : readSchedule(path, suite)
   const pool = new RunPool(1)
   try {
     const run = pool.runner(suite.name, flags.timeout * 1000)

@@ -2,7 +2,8 @@
 
 import { plural } from '../../src/base/plural.ts'
 import { formatTime } from '../../src/formats/history.ts'
-import { formatService, type ServiceMeasures } from './service.ts'
+import type { ExportedHistory } from './jepsen.ts'
+import { formatServices, type OwnMeasures, type ServiceMeasures } from './service.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
 import type { Violation } from './violation.ts'
@@ -24,6 +25,9 @@ type Verdict = keyof typeof EXIT
 
 /** Key in `Counts.totals`: merges during which a fault was injected. */
 export const MERGES_UNDER_FAULT = 'merges under a fault'
+
+/** Key in `Counts.totals`: the histories on which the search for a linearization ran out of steps. */
+export const UNDECIDED = 'histories too complex to check'
 
 export interface Counts {
   readonly operations: number
@@ -50,6 +54,8 @@ export interface RunReport {
   readonly hash: string
   readonly counts: Counts
   readonly service: ServiceMeasures
+  /** For a cluster from config files: the measures of `chainfire`, `flaredb` and `actors`. */
+  readonly services?: Readonly<Record<string, OwnMeasures>>
   /** Whether the schedule's steps are only attempts, as those of a generated schedule are. */
   readonly generated: boolean
   readonly marks: Readonly<Record<string, number>>
@@ -64,6 +70,8 @@ export interface RunReport {
   readonly choices?: readonly string[] | undefined
   /** Set if the run was recorded. */
   readonly trace?: Trace
+  /** Set with `RunOptions.histories`. */
+  readonly histories?: readonly ExportedHistory[]
 }
 
 /**
@@ -75,7 +83,9 @@ export function verdictOf(violations: readonly Violation[]): Verdict {
   if (violations.some(({ invariant }) => invariant === 'harness')) return 'harness'
   const others = violations.filter((violation) => !isExpectation(violation))
   if (others.length === 0) return 'expectation'
-  return others.every(({ invariant }) => invariant.startsWith('liveness')) ? 'liveness' : 'safety'
+  return others.every(({ invariant }) => /^(liveness|eventually\.)/.test(invariant))
+    ? 'liveness'
+    : 'safety'
 }
 
 export const isExpectation = ({ invariant }: Violation): boolean => invariant.startsWith('expect.')
@@ -112,7 +122,7 @@ export function formatSummary(report: RunReport): string {
     `  ${counts.operations} calls, ${plural(counts.indeterminate, 'write')} with an unknown outcome`,
     `  ${totals.join(', ')}`,
     `  ${plural(counts.faults, 'fault')}, ${plural(counts.leaderChanges, 'leader change')}`,
-    `  ${formatService(report.service)}`,
+    ...formatServices(report.service, report.services).map((line) => `  ${line}`),
     `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
     `  faults: ${faults.join(', ') || 'none'}`,
     `  coverage marks: ${marks.join(', ') || 'none'}`,

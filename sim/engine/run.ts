@@ -12,6 +12,8 @@ export interface RunOptions {
   readonly log?: Log
   /** Records the run in `RunReport.trace`. It does not change the run. */
   readonly record?: RecordOptions
+  /** Fills `RunReport.histories`. */
+  readonly histories?: boolean
   /** Wraps the events of the run, but not the checks of its history, which may take long. */
   readonly watch?: (name: string, run: (onAdvance?: () => void) => Promise<void>) => Promise<void>
 }
@@ -51,7 +53,9 @@ export async function runSuite(
   } catch (error) {
     sim.reportHarnessError(error)
   }
-  return sim.report(suite.summary())
+  const summary = suite.summary()
+  const report = sim.report(summary)
+  return options.histories ? { ...report, histories: summary.histories?.() ?? [] } : report
 }
 
 /** Stops at the first phase that fails. */

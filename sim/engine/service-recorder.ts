@@ -3,6 +3,8 @@
  * changes, and a suite's history of calls does not contain them.
  */
 
+import type { Expectations } from './faults/schedule.ts'
+import { OutageCauses } from './outage-causes.ts'
 import type { ServiceCall, ServiceHistory } from './service.ts'
 import type { ServedCall } from './suite.ts'
 import type { World } from './world/world.ts'
@@ -18,10 +20,17 @@ export class ServiceRecorder {
   readonly #electionsUs = new Map<number, number>()
   readonly #exits: { readonly node: string; readonly atUs: number }[] = []
   readonly #refused: ServiceCall[] = []
-  #sampledUs = 0
+  #sampledUs: number
 
-  constructor(world: World) {
+  /** Finding causes takes time, and nobody reads the outages of generated schedules. */
+  readonly #causes: OutageCauses | undefined
+  #lastLeader: object | undefined
+
+  constructor(world: World, { allSteps, outageUs, windows }: Expectations) {
+    if (allSteps || outageUs || windows.length > 0) this.#causes = new OutageCauses(world)
     this.#world = world
+    // A cluster that warms up is sampled just before time 0, when the first fault may strike.
+    this.#sampledUs = Math.max(world.scheduler.nowUs, -20 * SAMPLE_US)
   }
 
   /** Called after every event. */
@@ -31,7 +40,12 @@ export class ServiceRecorder {
     if (nowUs - this.#sampledUs < SAMPLE_US) return
     this.#sampledUs = nowUs
     const leader = world.leader()
-    const term = leader && world.member(leader)?.raft.core.term
+    this.#causes?.sample()
+    if (leader === undefined) return
+    // A user's protocol need not have terms, so each new leader counts as one.
+    const ownTerm = leader === this.#lastLeader ? undefined : this.#electionsUs.size
+    const term = world.isStandalone ? ownTerm : world.member(leader)?.raft.core.term
+    this.#lastLeader = leader
     if (term !== undefined && !this.#electionsUs.has(term)) this.#electionsUs.set(term, nowUs)
   }
 
@@ -53,14 +67,18 @@ export class ServiceRecorder {
     const [startUs = 0, ...leaderChangesUs] = this.#electionsUs.values()
     const last = new Map(served.map((call) => [call.client, call]))
     const calls = served.flatMap((call) => {
-      const { client, invokeUs, write, ok } = call
+      const { client, invokeUs, write, ok, service, zone } = call
       const waitsUntilUs =
         failed && last.get(client) === call ? this.#world.scheduler.nowUs : undefined
       const endUs = call.returnUs ?? this.#lostUs(call) ?? waitsUntilUs
-      return endUs === undefined ? [] : { invokeUs, endUs, write, ok }
+      return endUs === undefined ? [] : { invokeUs, endUs, write, ok, service, zone }
     })
     const all = [...calls, ...this.#refused]
-    return { calls: all.filter(({ invokeUs }) => invokeUs >= startUs), leaderChangesUs }
+    return {
+      calls: all.filter(({ invokeUs }) => invokeUs >= startUs),
+      leaderChangesUs,
+      causeOf: (outage, service) => this.#causes?.causeOf(outage, service),
+    }
   }
 
   #lostUs({ node, invokeUs }: ServedCall): number | undefined {

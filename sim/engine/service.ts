@@ -19,12 +19,28 @@ export interface ServiceCall {
   readonly write: boolean
   /** Whether the service answered. A failed comparison or a missing key is an answer. */
   readonly ok: boolean
+  /** In a run with several services, each has its own outages. */
+  readonly service?: string | undefined
+  /** The zone of the node that the client called. */
+  readonly zone?: string | undefined
 }
 
 export interface ServiceHistory {
   readonly calls: readonly ServiceCall[]
   /** The times at which a leader took over from an earlier one. */
   readonly leaderChangesUs: readonly number[]
+  causeOf?(outage: Period, service: string | undefined): OutageCause | undefined
+}
+
+/** What was wrong with the cluster during an outage, and when. See `outage-causes.ts`. */
+export interface OutageCause extends Period {
+  readonly kind: string
+  readonly text: string
+}
+
+export interface Outage extends Period {
+  readonly service?: string
+  readonly cause?: OutageCause
 }
 
 export interface Period {
@@ -34,7 +50,7 @@ export interface Period {
 
 export interface ServiceMeasures {
   /** Of length 0 if there was none. */
-  readonly longestOutage: Period
+  readonly longestOutage: Outage
   /** In parts per million. Undefined without calls. */
   readonly successPpm: number | undefined
   /** Of the successful calls. Undefined without any. */
@@ -56,13 +72,8 @@ export function measure(history: ServiceHistory, window = WHOLE_RUN): ServiceMea
     .sort((a, b) => a - b)
   const percentile = (p: number): number =>
     durations[Math.ceil((p * durations.length) / 100) - 1] ?? 0
-  let longestOutage: Period = { fromUs: window.fromUs, toUs: window.fromUs }
-  for (const { fromUs, toUs } of outages(history.calls)) {
-    const part = { fromUs: Math.max(fromUs, window.fromUs), toUs: Math.min(toUs, window.toUs) }
-    if (lengthOf(part) > lengthOf(longestOutage)) longestOutage = part
-  }
   return {
-    longestOutage,
+    longestOutage: longestOutageIn(history, window),
     successPpm:
       calls.length === 0 ? undefined : Math.floor((durations.length * 1e6) / calls.length),
     latencyUs:
@@ -73,7 +84,59 @@ export function measure(history: ServiceHistory, window = WHOLE_RUN): ServiceMea
   }
 }
 
-const lengthOf = ({ fromUs, toUs }: Period): number => toUs - fromUs
+function longestOutageIn({ calls, causeOf }: ServiceHistory, window: Period): Outage {
+  let longest: Outage = { fromUs: window.fromUs, toUs: window.fromUs }
+  for (const [service, own] of Map.groupBy(calls, (call) => call.service)) {
+    for (const { fromUs, toUs } of outages(own)) {
+      const part = { fromUs: Math.max(fromUs, window.fromUs), toUs: Math.min(toUs, window.toUs) }
+      if (lengthOf(part) > lengthOf(longest)) longest = { ...part, ...(service && { service }) }
+    }
+  }
+  const cause = causeOf?.(longest, longest.service)
+  return cause ? { ...longest, cause } : longest
+}
+
+/** The measures of one of several services. */
+export interface OwnMeasures extends ServiceMeasures {
+  /** The median duration of the successful writes, by the zone of the node that was called. */
+  readonly writeUsByZone: Readonly<Record<string, number>>
+}
+
+/** Returns undefined unless the calls name their services. */
+export function measureEach(history: ServiceHistory): Record<string, OwnMeasures> | undefined {
+  const named = history.calls.filter(({ service }) => service !== undefined)
+  const services = [...Map.groupBy(named, ({ service }) => service)].map(([service, calls]) => {
+    const writes = calls.filter(({ ok, write }) => ok && write)
+    const medians = [...Map.groupBy(writes, ({ zone = '' }) => zone)].map(([zone, own]) => [
+      zone,
+      measure({ calls: own, leaderChangesUs: [] }).latencyUs?.p50,
+    ])
+    const writeUsByZone = Object.fromEntries(medians.sort())
+    return [service, { ...measure({ ...history, calls }), writeUsByZone }]
+  })
+  return services.length === 0 ? undefined : Object.fromEntries(services)
+}
+
+/** Returns the lines of a report on what the clients experienced. */
+export function formatServices(
+  whole: ServiceMeasures,
+  each?: Record<string, OwnMeasures>,
+): string[] {
+  const linesOf = (prefix: string, measures: ServiceMeasures): string[] => {
+    const { cause } = measures.longestOutage
+    const isWorthTelling = cause !== undefined && cause.kind !== 'none'
+    return [
+      prefix + formatService(measures),
+      ...(isWorthTelling ? [`  ${formatCause(cause)}`] : []),
+    ]
+  }
+  if (each === undefined) return linesOf('', whole)
+  return Object.entries(each).flatMap(([name, measures]) => linesOf(`${name}: `, measures))
+}
+
+const formatCause = (cause: OutageCause): string => `cause: ${cause.text} (${formatPeriod(cause)})`
+
+export const lengthOf = ({ fromUs, toUs }: Period): number => toUs - fromUs
 
 /** The periods in which calls were waiting or failing, and no write succeeded. */
 function* outages(calls: readonly ServiceCall[]): Generator<Period> {
@@ -144,12 +207,18 @@ function compare(limits: ServiceLimits, measures: ServiceMeasures, prefix: strin
     format: (value: number) => string,
     measured: number | undefined,
     { min, max }: Bounds = {},
-    atUs?: number,
+    outage?: Outage,
   ): void => {
     const report = (expected: string): void => {
       const actual = measured === undefined ? 'unknown for lack of calls' : format(measured)
       const message = `${prefix}${subject} was ${actual}; expected ${expected}`
-      violations.push({ invariant: `expect.${key}`, message, ...(atUs !== undefined && { atUs }) })
+      const { cause, service = '' } = outage ?? {}
+      violations.push({
+        invariant: `expect.${key}`,
+        message: cause ? `${message}\n${formatCause(cause)}` : message,
+        ...(outage && { atUs: outage.toUs }),
+        ...(cause && { cause: `${service} ${cause.kind}`.trim() }),
+      })
     }
     if (min !== undefined && (measured === undefined || measured < min))
       report(`at least ${format(min)}`)
@@ -160,8 +229,9 @@ function compare(limits: ServiceLimits, measures: ServiceMeasures, prefix: strin
   const outageUs = lengthOf(longestOutage)
   // Without calls, an outage would go unnoticed.
   const observedUs = successPpm === undefined && outageUs === 0 ? undefined : outageUs
-  const outage = `the longest outage${outageUs > 0 ? ` (${formatPeriod(longestOutage)})` : ''}`
-  check('outage', outage, formatTime, observedUs, limits.outageUs, longestOutage.toUs)
+  const ofService = longestOutage.service ? ` of ${longestOutage.service}` : ''
+  const outage = `the longest outage${ofService}${outageUs > 0 ? ` (${formatPeriod(longestOutage)})` : ''}`
+  check('outage', outage, formatTime, observedUs, limits.outageUs, longestOutage)
   const share = (ppm: number): string => PERCENTAGE.format(ppm)
   check('success', 'the share of successful calls', share, successPpm, limits.successPpm)
   for (const name of ['p50', 'p90', 'p99', 'max'] as const) {

@@ -17,7 +17,7 @@ import {
   type Violation,
   verdictOf,
 } from './report.ts'
-import { checkLimits, measure, type ServiceHistory } from './service.ts'
+import { checkLimits, measure, measureEach, type ServiceHistory } from './service.ts'
 import { ServiceRecorder } from './service-recorder.ts'
 import type { HistorySummary, Suite, TimedCall } from './suite.ts'
 import { explainedUntilUs } from './trace/explanation.ts'
@@ -64,6 +64,8 @@ export class Simulation {
     this.schedule = schedule
     this.#suite = suite
     const mark = (name: string, node: string): void => {
+      // What happens while a cluster warms up is not part of the run.
+      if (this.world.scheduler.nowUs < 0) return
       this.#marks.add(name)
       this.injector.onMark({ mark: name, occurrence: this.#marks.count(name) }, node)
     }
@@ -72,7 +74,7 @@ export class Simulation {
       suite().onExit(node, shard)
     }
     this.world = new World(schedule, { onExit, mark, suite }, log, undefined, record)
-    this.#service = new ServiceRecorder(this.world)
+    this.#service = new ServiceRecorder(this.world, schedule.expect)
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),
       submitAdminRequest: (fault) => suite().submitAdminRequest?.(fault),
@@ -125,8 +127,9 @@ export class Simulation {
     const { scheduler, microtasks } = this.world
     let events = 0
     let lastUs = scheduler.nowUs
-    // Without nodes, the next event may be days away.
-    const eventsPerPoll = this.schedule.cluster.nodes === 0 ? 1 : EVENTS_PER_POLL
+    // Without Plasma's own timers, the next event may be days away.
+    const eventsPerPoll =
+      this.schedule.cluster.nodes === 0 || this.world.isStandalone ? 1 : EVENTS_PER_POLL
     if (eventsPerPoll === 1 && (this.world.hasViolation || done())) return
     while (scheduler.step(Math.max(limitUs, this.minDeadlineUs))) {
       if (scheduler.nowUs > lastUs) this.onAdvance?.()
@@ -202,6 +205,7 @@ export class Simulation {
     const { scheduler, nodes } = this.world
     const history = this.#service.history(served, !this.violations.every(isExpectation))
     const service = measure(history)
+    const services = measureEach(history)
     // Another violation may have cut the run short.
     if (this.violations.every(isExpectation))
       this.violations.push(...this.#unmetExpectations(history))
@@ -233,6 +237,7 @@ export class Simulation {
         virtualMs: Math.round(scheduler.nowUs / 1000),
       },
       service,
+      ...(services && { services }),
       generated: !this.schedule.expect.allSteps,
       marks: this.#marks.counts(),
       faults: this.#faults.counts(),
@@ -253,6 +258,7 @@ export class Simulation {
   }
 
   #onFault(kind: string, nodes: readonly string[]): void {
+    if (this.world.scheduler.nowUs < 0) return
     this.#faults.add(kind)
     this.world.recorder?.spans.onFault(kind, nodes)
     this.faultTimesUs.push(this.world.scheduler.nowUs)

@@ -1,7 +1,9 @@
 /** What a suite adds to the engine: its workloads, recovery conditions and history checkers. */
 
 import type { InjectorEvents } from './faults/injector.ts'
+import type { ExportedHistory } from './jepsen.ts'
 import type { Counts, RunReport, Violation } from './report.ts'
+import type { ServiceCall } from './service.ts'
 import type { HistoryCall } from './trace/calls.ts'
 import type { Trace } from './trace/types.ts'
 import type { SimNode } from './world/node.ts'
@@ -21,7 +23,7 @@ export interface TimedCall extends HistoryCall {
 }
 
 /** A call as its client experienced it. */
-export interface ServedCall extends TimedCall {
+export interface ServedCall extends TimedCall, Pick<ServiceCall, 'service' | 'zone'> {
   readonly node?: string
   readonly write: boolean
   /** Whether the service answered. A failed comparison or a missing key is an answer. */
@@ -36,6 +38,8 @@ export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'>
   /** The calls from which outages and latencies are measured. */
   readonly served: readonly ServedCall[]
   readonly choices?: RunReport['choices']
+  /** Returns what the clients saw, for other checkers. */
+  histories?(): readonly ExportedHistory[]
   /** Replaces the recording of the nodes with one in the suite's own terms. */
   retell?(trace: Trace): Trace
 }

@@ -6,6 +6,8 @@ export interface Violation {
   readonly invariant: string
   readonly message: string
   readonly atUs?: number
+  /** The kind of an outage's cause, such as `no-quorum`. Shrinking keeps it. */
+  readonly cause?: string
   /** The client operations that show the violation. */
   readonly calls?: readonly CallId[]
   /** The keys, or the actors as `kind/key`, that it concerns. The report lists their operations. */

@@ -30,6 +30,7 @@ import { checkRegisters } from './checkers/registers.ts'
 import { checkReplicas } from './checkers/replicas.ts'
 import { checkBank, checkSnapshots, checkStale } from './checkers/snapshots.ts'
 import { checkTimestamps } from './checkers/timestamps.ts'
+import { flareHistories } from './histories.ts'
 import { BackupWorkload } from './workload/backups.ts'
 import { FlareClient } from './workload/client.ts'
 import { type FlareContext, generateFlareMix, overrideMix } from './workload/client-context.ts'
@@ -338,6 +339,7 @@ export class FlareSuite implements Suite {
         ...(this.#eventual?.history ?? []),
         ...(this.#modeChange?.history ?? []),
       ],
+      histories: () => flareHistories(calls, this.#sim.schedule.workload.keys),
       served: servedCalls(calls),
       indeterminate: calls.filter(
         (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),

@@ -2,7 +2,7 @@
 
 import { VERSION_0_5 } from '../../src/base/versions.ts'
 import type { FlareSpec } from '../engine/faults/schedule.ts'
-import { locationOf } from '../engine/world/service-options.ts'
+import { locationOf } from '../engine/faults/schedule.ts'
 import { GROUPS, type World } from '../engine/world/world.ts'
 
 export interface ModelGroup {

@@ -1,8 +1,9 @@
 /** Transfers between accounts in FlareDB transactions. Every snapshot must hold the same total. */
 
 import { type FlareClient, textOf } from '../../src/client/flaredb/index.ts'
+import type { Outcome } from '../clients/history.ts'
 import type { RandomStream } from '../engine/world/random.ts'
-import type { History, Outcome } from './history.ts'
+import type { History } from './history.ts'
 import { regionsOf } from './operator.ts'
 
 /** At both ends of the key space, so that transfers cross regions wherever it is split. */

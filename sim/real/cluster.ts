@@ -2,16 +2,12 @@
 
 import { LocalCluster } from '../../src/local/cluster.ts'
 import { NodeError } from '../../src/node/error.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import { nodeNames, nodesMatching, type Schedule } from '../engine/faults/schedule.ts'
 import type { ClusterView } from '../engine/faults/targets.ts'
-import { settingsOf } from './differences.ts'
-import { type LogRecord, RealNode } from './node.ts'
+import { type LogRecord, type NodeProgram, RealNode } from './node.ts'
 
 export interface ClusterEvents {
-  /** Further config overrides. */
-  readonly sets?: readonly string[] | undefined
-  readonly onLine: ((node: string, line: string) => void) | undefined
-  onLeader(node: string, term: number): void
+  onLeader(node: string, term: number | undefined): void
   onFailure(message: string): void
 }
 
@@ -21,34 +17,45 @@ export class RealCluster {
   /** The group that the role `leader` refers to, as in the simulator. */
   readonly group: string
   readonly #events: ClusterEvents
-  #latest: { readonly node: RealNode; readonly term: number } | undefined
+  readonly program: NodeProgram
+  readonly #schedule: Schedule
+  #latest: { readonly node: RealNode; readonly term: number | undefined } | undefined
 
-  private constructor(schedule: Schedule, local: LocalCluster, events: ClusterEvents) {
+  private constructor(
+    schedule: Schedule,
+    local: LocalCluster,
+    program: NodeProgram,
+    events: ClusterEvents,
+  ) {
+    const { flare, configured } = schedule.cluster
     this.local = local
-    this.group = schedule.cluster.flare ? 'system' : 'chainfire'
+    this.program = program
+    this.group = flare && !configured ? 'system' : 'chainfire'
+    this.#schedule = schedule
     this.#events = events
-    const { onFailure, onLine } = events
-    const deps = {
-      cluster: local,
-      sets: [...settingsOf(schedule), ...(events.sets ?? [])],
-      onLog: this.#onLog,
-      onFailure,
-      onLine,
-    }
+    const deps = { cluster: local, program, onLog: this.#onLog, onFailure: events.onFailure }
     this.nodes = local.nodes.map((node) => new RealNode(node, deps))
     for (const node of this.nodes.slice(0, schedule.cluster.nodes)) {
-      local.writeConfig(node.local, 'access: open\n')
+      program.writeConfig(local, node.local)
       node.files = node.local
       node.role = 'voter'
     }
   }
 
   /** Does not start the nodes. They and their files are removed when this process exits. */
-  static async create(schedule: Schedule, events: ClusterEvents): Promise<RealCluster> {
+  static async create(
+    schedule: Schedule,
+    program: NodeProgram,
+    events: ClusterEvents,
+  ): Promise<RealCluster> {
     const { nodes, joiningNodes } = schedule.cluster
-    const local = await LocalCluster.create({ name: 'real', nodes })
+    const local = await LocalCluster.create({
+      name: 'real',
+      nodes,
+      names: nodeNames(schedule.cluster),
+    })
     for (let i = 0; i < joiningNodes; i++) await local.addNode()
-    return new RealCluster(schedule, local, events)
+    return new RealCluster(schedule, local, program, events)
   }
 
   /** Starts the initial members. Throws `NodeError`. */
@@ -82,6 +89,7 @@ export class RealCluster {
       replicas: names(this.members.filter(({ role }) => role !== 'store')),
       leader: this.leader?.name,
       trigger: undefined,
+      labelled: (label) => nodesMatching(this.#schedule.cluster, label),
       leadsRegion: (name) => regionLeaders.includes(name),
     }
   }
@@ -89,14 +97,19 @@ export class RealCluster {
   readonly #onLog = (node: RealNode, { msg, actor, role, term = 0 }: LogRecord): void => {
     if (msg !== 'role' || actor !== `${node.name}/raft-group/${this.group}`) return
     if (role === 'follower' || role === 'leader') node.onVoter()
-    if (role !== 'leader' || term <= (this.#latest?.term ?? 0)) return
+    if (role === 'leader' && term > (this.#latest?.term ?? 0)) this.onLeader(node, term)
+  }
+
+  /** A user's protocol need not have terms. */
+  onLeader(node: RealNode, term?: number): void {
+    if (node === this.#latest?.node && term === this.#latest.term) return
     this.#latest = { node, term }
     this.#events.onLeader(node.name, term)
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.lose()))
-    for (const { client } of this.nodes) client.close()
+    for (const { client, flare } of this.nodes) for (const each of [client, flare]) each.close()
     await this.local.stop()
   }
 }

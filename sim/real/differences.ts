@@ -18,7 +18,7 @@ export const FLARE_OPERATIONS: readonly FlareOperation[] = [
 ]
 
 /** The limits of the config keys. */
-const MIN_SNAPSHOT_COUNT = 10
+export const MIN_SNAPSHOT_COUNT = 10
 const MIN_DEAD_SECONDS = 10
 const MIN_REGION_BYTES = 1 << 20
 
@@ -84,10 +84,13 @@ export function differencesOf({
   timeline,
   cluster,
   clocks,
+  network = [],
   workload,
   expect,
 }: Schedule): Differences {
-  const { flare } = cluster
+  // The other kinds of runs have the same clients and settings as their simulations.
+  const isBuiltIn = !workload.runtime && !cluster.configured
+  const flare = isBuiltIn ? cluster.flare : undefined
   const otherOperations = workload.mix?.filter((name) => !FLARE_OPERATIONS.includes(name)) ?? []
   const ofSteps = (reasonsOf: (step: Step) => (string | false | undefined)[]) =>
     timeline.flatMap((step) =>
@@ -96,12 +99,16 @@ export function differencesOf({
   const skipped = [
     ...ofSteps((step) => [whyUnsupported(step)]),
     Object.keys(clocks).length > 0 && `clocks: ${UNSUPPORTED.clock}`,
-    cluster.fidelity === 'adversarial' && 'cluster.fidelity: real links keep their frames in order',
+    network.length > 0 && 'network: all nodes are on this machine',
+    workload.runtime && 'invariants and sometimes: real nodes cannot be inspected at one instant',
+    isBuiltIn &&
+      cluster.fidelity === 'adversarial' &&
+      'cluster.fidelity: real links keep their frames in order',
     cluster.iam && 'cluster.iam: the nodes run with access: open',
     flare?.tombstonesMs && 'cluster.flare.keep-tombstones: there is no eventual namespace',
     flare?.modeChanges && 'cluster.flare.mode-changes: no namespace changes its mode',
     flare?.subscribers && 'cluster.flare.subscribers: no client reads the change feed',
-    workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
+    isBuiltIn && workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
     workload.largeKeys && 'workload.large-keys: no client makes large requests',
     workload.tickets && 'workload.tickets: no client creates or redeems tickets',
     workload.leaseTtlUs && 'workload.lease-ttl: only scripted clients use leases',
@@ -115,7 +122,8 @@ export function differencesOf({
     ...ofSteps((step) => (whyUnsupported(step) ? [] : approximationsOf(step))),
     timeline.some(({ fault }) => 'restartUs' in fault) &&
       'restart: a process also needs a second or more to start',
-    workload.clients > 0 &&
+    isBuiltIn &&
+      workload.clients > 0 &&
       `workload: clients only get, put, delete and compare-and-set single keys${flare ? ', and transfer between accounts' : ''}`,
     flare &&
       `cluster.flare: regions split at 1 MiB or more, a store counts as down after ${MIN_DEAD_SECONDS} s or more, and other timings are those of production`,

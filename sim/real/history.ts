@@ -1,21 +1,11 @@
-/**
- * Records when clients called real nodes and what they got, and checks that without any knowledge
- * of the nodes' state.
- */
+/** The clock of a real run, and a history that understands the errors of the real client libraries. */
 
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ActorError } from '../../src/client/actors/error.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import { FlareError, Undetermined } from '../../src/client/flaredb/index.ts'
-import { type RegisterCall, searchLinearization } from '../engine/checkers/register-search.ts'
-import type { Violation } from '../engine/report.ts'
-import type { ServiceCall } from '../engine/service.ts'
-import type { Versioned } from './registers.ts'
+import { CallHistory } from '../clients/history.ts'
 
-const SEARCH_STEPS = 1_000_000
-/** How many writes are listed before a call that is not linearizable. */
-const EARLIER_WRITES = 4
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Microseconds since the timeline started. */
@@ -47,168 +37,9 @@ export class Clock {
   }
 }
 
-export const formatSeconds = (us: number): string => `${(us / 1e6).toFixed(3)}s`
-
-export type Outcome<T> = { readonly invokeUs: number; readonly endUs: number } & (
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: Error; readonly indeterminate: boolean }
-)
-
-interface KeyCall extends RegisterCall {
-  /** The client, and its node if it has one. */
-  readonly caller: string
-}
-
-interface Put {
-  readonly revision: number
-  readonly call: KeyCall & { readonly returnUs: number }
-}
-
-export class History {
-  /** The calls that were made while the timeline ran. */
-  readonly calls: ServiceCall[] = []
-  readonly violations: Violation[] = []
-  indeterminate = 0
-  readonly #clock: Clock
-  readonly #registers = new Map<string, KeyCall[]>()
-  /** Chainfire's acknowledged puts, by key and value. */
-  readonly #puts = new Map<string, Put>()
-  readonly #ignored = new Set<string>()
-
-  constructor(clock: Clock) {
-    this.#clock = clock
+export class History extends CallHistory {
+  protected override mayHaveApplied(error: unknown): boolean {
+    if (error instanceof CallFailed) return error.outcome === 'unknown'
+    return error instanceof FlareError ? error instanceof Undetermined : super.mayHaveApplied(error)
   }
-
-  get keys(): string[] {
-    return [...this.#registers.keys()]
-  }
-
-  ignoreKey(key: string): void {
-    this.#ignored.add(key)
-  }
-
-  /** Rejects only with errors that do not come from the cluster. */
-  async call<T>(write: boolean, send: () => Promise<T>): Promise<Outcome<T>> {
-    const { nowUs: invokeUs, hasEnded } = this.#clock
-    const result = await send().then(
-      (value) => ({ ok: true, value }) as const,
-      (error: unknown) => {
-        if (error instanceof ActorError)
-          return { ok: false, error, indeterminate: error.code === 'undetermined' } as const
-        if (!(error instanceof CallFailed || error instanceof FlareError)) throw error
-        const isUnknown =
-          error instanceof CallFailed ? error.outcome === 'unknown' : error instanceof Undetermined
-        return { ok: false, error, indeterminate: write && isUnknown } as const
-      },
-    )
-    const endUs = this.#clock.nowUs
-    if (!hasEnded) {
-      this.calls.push({ invokeUs, endUs, write, ok: result.ok })
-      if (!result.ok && result.indeterminate) this.indeterminate++
-    }
-    return { invokeUs, endUs, ...result }
-  }
-
-  /** Adds a call to the history of a key, unless it certainly had no effect. */
-  addRegisterCall(
-    caller: string,
-    key: string,
-    outcome: Outcome<unknown>,
-    action: RegisterCall['action'],
-  ): void {
-    if (this.#ignored.has(key) || (!outcome.ok && !outcome.indeterminate)) return
-    const calls = this.#registers.get(key) ?? []
-    this.#registers.set(key, calls)
-    const returnUs = outcome.ok ? outcome.endUs : undefined
-    calls.push({ caller, invokeUs: outcome.invokeUs, returnUs, action })
-  }
-
-  /** Adds a read to the history of a key. Spaces at the end of a value are padding. */
-  addRead(caller: string, key: string, outcome: Outcome<Versioned>): void {
-    if (!outcome.ok) return
-    const value = outcome.value.value?.trimEnd()
-    this.addRegisterCall(caller, key, outcome, { type: 'read', value })
-    const { version } = outcome.value
-    const put = this.#puts.get(`${key} ${value}`)
-    if (put === undefined || BigInt(put.revision) === version) return
-    const message = `${caller} read ${key} at revision ${version}, but its put got ${put.revision}`
-    this.violations.push({ invariant: 'revisions', message, atUs: outcome.endUs })
-  }
-
-  /** Adds a put of a value that no other call writes to the key. Chainfire's result is a revision. */
-  addPut(caller: string, key: string, value: string, outcome: Outcome<number | undefined>): void {
-    const action = { type: 'write', value } as const
-    this.addRegisterCall(caller, key, outcome, action)
-    if (!outcome.ok || outcome.value === undefined) return
-    const call = { caller, invokeUs: outcome.invokeUs, returnUs: outcome.endUs, action }
-    this.#puts.set(`${key} ${value}`, { revision: outcome.value, call })
-  }
-
-  /** Adds violations, and returns the keys on which the search for an order gave up. */
-  check(): string[] {
-    this.#checkRevisions()
-    const undecided: string[] = []
-    for (const [key, calls] of this.#registers) {
-      const result = searchLinearization(calls, SEARCH_STEPS + 10 * calls.length)
-      if (result.verdict === 'unknown') undecided.push(key)
-      if (result.verdict !== 'not linearizable') continue
-      const { call } = result
-      const atUs = call.returnUs as number
-      const lines = [...contextOf(call, calls), call].map(describeCall)
-      const message = [`no order of the calls on ${key} explains the last of these:`, ...lines]
-      this.violations.push({ invariant: 'linearizable', message: message.join('\n    '), atUs })
-    }
-    return undecided
-  }
-
-  /** Revisions are unique, and a put that starts after another has ended gets a higher one. */
-  #checkRevisions(): void {
-    let latest: Put | undefined
-    let previous: Put | undefined
-    for (const put of [...this.#puts.values()].sort((a, b) => a.revision - b.revision)) {
-      if (latest === undefined || put.call.invokeUs > latest.call.invokeUs) latest = put
-      const isShared = put.revision === previous?.revision
-      if (isShared || put.call.returnUs < latest.call.invokeUs) {
-        const lines = [(isShared ? previous : latest) as Put, put].map(
-          ({ call, revision }) => `${describeCall(call)} got revision ${revision}`,
-        )
-        const message = ['the revisions of these puts do not fit their order:', ...lines]
-        const atUs = latest.call.returnUs
-        this.violations.push({ invariant: 'revisions', message: message.join('\n    '), atUs })
-        return
-      }
-      previous = put
-    }
-  }
-}
-
-/** The write whose value a call saw, the latest writes, and the latest read that preceded it. */
-function contextOf(
-  { action, invokeUs, returnUs = 0 }: KeyCall,
-  calls: readonly KeyCall[],
-): KeyCall[] {
-  const seen = action.type === 'cas' ? action.from : action.value
-  const earlier = calls
-    .filter((call) => call.action !== action && call.invokeUs <= returnUs)
-    .sort((a, b) => a.invokeUs - b.invokeUs)
-  const writes = earlier.filter(
-    ({ action }) => action.type === 'write' || (action.type === 'cas' && action.done !== false),
-  )
-  const listed = new Set([
-    writes.findLast(({ action }) => (action.type === 'cas' ? action.to : action.value) === seen),
-    ...writes.slice(-EARLIER_WRITES),
-    earlier.findLast((call) => call.action.type === 'read' && (call.returnUs ?? 0) < invokeUs),
-  ])
-  return earlier.filter((call) => listed.has(call))
-}
-
-function describeCall({ caller, invokeUs, returnUs, action }: KeyCall): string {
-  const show = (value: string | undefined): string => JSON.stringify(value) ?? 'nothing'
-  const end = returnUs === undefined ? 'no response' : formatSeconds(returnUs)
-  const prefix = `${formatSeconds(invokeUs)} to ${end}, ${caller}:`
-  if (action.type === 'read') return `${prefix} get returned ${show(action.value)}`
-  if (action.type === 'write')
-    return `${prefix} ${action.value === undefined ? 'delete' : `put ${show(action.value)}`}`
-  const result = action.done === false ? ' failed' : ''
-  return `${prefix} compare-and-set from ${show(action.from)} to ${show(action.to)}${result}`
 }

@@ -1,5 +1,6 @@
 /** Applies the steps of a timeline to real processes. Targets are resolved when a step fires. */
 
+import type { ScriptedClients } from '../clients/scripted.ts'
 import type { FaultOf, Schedule, Step, Target } from '../engine/faults/schedule.ts'
 import { describeStep, StepResults } from '../engine/faults/step-results.ts'
 import { type Direction, Targets } from '../engine/faults/targets.ts'
@@ -9,8 +10,6 @@ import { type UnsupportedKind, whyUnsupported } from './differences.ts'
 import type { Clock } from './history.ts'
 import type { RealNode } from './node.ts'
 import type { Operator } from './operator.ts'
-import type { ScriptedClients } from './scripted.ts'
-import type { Workload } from './workload.ts'
 
 /** Longer than any run. Ending the stall releases the writes. */
 const STALL_MS = 86_400_000
@@ -19,7 +18,7 @@ interface InjectorDeps {
   readonly cluster: RealCluster
   readonly clock: Clock
   readonly operator: Operator
-  readonly workload: Workload
+
   readonly scripted: ScriptedClients
   print(line: string): void
 }
@@ -33,11 +32,17 @@ export class Injector {
   readonly approximated = new Set<string>()
   readonly #deps: InjectorDeps
   readonly #randomness: Randomness
+  #idleSteps = 0
 
   constructor({ timeline, seed }: Schedule, deps: InjectorDeps) {
     this.steps = timeline.filter((step) => !whyUnsupported(step)).sort((a, b) => a.atUs - b.atUs)
     this.#deps = deps
     this.#randomness = new Randomness(seed)
+  }
+
+  /** Whether an `idle` step has paused the generated clients. */
+  get isIdle(): boolean {
+    return this.#idleSteps > 0
   }
 
   /**
@@ -75,7 +80,7 @@ export class Injector {
   }
 
   async #fire(step: Step): Promise<unknown> {
-    const { cluster, operator, workload, scripted } = this.#deps
+    const { cluster, operator, scripted } = this.#deps
     const { fault } = step
     const needsRegions = JSON.stringify(fault).includes('"region-leader"')
     const regionLeaders = needsRegions ? (await operator.regions()).map(({ leader }) => leader) : []
@@ -105,12 +110,13 @@ export class Injector {
       case 'full-disk':
         return forEach(fault.node, (node) => this.#last(step, node.name, [impairDisk(node, fault)]))
       case 'idle':
-        return this.#last(step, 'all clients', [workload.pause()])
+        this.#idleSteps++
+        return this.#last(step, 'all clients', [() => this.#idleSteps--])
       case 'pause-client':
         return this.#last(step, fault.client, [scripted.pause(fault.client)])
       case 'call':
         this.results.tookEffect(step)
-        return scripted.call(step, fault, () => cluster.node(targets().nodes(fault.node)[0] ?? ''))
+        return scripted.call(step, fault, () => targets().nodes(fault.node)[0] ?? '')
       case 'region':
         await operator.changeRegion(fault)
         return this.#record(step, fault.action)
@@ -167,7 +173,7 @@ export class Injector {
     const { cluster, operator } = this.#deps
     const regions = kind === 'region' ? await operator.regions() : []
     const keys = [cluster.group, 'system', '0', '1', ...regions.map(({ id }) => String(id))]
-    for (const key of keys) {
+    for (const key of cluster.program.actorKeys ?? keys) {
       const thrown = node.inject(['throw-in-actor', { kind, key }])
       if (
         await thrown.then(

@@ -3,6 +3,7 @@
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
+import { connect as connectFlare, type FlareClient } from '../../src/client/flaredb/index.ts'
 import type { LocalCluster, LocalNode } from '../../src/local/cluster.ts'
 import {
   type Exit,
@@ -10,9 +11,8 @@ import {
   nodeArguments,
   startPlasma,
 } from '../../src/local/process.ts'
+import { CALL_TIMEOUT_MS } from '../clients/services.ts'
 
-/** As in the simulator. */
-export const CALL_TIMEOUT_MS = 4000
 const STOP_TIMEOUT_MS = 30_000
 const RESTART_MS = 2000
 
@@ -22,13 +22,29 @@ export interface LogRecord {
   readonly actor?: string
   readonly role?: string
   readonly term?: number
+  readonly stack?: string
 }
+
+/** The program that the nodes of a real run execute. It logs `ready`, and serves `/debug/faults` on the node's HTTP port. */
+export interface NodeProgram {
+  writeConfig(cluster: LocalCluster, node: LocalNode): void
+  /** `rejoin` is set for the first start after the node's disk was wiped. */
+  start(node: LocalNode, file: string, rejoin: boolean): LocalProcess
+  /** The keys among which a `throw` step looks for its actor. Default: those of Plasma's own actors. */
+  readonly actorKeys?: readonly string[]
+  readonly onLine?: ((node: string, line: string) => void) | undefined
+}
+
+/** Runs `plasma node`, with the config overrides that `setsOf` returns. */
+export const plasmaProgram = (setsOf: (node: string) => readonly string[]): NodeProgram => ({
+  writeConfig: (cluster, node) => cluster.writeConfig(node, 'access: open\n'),
+  start: ({ name }, file, rejoin) =>
+    startPlasma([...nodeArguments(file, setsOf(name)), ...(rejoin ? ['--rejoin'] : [])]),
+})
 
 interface NodeDeps {
   readonly cluster: LocalCluster
-  /** Config overrides. */
-  readonly sets: readonly string[]
-  readonly onLine: ((node: string, line: string) => void) | undefined
+  readonly program: NodeProgram
   onLog(node: RealNode, record: LogRecord): void
   /** The process exited although no step explains it. */
   onFailure(message: string): void
@@ -53,6 +69,7 @@ export class RealNode {
   readonly local: LocalNode
   /** Connects to this node only. */
   readonly client: PlasmaClient
+  readonly flare: FlareClient
   /** Undefined until the node has joined, and once it is lost for good. */
   files: Pick<LocalNode, 'file' | 'data'> | undefined
   /** Undefined unless it is a member. A node that is being removed may exit at any time. */
@@ -66,7 +83,9 @@ export class RealNode {
   constructor(local: LocalNode, deps: NodeDeps) {
     this.name = local.name
     this.local = local
-    this.client = connect({ endpoints: [local.endpoint], timeoutMs: CALL_TIMEOUT_MS })
+    const options = { endpoints: [local.endpoint], timeoutMs: CALL_TIMEOUT_MS }
+    this.client = connect(options)
+    this.flare = connectFlare(options)
     this.#deps = deps
   }
 
@@ -90,15 +109,14 @@ export class RealNode {
   /** Resolves when the process is ready, has exited or has timed out. */
   start(): Promise<void> {
     if (this.#running || !this.files) return this.#running?.started ?? Promise.resolve()
-    const { cluster, sets, onLog } = this.#deps
-    const flags = this.#wiped?.rejoin ? ['--rejoin'] : []
-    const child = startPlasma([...nodeArguments(this.files.file, sets), ...flags])
+    const { cluster, program, onLog } = this.#deps
+    const child = program.start(this.local, this.files.file, this.#wiped?.rejoin === true)
     cluster.processes.set(this.local, child)
     const started = child.waitUntilReady().catch(() => {})
     const running: Running = { child, isReady: false, isPaused: false, started, requests: started }
     this.#running = running
     child.onLine((line) => {
-      this.#deps.onLine?.(this.name, line)
+      program.onLine?.(this.name, line)
       const record = parseRecord(line)
       onLog(this, record)
       if (record.msg === 'ready') running.isReady = true
@@ -200,7 +218,7 @@ export class RealNode {
   }
 }
 
-function parseRecord(line: string): LogRecord {
+export function parseRecord(line: string): LogRecord {
   try {
     return JSON.parse(line) ?? {}
   } catch {

@@ -1,7 +1,9 @@
 /** The result of a real run, as data and as text. */
 
 import { plural } from '../../src/base/plural.ts'
+import type { CallHistory } from '../clients/history.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
+import type { ExportedHistory } from '../engine/jepsen.ts'
 import {
   describeVerdict,
   formatFailure,
@@ -10,7 +12,14 @@ import {
   type Violation,
   verdictOf,
 } from '../engine/report.ts'
-import { checkLimits, formatService, measure, type ServiceMeasures } from '../engine/service.ts'
+import {
+  checkLimits,
+  formatServices,
+  measure,
+  measureEach,
+  type ServiceCall,
+  type ServiceMeasures,
+} from '../engine/service.ts'
 import {
   type Differences,
   differencesOf,
@@ -27,8 +36,38 @@ export interface Added {
   readonly levels: ReturnType<Samples['levels']>
 }
 
+/** Gets the lines of a real run as they happen. */
+export interface RealOutput {
+  message(text: string): void
+  progress(text: string): void
+}
+
+/** What the clients saw, and what its check has found. */
+export interface Findings extends Partial<Pick<Added, 'levels'>> {
+  readonly calls: readonly ServiceCall[]
+  /** The run tests something even if no call succeeds. */
+  readonly needsNoCalls?: boolean
+  readonly indeterminate: number
+  readonly violations: readonly Violation[]
+  /** The keys on which the search for an order gave up. */
+  readonly undecided: readonly string[]
+  histories(): readonly ExportedHistory[]
+}
+
+/** Checks the histories, each of which comes with the name of its service. */
+export function findingsOf(all: readonly (readonly [string, CallHistory])[]): Findings {
+  const undecided = all.flatMap(([, each]) => each.check())
+  return {
+    undecided,
+    calls: all.flatMap(([, each]) => each.calls),
+    indeterminate: all.reduce((sum, [, each]) => sum + each.indeterminate, 0),
+    violations: all.flatMap(([, each]) => each.violations),
+    histories: () => all.flatMap(([service, each]) => each.export(service)),
+  }
+}
+
 /** What was observed besides the calls. */
-export interface Observed extends Partial<Added> {
+export interface Observed {
   readonly violations: readonly Violation[]
   readonly leaderChangesUs: readonly number[]
   /** How often each kind of fault was injected. */
@@ -40,8 +79,8 @@ export interface Observed extends Partial<Added> {
 
 export interface RealReport
   extends Differences,
-    Pick<Observed, 'levels'>,
-    Pick<RunReport, 'name' | 'verdict' | 'faults' | 'violations'> {
+    Pick<Findings, 'levels' | 'histories'>,
+    Pick<RunReport, 'name' | 'services' | 'verdict' | 'faults' | 'violations'> {
   /** Why the absence of violations would prove nothing. */
   readonly doubts: readonly string[]
   readonly counts: {
@@ -52,17 +91,14 @@ export interface RealReport
   readonly service: ServiceMeasures
 }
 
-/** Checks the history. */
-export function reportOf(schedule: Schedule, history: History, observed: Observed): RealReport {
+export function reportOf(schedule: Schedule, findings: Findings, observed: Observed): RealReport {
   const { name, expect, timeline } = schedule
-  const histories = [history, ...(observed.histories ?? [])]
-  const calls = histories.flatMap((each) => each.calls)
-  const indeterminate = histories.reduce((sum, each) => sum + each.indeterminate, 0)
-  const { leaderChangesUs, faults, failedSteps, levels } = observed
-  const undecided = histories.flatMap((each) => each.check())
+  const { calls, indeterminate, undecided, levels, histories, needsNoCalls } = findings
+  const { leaderChangesUs, faults, failedSteps } = observed
+  const services = measureEach({ calls, leaderChangesUs })
   const violations = mostSevereFirst([
     ...observed.violations,
-    ...histories.flatMap((each) => each.violations),
+    ...findings.violations,
     ...checkLimits(expect, { calls, leaderChangesUs }),
     ...(expect.allSteps ? failedSteps : []),
   ])
@@ -71,7 +107,7 @@ export function reportOf(schedule: Schedule, history: History, observed: Observe
     timeline.some((step) => step.fault.kind === 'call' && !whyUnsupported(step))
   const doubts = [
     ...undecided.map((key) => `the search for an order of the calls on ${key} gave up`),
-    ...(calls.some(({ ok, write }) => ok && write) ? [] : ['no write succeeded']),
+    ...(needsNoCalls || calls.some(({ ok, write }) => ok && write) ? [] : ['no write succeeded']),
     ...(timeline.length > 0 && !hasSteps ? ['no step was applied'] : []),
   ]
   // A soak test is never simulated, so it has nothing to differ from.
@@ -88,6 +124,8 @@ export function reportOf(schedule: Schedule, history: History, observed: Observe
       indeterminate,
     },
     service: measure({ calls, leaderChangesUs }),
+    ...(services && { services }),
+    histories,
     faults,
     ...(levels && { levels }),
     skipped: [...skipped, ...failedSteps.map(({ message }) => message)],
@@ -103,7 +141,7 @@ export function formatReport(report: RealReport): string {
     `${name}: ${describeVerdict(verdict)} on real processes`,
     ...report.doubts.map((doubt) => `  ${doubt}`),
     `  ${counts.operations} calls, ${plural(counts.indeterminate, 'write')} with an unknown outcome, ${plural(service.leaderChanges, 'leader change')}`,
-    `  ${formatService(service)}`,
+    ...formatServices(service, report.services).map((line) => `  ${line}`),
     `  faults: ${faults.join(', ') || 'none'}`,
     ...(report.levels ?? []).map((each) => `  ${each.resource}, ${each.of}: ${formatLevel(each)}`),
     ...formatDifferences(report),

@@ -1,62 +1,41 @@
-/** `plasma sim run --real`: plays a schedule against real processes, and checks the recorded history. */
+/** Plays a schedule against real processes, and checks what their clients saw. Every `RealSuite` goes through this loop. */
 
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { retryFor } from '../../src/cli/smoke/check.ts'
-import type { FlareClient } from '../../src/client/flaredb/index.ts'
-import type { Output } from '../commands/output.ts'
+import { formatSeconds } from '../clients/history.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import { EXIT, type Violation } from '../engine/report.ts'
+import type { Violation } from '../engine/report.ts'
 import { Randomness } from '../engine/world/random.ts'
-import { openAccounts } from './bank.ts'
 import { RealCluster } from './cluster.ts'
 import { differencesOf, formatDifferences } from './differences.ts'
-import { Clock, formatSeconds, History } from './history.ts'
+import { Clock } from './history.ts'
 import { Injector } from './injector.ts'
+import type { RealNode } from './node.ts'
 import { Operator } from './operator.ts'
-import { type Added, formatReport, reportOf } from './report.ts'
-import { ScriptedClients } from './scripted.ts'
-import { connectFlare, Workload } from './workload.ts'
+import { findingsOf, formatReport, type RealOutput, type RealReport, reportOf } from './report.ts'
+import { type RealSuite, SERVE_TIMEOUT_MS } from './suite.ts'
+import { connectFlare } from './workload.ts'
 
-/** For the cluster to serve, at the start and after the faults have ended. */
-export const SERVE_TIMEOUT_MS = 60_000
-/** After the last step, the workload has at least the first time and at most the second. */
-const TAIL_US = [1_000_000, 60_000_000] as const
+/** The clients go on for at least this long after the last step. */
+const MIN_TAIL_US = 1_000_000
 const POLL_MS = 100
 
-export interface Playing {
-  readonly schedule: Schedule
-  readonly cluster: RealCluster
-  readonly clock: Clock
-  readonly history: History
-  readonly injector: Injector
-  goesOn(): boolean
-  checkRecovery(workload: Workload): Promise<void>
-}
-
-/** What a soak test adds to a run. */
-interface Soak {
-  /** Config overrides. */
-  readonly sets: readonly string[]
-  onLine(node: string, line: string): void
-  /** Must be safe to repeat. */
-  setUp(cluster: RealCluster): Promise<void>
-  play(playing: Playing): Promise<Added>
-}
-
-/** Prints the progress and the report, and returns the exit code. */
-export async function runReal(schedule: Schedule, output: Output, soak?: Soak): Promise<number> {
-  if (schedule.workload.actors) {
-    output.message(`${schedule.name}: --real runs only the workloads of Chainfire and FlareDB`)
-    return EXIT['invalid-schedule']
-  }
-  if (!soak) for (const line of formatDifferences(differencesOf(schedule))) output.message(line)
+/** Prints the progress and the report. The verdict is `harness` if the cluster does not start. */
+export async function runReal(
+  schedule: Schedule,
+  suite: RealSuite,
+  output: RealOutput,
+): Promise<RealReport> {
+  if (!suite.playsStepsInTurn)
+    for (const line of formatDifferences(differencesOf(schedule))) output.message(line)
   // The cluster removes itself on exit.
   const exit = (signal: NodeJS.Signals): void => process.exit(128 + constants.signals[signal])
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
   for (const signal of signals) process.on(signal, exit)
   try {
-    return await new RealRun(schedule, output, soak).run()
+    const report = await new RealRun(schedule, suite, output).run()
+    output.message(`\n${formatReport(report)}`)
+    return report
   } finally {
     for (const signal of signals) process.off(signal, exit)
   }
@@ -64,26 +43,25 @@ export async function runReal(schedule: Schedule, output: Output, soak?: Soak): 
 
 class RealRun {
   readonly #schedule: Schedule
-  readonly #output: Output
-  readonly #soak: Soak | undefined
+  readonly #suite: RealSuite
+  readonly #output: RealOutput
   readonly #violations: Violation[] = []
   readonly #leaderChangesUs: number[] = []
-  /** Undefined until the cluster serves. */
+  /** These are undefined until the cluster serves. */
   #clock: Clock | undefined
+  #injector: Injector | undefined
 
-  constructor(schedule: Schedule, output: Output, soak?: Soak) {
-    this.#soak = soak
-    this.#output = output
+  constructor(schedule: Schedule, suite: RealSuite, output: RealOutput) {
     this.#schedule = schedule
+    this.#suite = suite
+    this.#output = output
   }
 
-  async run(): Promise<number> {
-    const cluster = await RealCluster.create(this.#schedule, {
-      sets: this.#soak?.sets,
-      onLine: this.#soak?.onLine,
+  async run(): Promise<RealReport> {
+    const cluster = await RealCluster.create(this.#schedule, this.#suite.program, {
       onLeader: (node, term) => {
         if (this.#clock?.hasEnded === false) this.#leaderChangesUs.push(this.#clock.nowUs)
-        this.#print(`${node} leads in term ${term}`)
+        this.#print(`${node} leads${term === undefined ? '' : ` in term ${term}`}`)
       },
       onFailure: (message) => {
         this.#violations.push({ invariant: 'process', message, atUs: this.#clock?.nowUs ?? 0 })
@@ -91,105 +69,75 @@ class RealRun {
       },
     })
     const flare = connectFlare(cluster.nodes)
-    let played: {
-      readonly history: History
-      readonly injector: Injector
-      readonly added: Added | undefined
-    }
+    const random = new Randomness(this.#schedule.seed).stream('operator', '')
+    const operator = new Operator(cluster, flare, random)
+    let check = () => findingsOf([])
     try {
-      this.#output.message(
-        `starting ${this.#schedule.cluster.nodes} nodes in ${cluster.local.directory}`,
-      )
-      if (!(await this.#setUp(cluster, flare))) return EXIT.harness
-      played = await this.#play(cluster, flare)
+      this.#output.message(`starting ${cluster.members.length} nodes in ${cluster.local.directory}`)
+      if (await this.#setUp(cluster, operator)) check = await this.#play(cluster, operator)
     } finally {
       flare.close()
       await cluster.stop()
     }
-    const { history, injector, added } = played
-    const report = reportOf(this.#schedule, history, {
-      ...added,
+    const injector = this.#injector
+    return reportOf(this.#schedule, check(), {
       violations: this.#violations,
       leaderChangesUs: this.#leaderChangesUs,
-      faults: Object.fromEntries(injector.faults),
-      failedSteps: injector.results.violations(injector.steps, {}),
-      approximated: [...injector.approximated],
+      faults: Object.fromEntries(injector?.faults ?? []),
+      failedSteps: injector?.results.violations(injector.steps, {}) ?? [],
+      approximated: [...(injector?.approximated ?? [])],
     })
-    this.#output.message(`\n${formatReport(report)}`)
-    this.#output.result(report)
-    return EXIT[report.verdict]
   }
 
-  async #setUp(cluster: RealCluster, flare: FlareClient): Promise<boolean> {
+  async #setUp(cluster: RealCluster, operator: Operator): Promise<boolean> {
     try {
       await cluster.start()
-      for (const { client } of cluster.members) {
-        await retryFor(SERVE_TIMEOUT_MS, () => client.kv.get('ready'))
-      }
-      if (this.#schedule.cluster.flare) await retryFor(SERVE_TIMEOUT_MS, () => openAccounts(flare))
-      await retryFor(SERVE_TIMEOUT_MS, async () => this.#soak?.setUp(cluster))
+      await this.#suite.setUp(cluster, operator)
       return true
     } catch (error) {
-      this.#output.message(`the cluster does not serve: ${(error as Error).message}`)
+      const message = `the cluster does not serve: ${(error as Error).message}`
+      this.#violations.push({ invariant: 'harness', message })
       return false
     }
   }
 
-  async #play(cluster: RealCluster, flare: FlareClient) {
-    const schedule = this.#schedule
+  async #play(cluster: RealCluster, operator: Operator) {
     const clock = new Clock()
     this.#clock = clock
     const print = (line: string): void => this.#print(line)
-    const history = new History(clock)
-    const workload = new Workload(schedule, cluster, clock, history)
-    const operator = new Operator(
-      cluster,
-      flare,
-      new Randomness(schedule.seed).stream('operator', ''),
-    )
-    const scripted = new ScriptedClients(schedule.timeline, history, print)
-    const injector = new Injector(schedule, { cluster, clock, operator, workload, scripted, print })
+    const clients = this.#suite.createClients({
+      ...{ cluster, clock, print },
+      awaitRecovery: (serves) => this.#awaitRecovery(cluster, serves),
+    })
+    const { scripted } = clients
+    const injector = new Injector(this.#schedule, { cluster, clock, operator, scripted, print })
+    this.#injector = injector
 
-    const { clients, operations, durationUs } = schedule.workload
     const lastUs = injector.steps.reduce((us, { atUs, forUs }) => Math.max(us, atUs + forUs), 0)
-    const hasWork = (): boolean =>
-      durationUs === undefined
-        ? clients > 0 && history.calls.length < operations && clock.nowUs < lastUs + TAIL_US[1]
-        : clock.nowUs < durationUs
-    let awaitsSteps = this.#soak !== undefined
-    const goesOn = (): boolean => awaitsSteps || hasWork() || clock.nowUs < lastUs + TAIL_US[0]
+    let awaitsSteps = this.#suite.playsStepsInTurn === true
+    const goesOn = (): boolean =>
+      awaitsSteps || clients.hasWork(lastUs) || clock.nowUs < lastUs + MIN_TAIL_US
     const showProgress = async (): Promise<void> => {
-      for (; goesOn(); await sleep(POLL_MS)) {
-        const progress = `${formatSeconds(clock.nowUs).padStart(9)}  ${history.calls.length} calls`
-        this.#output.progress(progress)
-      }
+      for (; goesOn(); await sleep(POLL_MS))
+        this.#output.progress(`${formatSeconds(clock.nowUs).padStart(9)}  ${clients.calls()} calls`)
     }
     const steps = injector.play({ oneAtATime: awaitsSteps }).then(() => {
       awaitsSteps = false
     })
-    const checkRecovery = (each: Workload) => this.#checkRecovery(cluster, each)
-    const added = this.#soak?.play({
-      schedule,
-      cluster,
-      clock,
-      history,
-      injector,
-      goesOn,
-      checkRecovery,
-    })
-    await Promise.all([workload.run(goesOn), showProgress()])
+    await Promise.all([clients.run(goesOn, injector), showProgress()])
     await scripted.finished()
     clock.end()
-    print('ending all faults, and reading every key at every member')
+    print('ending all faults, and checking that the cluster recovers')
     await steps
-    await checkRecovery(workload)
-    return { history, injector, added: await added }
+    const check = await clients.finish()
+    this.#violations.push(...scripted.violations)
+    return check
   }
 
-  async #checkRecovery(cluster: RealCluster, workload: Workload): Promise<void> {
+  async #awaitRecovery(cluster: RealCluster, serves: (node: RealNode) => Promise<boolean>) {
     const endMs = performance.now() + SERVE_TIMEOUT_MS
     for (const node of cluster.members.filter(({ files }) => files)) {
-      while (!(await workload.readBack(node))) {
+      while (!(await serves(node))) {
         if (this.#violations.length > 0) return
         if (performance.now() > endMs) {
           const message = `${node.name} did not serve within ${SERVE_TIMEOUT_MS / 1000} s after the faults ended`

@@ -1,13 +1,14 @@
 /** The generated clients of a real run. Each makes one call at a time. */
 
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
+import { CALL_TIMEOUT_MS } from '../clients/services.ts'
 import type { FlareOperation, Schedule } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { checkTotal, transfer } from './bank.ts'
 import type { RealCluster } from './cluster.ts'
 import { FLARE_OPERATIONS, REGISTER_OPERATIONS } from './differences.ts'
 import type { Clock, History } from './history.ts'
-import { CALL_TIMEOUT_MS, type RealNode } from './node.ts'
+import type { RealNode } from './node.ts'
 import {
   ABSENT,
   chainfireRegisters,
@@ -41,7 +42,7 @@ export class Workload {
   readonly #clock: Clock
   readonly #history: History
   readonly #keys: readonly string[]
-  #pauses = 0
+
   #values = 0
 
   constructor(schedule: Schedule, cluster: RealCluster, clock: Clock, history: History) {
@@ -53,18 +54,14 @@ export class Workload {
   }
 
   /** Runs the clients while `goesOn` is true. */
-  async run(goesOn: () => boolean): Promise<void> {
+  async run(goesOn: () => boolean, isPaused = () => false): Promise<void> {
     const { clients } = this.#schedule.workload
-    await Promise.all(Array.from({ length: clients }, (_, i) => this.#runClient(i, goesOn)))
+    await Promise.all(
+      Array.from({ length: clients }, (_, i) => this.#runClient(i, goesOn, isPaused)),
+    )
   }
 
-  /** Returns a function that resumes the clients. */
-  pause(): () => void {
-    this.#pauses++
-    return () => this.#pauses--
-  }
-
-  async #runClient(index: number, goesOn: () => boolean): Promise<void> {
+  async #runClient(index: number, goesOn: () => boolean, isPaused: () => boolean): Promise<void> {
     const { seed, cluster, workload } = this.#schedule
     const name = `c${index + 1}`
     const random = new Randomness(seed).stream('client', name)
@@ -79,7 +76,7 @@ export class Workload {
         // With every node down, the calls must still fail, or the outage would not be measured.
         node = random.pick(listening.length > 0 ? listening : this.#cluster.nodes)
       }
-      const ok = this.#pauses === 0 && (await this.#call(session, node, random.pick(operations)))
+      const ok = !isPaused() && (await this.#call(session, node, random.pick(operations)))
       if (!ok) node = undefined
       await this.#clock.wait(ok ? random.between(0, 2 * workload.thinkTimeUs) : RECONNECT_US)
     }

@@ -1,5 +1,6 @@
 /** Turns the options of a user's simulation into schedules, and a function that runs them. */
 
+import { runConfigured } from '../configured/suite.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from '../engine/run.ts'
 import { withActors } from './generate.ts'
@@ -29,11 +30,10 @@ export function defineSimulation<
     ...options,
     scheduleForSeed: schedulesOf(options),
     run: (schedule, runOptions) =>
-      withGuards(() =>
-        runSuite((sim) => new UserSuite(sim, options), withActors(schedule), {
-          ...runOptions,
-          watch: watched,
-        }),
-      ),
+      withGuards(() => {
+        const own = { ...runOptions, watch: watched }
+        if (schedule.cluster.configured) return runConfigured(schedule, own, options)
+        return runSuite((sim) => new UserSuite(sim, options), withActors(schedule), own)
+      }),
   }
 }

@@ -27,6 +27,20 @@ const ADVICE = {
     microtask: 'do the work in the handler, or use context.setTimer()',
     io: 'do the I/O in a client, and pass the result to a handler',
   },
+  runtime: {
+    clock: 'use context.nowMs or context.wallMs',
+    random: 'use context.random()',
+    timer: 'use context.createTimer()',
+    microtask: 'do the work at once, or use context.createTimer()',
+    io: 'use context.table() and messages, or do the I/O in the program that runs the node',
+  },
+  replicated: {
+    clock: "use wallMs from a command's third argument",
+    random: 'let the caller put the random value into its request',
+    timer: 'let another actor send a command from its timer',
+    microtask: 'do the work at once',
+    io: 'let the caller do the I/O',
+  },
   client: {
     clock: 'use nowMs() from the argument',
     random: 'use random() from the argument',

@@ -7,6 +7,11 @@ import type { Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { childId } from './story/journal.ts'
 
+/** The part of a simulation that operations need. A real run provides it too. */
+export interface OperationSource extends Pick<Simulation, 'schedule' | 'takeOperation'> {
+  readonly world: Pick<Simulation['world'], 'randomness'>
+}
+
 export class Operation {
   readonly name: string
   readonly id: number
@@ -20,7 +25,7 @@ export class Operation {
   calls = 0
   browsers = 0
 
-  constructor({ world }: Simulation, name: string, pinnedUs?: number) {
+  constructor({ world }: OperationSource, name: string, pinnedUs?: number) {
     this.name = name
     this.id = childId(0, name)
     this.random = world.randomness.stream('client', name)
@@ -33,13 +38,13 @@ export class Operations {
   current: Operation
   /** Whether the latest `running()` has returned true. */
   isOpen = false
-  readonly #sim: Simulation
+  readonly #sim: OperationSource
   readonly #client: string
   readonly #taken: Operation[] = []
   /** If the schedule lists the operations: the names and times of those that are left. */
   readonly #listed: string[][] | undefined
 
-  constructor(sim: Simulation, client: string) {
+  constructor(sim: OperationSource, client: string) {
     this.#sim = sim
     this.#client = client
     this.current = new Operation(sim, client)

@@ -1,6 +1,7 @@
 /** Checks the options of a simulation, and fills in the defaults. */
 
 import { inspect, types } from 'node:util'
+import { isRuntimeActor } from '../../src/actors/standalone/definition.ts'
 import { durableActorsOf, isDurableActor } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
@@ -23,7 +24,7 @@ const OPERATIONS = [3, 4, 5, 6, 6, 8, 8, 10, 12, 16, 24, 40]
 // biome-ignore lint/suspicious/noExplicitAny: nothing here depends on the type of `shared`
 type Options = SimulationOptions<any> & SeedOptions
 /** A test of a value, and what the test demands. */
-type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
+export type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
 
 /** A call of a generator function runs none of its code. */
 export const isRunnable = (value: unknown): boolean =>
@@ -34,7 +35,7 @@ const isMapping = (value: unknown): value is object =>
 const isDurableList = (value: unknown): boolean =>
   Array.isArray(value) && value.length > 0 && value.every((actor) => actor?.durable === true)
 
-const integer = (low: number, high: number): Rule => [
+export const integer = (low: number, high: number): Rule => [
   (value) => Number.isInteger(value) && Number(value) >= low && Number(value) <= high,
   `an integer from ${low} to ${high}`,
 ]
@@ -47,7 +48,7 @@ const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a pat
 
 const ALLOWED = ['dead-letters', 'exceptions', 'invalid-calls', 'unread-signals', 'refused-steps']
 
-const RULES: Readonly<Record<keyof Options, Rule>> = {
+export const RULES: Readonly<Record<keyof Options, Rule>> = {
   name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],
   actors: [(value) => Array.isArray(value) && value.length > 0, 'a list of actor definitions'],
   level: [(value) => value === 'actor' || value === 'cluster', "'actor' or 'cluster'"],
@@ -88,28 +89,46 @@ const RULES: Readonly<Record<keyof Options, Rule>> = {
 export const invalidOptions = (problem: string): TypeError =>
   new TypeError(`invalid simulation: ${problem}`)
 
-/** Returns a copy of the options. Throws a `TypeError` that names the first invalid one. */
-export function checkOptions<T extends Options>(given: T): T {
+/** The members that a definition has besides its options. It may be passed again, with changes. */
+const DEFINED = ['run', 'runReal', 'scheduleForSeed', 'scheduleDefaults']
+
+/** Returns a copy of the options. Throws a `TypeError` that names the first unknown, missing or invalid one. */
+export function checkRules<T extends object>(
+  given: T,
+  rules: Readonly<Record<string, Rule>>,
+  required: readonly string[],
+): T {
   if (!isMapping(given)) throw invalidOptions('pass an object with actors and a workload')
-  // The result of `defineSimulation` may be passed again, with changes.
-  const { run: _, scheduleForSeed: __, ...rest } = given as T & Record<string, unknown>
-  const options = ('scheduleForSeed' in given ? rest : { ...given }) as T
-  const known = Object.keys(RULES)
+  const isOption = (key: string) => !('scheduleForSeed' in given && DEFINED.includes(key))
+  const options = Object.fromEntries(Object.entries(given).filter(([key]) => isOption(key)))
+  const known = Object.keys(rules)
   for (const key of Object.keys(options).filter((each) => !known.includes(each))) {
     throw invalidOptions(`unknown option ${key}; ${suggest(key, known)}`)
   }
-  for (const [key, [isValid, expected]] of Object.entries(RULES)) {
-    const value = options[key as keyof Options]
-    if (value === undefined ? key !== 'actors' && key !== 'workload' : isValid(value)) continue
+  for (const [key, [isValid, expected]] of Object.entries(rules)) {
+    const value = options[key]
+    if (value === undefined ? !required.includes(key) : isValid(value)) continue
     throw invalidOptions(`${key} must be ${expected}, not ${inspect(value, { depth: 1 })}`)
   }
   if ([options.seeds, options.seed, options.schedule].filter((v) => v !== undefined).length > 1) {
     throw invalidOptions('set only one of seeds, seed and schedule')
   }
-  for (const fault of options.faults ?? []) {
-    if (typeof fault !== 'string' || FAULT_KINDS.includes(fault)) continue
-    throw invalidOptions(`unknown fault ${fault}; ${suggest(fault, FAULT_KINDS)}`)
+  return options as T
+}
+
+export function checkFaultKinds(faults: readonly unknown[] | undefined, known: readonly string[]) {
+  for (const fault of faults ?? []) {
+    if (typeof fault !== 'string' || known.includes(fault)) continue
+    throw invalidOptions(`unknown fault ${fault}; ${suggest(fault, known)}`)
   }
+}
+
+/** Returns a copy of the options. Throws a `TypeError` that names the first invalid one. */
+export function checkOptions<T extends Options>(given: T): T {
+  if (Array.isArray(given?.actors) && given.actors.some(isRuntimeActor))
+    throw invalidOptions('these are runtime actors; use simulateRuntime or defineRuntimeSimulation')
+  const options = checkRules(given, RULES, ['actors', 'workload'])
+  checkFaultKinds(options.faults, FAULT_KINDS)
   try {
     durableActorsOf(options.actors)
     durableActorsOf(options.upgrade?.from ?? [])

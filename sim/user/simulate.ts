@@ -6,9 +6,10 @@ import { basename, relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { confirmRun } from '../engine/failure/repeat.ts'
-import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
+import { parseSchedule, type ScheduleDefaults, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
+import type { RunSchedule } from '../engine/run.ts'
 import { runForDebugger } from './debugger.ts'
 import { defineSimulation } from './define.ts'
 import { asCustom } from './generate.ts'
@@ -59,27 +60,53 @@ export async function simulate<
 >(options: SimulationOptions<Shared, A, Old> & SeedOptions): Promise<SimulationResult> {
   const site = new Error()
   const { run, scheduleForSeed } = atCallSite(site, () => defineSimulation(options))
-  const read = (file: string | undefined): Schedule | undefined =>
-    file ? atCallSite(site, () => readSchedule(file)) : undefined
+  const defaultSeeds = hasNodes(options) ? SEEDS.cluster : SEEDS.actor
+  const replay = (schedule: Schedule) => runForDebugger(options, schedule)
+  return runFromTest(
+    { name: nameOf(options), site, defaultSeeds, scheduleForSeed, run, replay },
+    options,
+  )
+}
+
+interface TestedSimulation {
+  readonly name: string
+  /** Its stack shows where the user has started the simulation. */
+  readonly site: Error
+  readonly defaultSeeds: number
+  readonly scheduleDefaults?: ScheduleDefaults
+  scheduleForSeed(seed: number): Schedule
+  readonly run: RunSchedule
+  /** Runs the schedule in `PLASMA_SIM_SCHEDULE`. Default: `run`. */
+  readonly replay?: RunSchedule
+}
+
+/** Runs the seeds or the schedule that the options select, and explains the first failure. */
+export async function runFromTest(
+  simulation: TestedSimulation,
+  options: SeedOptions,
+): Promise<SimulationResult> {
+  const { name, site, run, replay: runReplayed = run, scheduleForSeed } = simulation
+  const read = (file: string | undefined, defaults?: ScheduleDefaults): Schedule | undefined =>
+    file ? atCallSite(site, () => readSchedule(file, defaults)) : undefined
   const totals = new Totals()
   const call = identifyCall()
   const requested = read(process.env[REPLAY_VARIABLE])
   if (requested && call.skipUnlessNeededBy(requested)) return totals.result
-  const replayed = requested && call.owns(requested) ? requested : undefined
-  const written = replayed ?? read(options.schedule)
+  const replayed = requested && call.owns(requested) ? process.env[REPLAY_VARIABLE] : undefined
+  const written = read(replayed ?? options.schedule, simulation.scheduleDefaults)
   const {
     seed,
-    seeds = hasNodes(options) ? SEEDS.cluster : SEEDS.actor,
+    seeds = simulation.defaultSeeds,
     directory = '.plasma/sim',
     shrinkMs = SHRINK_MS,
   } = options
   const isSingle = written !== undefined || seed !== undefined
   const runs = isSingle ? 1 : seeds
-  const progress = new Progress(nameOf(options))
+  const progress = new Progress(name)
   for (let i = 1; i <= runs; i++) {
     const base = written ?? scheduleForSeed(seed ?? i)
     const schedule = { ...base, workload: { ...base.workload, test: call.id } }
-    let report = await (replayed ? runForDebugger(options, schedule) : run(schedule))
+    let report = await (replayed ? runReplayed(schedule) : run(schedule))
     // A repeat exposes the sources of non-determinism that the guards cannot see.
     if (i === 1 && !isSingle && report.verdict === 'pass')
       report = await confirmRun(run, schedule, report)
@@ -92,7 +119,7 @@ export async function simulate<
     const budget = replayed || shrinkMs === 0 ? { attempts: 0 } : { ms: shrinkMs }
     // Simulations that fail in the same way must not overwrite each other's files.
     const suffix = hash('sha256', `${basename(test)} ${call.id}`).slice(0, 6)
-    const shrinking = new Progress(nameOf(options))
+    const shrinking = new Progress(name)
     const explained = await explainFailure(run, schedule, report, {
       budget,
       directory,
@@ -116,7 +143,7 @@ export async function simulate<
     throw withStackOf(site, failure)
   }
   // A schedule that was shrunk may have no calls left.
-  const problem = written ? undefined : totals.problem
+  const problem = written && totals.undecided === 0 ? undefined : totals.problem
   if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
   if (!isSingle && totals.unreached) throw withStackOf(site, new Error(totals.unreached))
   return totals.result
@@ -129,9 +156,10 @@ function nodeCommand(...words: string[]): string {
   return [node, ...words, ...new Set(conditions)].join(' ')
 }
 
-function readSchedule(file: string): Schedule {
+/** Throws a `TypeError` if the file is missing or invalid. */
+export function readSchedule(file: string, defaults?: ScheduleDefaults): Schedule {
   try {
-    return asCustom(parseSchedule(file, readFileSync(file, 'utf8')))
+    return asCustom(parseSchedule(file, readFileSync(file, 'utf8'), defaults))
   } catch (error) {
     const { message } = error as Error
     throw invalidOptions(

@@ -30,6 +30,7 @@ import { Fakes } from './fakes.ts'
 import { Faults } from './faults.ts'
 import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
+import { actorHistories } from './histories.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
 import { exportedOf } from './options.ts'
 import { Runs, type RunsOptions, type WatchRun } from './runs.ts'
@@ -195,6 +196,11 @@ export class UserSuite<Shared> implements Suite {
       () => this.splitKeys(),
       () => this.anyRouter(),
     )
+  }
+
+  /** The kinds that the nodes' routers know. During an upgrade, each has the handlers of both versions. */
+  get actors(): readonly DurableActor[] {
+    return this.#upgrade.merged
   }
 
   protected routedOn(_node: string): readonly DurableActor[] {
@@ -446,6 +452,7 @@ export class UserSuite<Shared> implements Suite {
       type !== 'inspect' && !queries.includes(`${actor.split('/')[0]}/${type}`)
     return {
       calls,
+      histories: () => actorHistories(calls),
       // Without a node, because the client moves a call to another one if its node exits.
       served: calls.map(({ client, type, actor, invokeUs, returnUs, outcome }) => ({
         client,

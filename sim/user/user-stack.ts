@@ -5,7 +5,17 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 
-const OWN_CODE = ['src', 'dist', 'sim/engine', 'sim/user', 'node_modules']
+const OWN_CODE = [
+  'src',
+  'dist',
+  'sim/engine',
+  'sim/user',
+  'sim/runtime',
+  'sim/real',
+  'sim/configured',
+  'sim/commands',
+  'node_modules',
+]
   .map((directory) => join(PACKAGE_ROOT, directory, sep))
   .flatMap((path) => [path, pathToFileURL(path).href])
 

@@ -1,7 +1,8 @@
 /** Recognizes simulations that pass only because they test nothing. */
 
+import type { Result } from '../../src/actors/standalone/protocol.ts'
 import { Counters } from '../engine/coverage.ts'
-import type { RunReport } from '../engine/report.ts'
+import { type RunReport, UNDECIDED } from '../engine/report.ts'
 import type { RecordedCall } from './client-state.ts'
 
 /** Keys in a report's totals. */
@@ -12,7 +13,9 @@ const ACCEPTED = 'accepted calls of '
 const LATE_FAULTS = 'faults after the workload'
 const SOMETIMES = 'sometimes '
 /** Faults may make every call of one run fail in these ways. */
-const FAULT_CODES = new Set(['undetermined', 'unavailable'])
+const FAULT_CODES = new Set(['undetermined', 'unavailable', 'timeout', 'unreachable', 'no-leader'])
+/** A test is refused if the model cannot be checked in more than this share of its runs. */
+const MAX_UNDECIDED_SHARE = 0.1
 /** The mistakes of a caller, with which no handler has run. */
 const MISTAKES = new Set(['invalid', 'not-found'])
 
@@ -37,6 +40,16 @@ export function workloadTotals(
   return lateFaults > 0 ? { ...totals, [LATE_FAULTS]: lateFaults } : totals
 }
 
+/** The totals of a workload that calls runtime actors. Each of its `sent` one-way messages counts as a success. */
+export function runtimeTotals(results: readonly (Result<unknown> | undefined)[], sent: number) {
+  const totals: Record<string, number> = { [SUCCEEDED]: sent }
+  for (const result of results.filter((each) => each !== undefined)) {
+    const key = result.ok ? SUCCEEDED : `${FAILED}${result.reason}`
+    totals[key] = (totals[key] ?? 0) + 1
+  }
+  return totals
+}
+
 /** For each handler that has answered, how many of its calls were no mistake. */
 export function acceptedTotals(calls: readonly RecordedCall[]): Record<string, number> {
   const totals: Record<string, number> = {}
@@ -52,6 +65,8 @@ export function acceptedTotals(calls: readonly RecordedCall[]): Record<string, n
 export class Vacuity {
   /** For each `sometimes` condition, the number of runs in which it has held. */
   readonly sometimes: Record<string, number> = {}
+  /** The number of runs in which the search for a linearization ran out of steps. */
+  undecided = 0
   #runs = 0
   #hasFailure = false
   #hasSuccess = false
@@ -68,6 +83,7 @@ export class Vacuity {
 
   add({ verdict, counts: { totals } }: RunReport): void {
     this.#runs++
+    if (UNDECIDED in totals) this.undecided++
     this.#hasFailure ||= verdict !== 'pass'
     this.#hasSuccess ||= totals[SUCCEEDED] !== 0
     this.#hasReads ||= READS in totals
@@ -90,6 +106,8 @@ export class Vacuity {
   /** Why the runs prove nothing. Undefined if one of them failed. */
   get problem(): string | undefined {
     if (this.#runs === 0 || this.#hasFailure) return undefined
+    if (this.undecided > MAX_UNDECIDED_SHARE * this.#runs)
+      return `the history of ${this.undecided} of ${this.#runs} runs was too complex to check; use fewer clients or operations, give the model a keyOf, or raise timeoutMs so that fewer calls stay undetermined`
     if (!this.#hasSuccess) {
       const isUnlucky = [...this.#codes].every((code) => FAULT_CODES.has(code))
       if (this.#runs === 1 && this.#codes.size > 0 && isUnlucky) return undefined

@@ -4,12 +4,12 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { type CheckedConfig, checkTogether } from '../node/cluster/config-check.ts'
 import { advertisedHosts, certificateProblems } from '../node/config/certificate-problems.ts'
+import { nodeConfigFiles } from '../node/config/files.ts'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { ConfigError, type ConfigProblem, formatProblem } from '../node/config/problem.ts'
 import { configJsonSchema } from '../node/config/schema.ts'
 import { readTlsFiles } from '../node/config/tls-files.ts'
 import { collect } from './flags.ts'
-import { nodeConfigFiles } from './node-configs.ts'
 
 interface CheckFlags {
   readonly set?: readonly string[]

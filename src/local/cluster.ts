@@ -31,6 +31,8 @@ interface LocalOptions {
   readonly name: string
   /** The number of initial members. */
   readonly nodes: number
+  /** The names of the first nodes. Default: n1, n2 and so on. */
+  readonly names?: readonly string[]
   /** Default: a random one. */
   readonly secret?: string
   /** Where to create the directory. Default: the system's temporary directory. */
@@ -40,7 +42,7 @@ interface LocalOptions {
 
 export class LocalCluster<Process extends LocalProcess = LocalProcess> {
   readonly directory: string
-  /** They are named n1, n2 and so on. The initial members come first. */
+  /** The initial members come first. */
   readonly nodes: LocalNode[] = []
   /** The latest process of each node. The caller adds those that it starts, and `stop` kills them. */
   readonly processes = new Map<LocalNode, Process>()
@@ -48,7 +50,7 @@ export class LocalCluster<Process extends LocalProcess = LocalProcess> {
 
   private constructor(options: LocalOptions) {
     const secret = randomBytes(24).toString('base64url')
-    this.#options = { secret, parent: tmpdir(), freePorts: randomFreePorts, ...options }
+    this.#options = { secret, names: [], parent: tmpdir(), freePorts: randomFreePorts, ...options }
     this.directory = mkdtempSync(join(this.#options.parent, `plasma-${options.name}-`))
     mkdirSync(join(this.directory, 'data'))
     process.on('exit', this.#discard)
@@ -64,7 +66,7 @@ export class LocalCluster<Process extends LocalProcess = LocalProcess> {
   /** Chooses the name, the paths and the ports of another node. */
   async addNode(): Promise<LocalNode> {
     const [client, http, linkPort = 0] = await this.#options.freePorts(3)
-    const name = `n${this.nodes.length + 1}`
+    const name = this.#options.names[this.nodes.length] ?? `n${this.nodes.length + 1}`
     const node = {
       name,
       file: join(this.directory, `${name}.yaml`),
@@ -82,18 +84,21 @@ export class LocalCluster<Process extends LocalProcess = LocalProcess> {
    * the initial members on loopback, and accepts links on all interfaces.
    */
   writeConfig(node: LocalNode, more: string, bootstrap?: readonly string[]): void {
+    const ports = `client: { port: ${portOf(node.endpoint)} }\nhttp: { port: ${portOf(node.http)} }\n`
+    writeFileSync(node.file, this.linkConfig(node, bootstrap) + ports + more, { mode: 0o600 })
+  }
+
+  /** Returns the sections of a config that name the node and link it to the others. */
+  linkConfig(node: LocalNode, bootstrap?: readonly string[]): string {
     const { name, secret, nodes } = this.#options
     const members = this.nodes.slice(0, nodes)
     const addresses = bootstrap ?? members.map(({ linkPort }) => `${LOOPBACK}:${linkPort}`)
     const host = bootstrap ? '0.0.0.0' : LOOPBACK
-    const text = `cluster: { name: ${name}, secret: "${secret}", nodes: [${members.map((each) => each.name).join(', ')}] }
+    return `cluster: { name: ${name}, secret: "${secret}", nodes: [${members.map((each) => each.name).join(', ')}] }
 node: ${node.name}
 data: ./data/${node.name}
-client: { port: ${portOf(node.endpoint)} }
-http: { port: ${portOf(node.http)} }
 links: { host: ${host}, port: ${node.linkPort}, bootstrap: ${JSON.stringify(addresses)} }
-${more}`
-    writeFileSync(node.file, text, { mode: 0o600 })
+`
   }
 
   /** With `access: iam`, waits until a node has written it. Throws `NodeError`. */

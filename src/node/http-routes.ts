@@ -24,18 +24,18 @@ import type { HttpRoutes } from '../rpc/http.ts'
 import type { JsonGateway } from '../rpc/json/gateway.ts'
 import { askAsync } from '../runtime/index.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
-import type { ControlResponse } from '../runtime/threads/protocol.ts'
 import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { type AccessControl, accessChecks, createAccessControl } from './access-control.ts'
 import { clusterReports, nodeChecks, VERSIONS } from './client-server.ts'
+import { runtimeFaults } from './debug/faults.ts'
 import { groupLoadHandler } from './debug/group-load.ts'
 import { chainfireRouter, flareRouter } from './routers.ts'
 import type { NodeSpec } from './spec.ts'
 import { serveMetrics } from './telemetry/metrics-channel.ts'
 import { type ReportDeps, shardReporter, statusReport } from './telemetry/report.ts'
 import { DRAIN_METRICS } from './telemetry/shard-report.ts'
-import { DISK_FAULT, type DiskFault, type NodeThread } from './thread.ts'
+import type { NodeThread } from './thread.ts'
 
 const TRANSFER_TIMEOUT_MS = 2000
 
@@ -159,26 +159,9 @@ function groupRouters(spec: NodeSpec, shards: Shards): ReadonlyMap<GroupId, Chai
 const loadableGroups = ({ tree }: NodeSpec): readonly GroupId[] =>
   tree.groups.filter((group) => group !== SYSTEM)
 
-function faultInjector({ tree }: NodeSpec, shards: Shards, { faults }: Links): Faults {
-  const onDisk = async (fault: DiskFault): Promise<void> => {
-    for (const response of await shards.requestSystem(DISK_FAULT, fault)) checkResponse(response)
-  }
+function faultInjector({ tree }: NodeSpec, shards: Shards, links: Links): Faults {
   return {
-    crashShard: async (shard) => {
-      checkResponse(await shards.request(shard, 'crash'))
-    },
-    throwInActor: async (kind, key) => {
-      const responses = await shards.requestAll('throw', { kind, key })
-      if (!responses.some((response) => response.ok && response.data === true)) {
-        throw new Error(`no actor ${kind}/${key} runs on this node`)
-      }
-    },
-    blockLink: async (peer, blocked) => {
-      if (blocked) faults.block(peer as NodeName, 'out')
-      else faults.unblock(peer as NodeName)
-    },
-    stallDisk: (stallMs) => onDisk({ stallMs }),
-    fillDisk: (full) => onDisk({ full }),
+    ...runtimeFaults(shards, links),
     transferLeader: async (group, to) => {
       const member = groupActor.ref(tree.node, group as GroupId)
       const transfer = { kind: 'transfer-leader', node: to as NodeName } as const
@@ -188,8 +171,4 @@ function faultInjector({ tree }: NodeSpec, shards: Shards, { faults }: Links): F
       if (rejection !== undefined) throw new Error(`the transfer was rejected: ${rejection}`)
     },
   }
-}
-
-function checkResponse(response: ControlResponse): void {
-  if (!response.ok) throw new Error(response.reason)
 }

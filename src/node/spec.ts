@@ -4,13 +4,10 @@
  */
 
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
-import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import {
   AUDIT_DEFAULTS,
   type AuditOptions,
   type CodeStatus,
-  GROUP_LIMITS,
-  type GroupLimits,
   type NodeActorOptions,
 } from '../actors/options.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
@@ -20,18 +17,16 @@ import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { KindManifest } from '../core/durable/deployments.ts'
-import { DURABLE_LIMITS, type DurableLimits, withRetention } from '../core/durable/limits.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
-import { parseLabel } from '../core/membership/failure-domains.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
-import { heapSizesOf } from '../runtime/threads/heap.ts'
+import { actorSettingsOf, flareOptions, groupLimits } from './actor-settings.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
-import { clusterSettings } from './cluster/membership.ts'
+import { clusterSettings } from './cluster/settings.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
-import { actorMemoryOf, layoutOf, type NodeConfig } from './config/schema.ts'
+import { layoutOf, type NodeConfig } from './config/schema.ts'
 import { SIZING } from './config/sizing.ts'
 import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
@@ -156,10 +151,8 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       incarnation: identity.incarnation,
       publicKey: identity.publicKey,
       rejoin: identity.rejoined,
-      limits: groupLimits(config),
-      flare: flareOptions(config),
+      ...actorSettingsOf(config),
       hasDeployer: true,
-      durable: durableLimits(config),
       ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
     },
     audit: auditBufferOptions(config),
@@ -231,27 +224,6 @@ export function applyLiveSettings(spec: NodeSpec, settings: LiveSettings): void 
   Object.assign(spec.tree.flare.placement, settings.flare.placement)
 }
 
-/** The default caches and queues of an actor process are meant for a heap of this size. */
-const AMPLE_HEAP_BYTES = 512 * 1024 * 1024
-
-function durableLimits(config: NodeConfig): DurableLimits {
-  const { debug, users } = config
-  const scale = Math.min(1, heapSizesOf(actorMemoryOf(config)).oldBytes / AMPLE_HEAP_BYTES)
-  const scaled = (name: `${'cache' | 'rowCache' | 'threadMailbox' | 'subscription'}Bytes`) =>
-    Math.floor(scale * DURABLE_LIMITS[name])
-  const retentionMs = 1000 * debug.retentionSeconds
-  return {
-    ...DURABLE_LIMITS,
-    cacheBytes: scaled('cacheBytes'),
-    rowCacheBytes: scaled('rowCacheBytes'),
-    threadMailboxBytes: scaled('threadMailboxBytes'),
-    subscriptionBytes: scaled('subscriptionBytes'),
-    keepsHistory: debug.history,
-    ...(retentionMs > 0 && withRetention(retentionMs)),
-    ...(users && { userMsPerSecond: users.handlerMsPerSecond, userStoredBytes: users.storedBytes }),
-  }
-}
-
 function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed'] {
   const status = { running: actors.length === 0 ? -1 : 0, hasFailed: false }
   const key = !deploy.enabled ? 'deploy' : !flare.enabled && 'flare'
@@ -271,33 +243,6 @@ const auditBufferOptions = ({ audit }: NodeConfig): AuditBufferOptions => ({
 function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   const signingSeed = new Uint8Array(Buffer.from(keySeed, 'hex'))
   return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
-}
-
-export function flareOptions({
-  cluster,
-  flare,
-  limits,
-  debug,
-}: NodeConfig): FlareOptions | undefined {
-  if (!flare.enabled) return undefined
-  const labels = flare.labels.map(parseLabel)
-  const { leaderZone } = cluster
-  const { replicas, deadSeconds, regionBytes: splitBytes } = flare
-  const scale = splitBytes / FLARE_OPTIONS.region.splitBytes
-  const { region, placement: defaults } = FLARE_OPTIONS
-  const merge = { ...defaults.merge, enabled: flare.merge, bytes: defaults.merge.bytes * scale }
-  const deadMs = deadSeconds * 1000
-  const silentMs = Math.min(defaults.silentMs, deadMs / 2)
-  const versionCacheBytes = SIZING.scale(region.versionCacheBytes)
-  const scaled = { ...region, splitBytes, maxBytes: region.maxBytes * scale, versionCacheBytes }
-  // A store still accepts writes after it has received the largest region.
-  const minFreeBytes = limits.minFreeBytes + scaled.maxBytes
-  const placement = { ...defaults, replicas, leaderZone, deadMs, silentMs, merge, minFreeBytes }
-  if (debug.retentionSeconds > 0) {
-    placement.keepVersionsMs = 1000 * debug.retentionSeconds
-    merge.cooldownMs = placement.keepVersionsMs
-  }
-  return { ...FLARE_OPTIONS, labels, placement, region: scaled }
 }
 
 /** A store hosts none of these groups. A node without a roster is an initial member, and so a voter. */
@@ -325,18 +270,5 @@ function clientLimits({ limits, log, raft }: NodeConfig): ClientLimits {
     lockWaitBytes: SIZING.scale(ETCD_LIMITS.lockWaitBytes),
     // Links and disks are no faster with a shorter timeout.
     electionMs: Math.max(ETCD_LIMITS.electionMs, raft.electionTicks * raft.tickMs),
-  }
-}
-
-function groupLimits({ raft, limits }: NodeConfig): GroupLimits {
-  return {
-    ...GROUP_LIMITS,
-    ...limits,
-    keepMs: limits.keepSeconds * 1000,
-    corruptCheckMs: limits.corruptCheckSeconds * 1000,
-    tickMs: raft.tickMs,
-    electionTicks: raft.electionTicks,
-    compactEntries: raft.snapshotCount,
-    keepEntries: raft.catchUpEntries,
   }
 }

@@ -9,7 +9,7 @@ import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
 import type { JobCalls } from '../core/durable/bulk.ts'
-import { nodesOf } from '../core/membership/roster.ts'
+import { memberNamed, nodesOf } from '../core/membership/roster.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { packageFile } from '../package/own-files.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
@@ -19,7 +19,6 @@ import { askAsync } from '../runtime/index.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { WorkerModule } from '../runtime/threads/pool.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
-import { findLogDamage } from '../storage/level/log-check.ts'
 import {
   type AccessControl,
   closeAudit,
@@ -41,6 +40,7 @@ import { actorMemoryOf, layoutOf, type NodeConfig, usersListenerOf } from './con
 import { SIZING } from './config/sizing.ts'
 import { DeploymentFollower } from './deploy/follower.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
+import { checkLogDamage } from './disk/log-damage.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
 import { watchPaths } from './doctor/path-watch.ts'
 import { EXIT_FATAL, logAndExit, NodeError } from './error.ts'
@@ -183,6 +183,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const certificates = watchCertificates({ config, spec, shards, http, ...telemetry })
   const backups = new NodeBackups(config, backupDeps(spec, shards.external, thread), thread)
   reportSettings(config, thread.meter)
+  warnOfOtherRole(membership, log)
   announce(config, spec, links, thread.log)
   const restartBackups = () => backups.restart()
   return {
@@ -204,6 +205,16 @@ async function claimUsersPort(config: NodeConfig): Promise<ClaimedPort | undefin
   if (listener === undefined) return undefined
   const address = await resolveListenHost('users', listener.host)
   return { ...listener, address, port: await claimPort('users', address, listener.port) }
+}
+
+function warnOfOtherRole({ config, roster }: NodeMembership, log: Log): void {
+  const member = roster && memberNamed(roster, config.node)
+  const configured = config.join.role
+  if (member === undefined || configured === undefined || configured === member.role) return
+  log.warn(
+    { role: member.role, configured },
+    'join.role is not the role of this node, so checks and simulations of its config are wrong; correct it',
+  )
 }
 
 function logSizing(config: NodeConfig, log: Log): void {
@@ -278,21 +289,6 @@ function workerModule(name: string, threads: number): WorkerModule {
   const heapMb = SIZING.workerHeapMb(threads)
   const resourceLimits = heapMb === undefined ? {} : { maxOldGenerationSizeMb: heapMb }
   return { filename: packageFile('src/node/worker.ts'), name, resourceLimits }
-}
-
-/** Runs before LevelDB opens its log, because LevelDB silently drops damaged records. */
-function checkLogDamage({ storeDirectory: directory, sync }: NodeSpec, log: Log): void {
-  // An unsynced log can have holes anywhere after a power cut.
-  const damage = sync ? findLogDamage(directory) : undefined
-  if (damage === undefined) return
-  const { file, offset, acknowledged } = damage
-  const problem = `${join(directory, file)} has a damaged record at byte ${offset}`
-  if (acknowledged)
-    throw new NodeError(`${problem}; start with --rejoin to resynchronize from the other nodes`)
-  log.warn(
-    { file, at: offset },
-    'dropping a torn write at the end of the log, probably after a power failure',
-  )
 }
 
 /** Publishes the node's addresses in `ready.json` and in the log. */

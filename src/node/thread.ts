@@ -23,6 +23,7 @@ import { CERTIFICATES } from './certificates.ts'
 import { type NodeClientServer, startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { SIZING } from './config/sizing.ts'
+import { serveDiskFaults } from './debug/faults.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
 import { applyLiveSettings, CHAINFIRE, type LiveSettings, type NodeSpec } from './spec.ts'
 import { openLogger, setLogLevel } from './telemetry/logger.ts'
@@ -30,11 +31,6 @@ import { serveTelemetry } from './telemetry/shard-report.ts'
 
 /** The shard request that delivers the `LiveSettings` of a reloaded config. */
 export const SETTINGS = 'settings'
-
-/** The shard request that injects a `DiskFault`. */
-export const DISK_FAULT = 'disk-fault'
-
-export type DiskFault = { readonly stallMs: number } | { readonly full: boolean }
 
 /** Reported until the store is open. Nothing writes before then. */
 const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
@@ -143,10 +139,4 @@ export function manageServer(
     stopMonitor()
     await server?.close()
   }
-}
-
-function serveDiskFaults(ready: ReadyShard, store: FaultyStore): void {
-  ready.serve(DISK_FAULT, (data) => {
-    Object.assign(store, data as DiskFault)
-  })
 }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
 import { Clock, History } from '../../sim/real/history.ts'
-import { formatReport, reportOf } from '../../sim/real/report.ts'
+import { findingsOf, formatReport, reportOf } from '../../sim/real/report.ts'
 import { CallFailed, type FailureOutcome } from '../../src/client/failure.ts'
 
 /** A put with its outcome, or a get with the value that it returned. */
@@ -31,7 +31,7 @@ async function report(calls: readonly Call[], more = ''): Promise<string> {
     failedSteps: [],
     approximated: [],
   }
-  return formatReport(reportOf(schedule, history, observed))
+  return formatReport(reportOf(schedule, findingsOf([['chainfire', history]]), observed))
 }
 
 it('a write without a response may take effect later, but a rejected one may not', async () => {

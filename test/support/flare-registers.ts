@@ -5,7 +5,8 @@
 
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Clock, History, type Outcome } from '../../sim/real/history.ts'
+import type { Outcome } from '../../sim/clients/history.ts'
+import { Clock, History } from '../../sim/real/history.ts'
 import { flareRegisters } from '../../sim/real/registers.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { until } from './cluster.ts'

@@ -1,13 +1,13 @@
 /** The named clients of a schedule's `call` steps. Their calls join the history like all others. */
 
-import type { Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
+import type { Chainfire, Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Command, Compare, RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import { mismatch, type Observation } from '../../engine/faults/call-results.ts'
 import type {
+  KeyRequest,
   ScriptedCall,
   ScriptedCompare,
-  ScriptedRequest,
   ScriptedWrite,
   Step,
 } from '../../engine/faults/schedule.ts'
@@ -41,9 +41,7 @@ export class ScriptedClients {
   readonly #history: History
   readonly #connect: (node: string) => Connection | undefined
   readonly #clients = new Map<string, ClientState>()
-  /** The ID of the latest grant under each name. */
-  readonly #leases = new Map<string, bigint>()
-  #lastLeaseId = FIRST_LEASE_ID
+  readonly #requests = new ChainfireRequests()
 
   constructor(world: World, history: History, connect: (node: string) => Connection | undefined) {
     this.#world = world
@@ -108,7 +106,10 @@ export class ScriptedClients {
     const pending = { due, connection }
     client.pending = pending
     microtasks.requestDrain()
-    const [call, response] = this.#send(due.call, connection)
+    const caller = { client: due.call.client, node, invokeUs: scheduler.nowUs }
+    // The parser allows calls to actors only in other suites.
+    const request = due.call.request as KeyRequest
+    const [call, response] = this.#requests.send(caller, request, connection.chainfire)
     this.#history.calls.push(call)
     response.then((outcome) => {
       if (client.pending !== pending) return
@@ -118,26 +119,6 @@ export class ScriptedClients {
       scheduler.note(call.client, 'answered', 0, observation.result)
       this.#finish(client, due, observation)
     })
-  }
-
-  #send(
-    { client, request }: ScriptedCall,
-    { node, chainfire }: Connection,
-  ): [Call, Promise<Outcome<unknown>>] {
-    const invokeUs = this.#world.scheduler.nowUs
-    const base = { client, node, invokeUs, returnUs: undefined, outcome: undefined }
-    if (request.kind === 'get') {
-      const range = rangeOf(request.key, '', { serializable: request.serializable })
-      return [{ type: 'range', request: range, ...base }, chainfire.range(range)]
-    }
-    const leaseId = (name: string): bigint => this.#leases.get(name) ?? FIRST_LEASE_ID
-    if (request.kind === 'keep-alive') {
-      const id = leaseId(request.lease)
-      return [{ type: 'keep-alive', id, ...base }, chainfire.keepAlive(id)]
-    }
-    if (request.kind === 'grant') this.#leases.set(request.lease, ++this.#lastLeaseId)
-    const command = commandOf(request, leaseId)
-    return [{ type: 'write', command, ...base }, chainfire.write(command)]
   }
 
   #finish(client: ClientState, { step, call }: DueCall, observation: Observation): void {
@@ -151,7 +132,34 @@ export class ScriptedClients {
   }
 }
 
-function observe(call: Call): Observation {
+/** Translates the requests of a schedule, in which leases have names, and sends them to Chainfire. */
+export class ChainfireRequests {
+  /** The ID of the latest grant under each name. */
+  readonly #leases = new Map<string, bigint>()
+  #lastLeaseId = FIRST_LEASE_ID
+
+  send(
+    caller: Pick<Call, 'client' | 'node' | 'invokeUs'>,
+    request: KeyRequest,
+    chainfire: Chainfire,
+  ): [Call, Promise<Outcome<unknown>>] {
+    const base = { ...caller, returnUs: undefined, outcome: undefined }
+    if (request.kind === 'get') {
+      const range = rangeOf(request.key, '', { serializable: request.serializable })
+      return [{ type: 'range', request: range, ...base }, chainfire.range(range)]
+    }
+    const leaseId = (name: string): bigint => this.#leases.get(name) ?? FIRST_LEASE_ID
+    if (request.kind === 'keep-alive') {
+      const id = leaseId(request.lease)
+      return [{ type: 'keep-alive', id, ...base }, chainfire.keepAlive(id)]
+    }
+    if (request.kind === 'grant') this.#leases.set(request.lease, ++this.#lastLeaseId)
+    const command = commandOf(request, leaseId)
+    return [{ type: 'write', command, ...base }, chainfire.write(command)]
+  }
+}
+
+export function observe(call: Call): Observation {
   const { outcome } = call
   if (outcome === undefined) return { result: 'unavailable' }
   if ('unavailable' in outcome) return { result: 'unavailable', reason: outcome.unavailable }
@@ -170,7 +178,7 @@ function observe(call: Call): Observation {
 type LeaseIds = (name: string) => bigint
 
 function commandOf(
-  request: Exclude<ScriptedRequest, { readonly kind: 'get' | 'keep-alive' }>,
+  request: Exclude<KeyRequest, { readonly kind: 'get' | 'keep-alive' }>,
   leaseId: LeaseIds,
 ): Command {
   switch (request.kind) {

@@ -43,7 +43,11 @@ export class LeadershipChecker {
   #sinceUs = new Map<string, number>()
   #topology = 0
 
-  constructor(world: ObservedWorld) {
+  readonly #limitUs: number
+
+  /** @param slowness The election timeout as a multiple of the default one. */
+  constructor(world: ObservedWorld, slowness = 1) {
+    this.#limitUs = slowness * LIMIT_US
     this.#world = world
   }
 
@@ -66,7 +70,7 @@ export class LeadershipChecker {
       const message = `${node.name} in term ${core.term} of ${group} ${problem}`
       const sinceUs = this.#sinceUs.get(message) ?? scheduler.nowUs
       seen.set(message, sinceUs)
-      if (scheduler.nowUs - sinceUs < LIMIT_US) continue
+      if (scheduler.nowUs - sinceUs < this.#limitUs) continue
       violations.push({ invariant: 'liveness.leadership', message, atUs: scheduler.nowUs })
     }
     this.#sinceUs = seen

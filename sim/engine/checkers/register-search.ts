@@ -36,7 +36,7 @@ interface Point {
 }
 
 /** A linearized prefix: the calls invoked before the point `next`, except those that are `open`. */
-interface Prefix {
+export interface Prefix {
   readonly next: number
   readonly open: readonly number[]
   readonly state: State
@@ -48,9 +48,21 @@ export function searchLinearization<Call extends RegisterCall>(
   calls: readonly Call[],
   budget = 200_000,
 ): SearchResult<Call> {
+  return searchOrders(calls, undefined, (prefix) => extensions(prefix, calls), budget)
+}
+
+type Timed = Pick<RegisterCall, 'invokeUs' | 'returnUs'>
+
+/** The search itself, for any model. `extend` returns the prefixes that are one call longer, the most likely first. */
+export function searchOrders<Call extends Timed>(
+  calls: readonly Call[],
+  initial: State,
+  extend: (prefix: Prefix) => Prefix[],
+  budget: number,
+): SearchResult<Call> {
   const points = pointsOf(calls)
   const seen = new Set<string>()
-  const stack: Prefix[] = [{ next: 0, open: [], state: undefined }]
+  const stack: Prefix[] = [{ next: 0, open: [], state: initial }]
   let farthest = 0
   let steps = 0
   for (let popped = stack.pop(); popped !== undefined; popped = stack.pop()) {
@@ -61,7 +73,7 @@ export function searchLinearization<Call extends RegisterCall>(
     const key = digestOf(prefix)
     if (seen.has(key)) continue
     seen.add(key)
-    stack.push(...extensions(prefix, calls).reverse())
+    stack.push(...extend(prefix).reverse())
   }
   return { verdict: 'not linearizable', call: calls[(points[farthest] as Point).call] as Call }
 }
@@ -108,7 +120,7 @@ function extensions(
 }
 
 /** Sorts invocations before returns at the same time, so that touching calls are concurrent. */
-function pointsOf(calls: readonly RegisterCall[]): Point[] {
+function pointsOf(calls: readonly Timed[]): Point[] {
   const points: Point[] = []
   calls.forEach((call, i) => {
     points.push({ timeUs: call.invokeUs, call: i, end: false })

@@ -84,6 +84,6 @@ export async function saveSchedule(
     `${stem.length > 70 ? `${stem.slice(0, 50)}-${stem.slice(-19)}` : stem}.yaml`,
   )
   makeDirectory(directory)
-  await writeFile(file, formatSchedule(schedule))
+  await writeFile(file, formatSchedule(schedule, directory))
   return file
 }

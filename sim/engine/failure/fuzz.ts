@@ -1,5 +1,6 @@
 /** Runs seeds in parallel for some time, and explains the first failure of each kind. */
 
+import type { ScheduleDefaults } from '../faults/parse.ts'
 import type { Schedule } from '../faults/schedule.ts'
 import { EXIT, type RunReport } from '../report.ts'
 import type { RunSchedule } from '../run.ts'
@@ -11,6 +12,7 @@ export interface FuzzedSuite extends Pick<ExplainOptions, 'replay'> {
   readonly name: string
   readonly run: RunSchedule
   scheduleForSeed(seed: number): Schedule
+  readonly scheduleDefaults?: ScheduleDefaults | undefined
 }
 
 /** The failures of one suite that violate the same invariant. */

@@ -53,7 +53,8 @@ export function withSteps(
   early: boolean,
 ): Schedule {
   const times = steps.filter(isTimed).map(({ atUs, on }) => atUs - (on ? 0 : EARLIEST_STEP_US))
-  const spareUs = early && times.length > 0 ? Math.min(...times) : 0
+  // The operations of runtime actors keep their times, and would miss the faults that have moved.
+  const spareUs = early && !schedule.workload.runtime && times.length > 0 ? Math.min(...times) : 0
   const shiftUs = Math.max(0, Math.floor(spareUs / SECOND)) * SECOND
   const durationUs = Math.max(
     SECOND,
@@ -126,8 +127,20 @@ export function withSeed(schedule: Schedule, seed: number, operations: number): 
   return withOperations({ ...schedule, seed }, operations)
 }
 
-/** Schedules with the same faults and a smaller cluster or workload, the smallest of each kind first. */
-export const OTHER_REDUCTIONS: readonly ((failing: Failing) => Schedule[])[] = [
+/** Returns schedules with the same faults and a smaller cluster or workload, the smallest first. */
+type Reduction = (failing: Failing) => Schedule[]
+
+/**
+ * An unmet expectation is a finding about one cluster under one load, and fewer nodes or clients could miss it for
+ * another reason. A user's configs and protocol are likewise meant for their own number of nodes.
+ */
+export function otherReductions({ schedule, report }: Failing): readonly Reduction[] {
+  const keepsSize =
+    report.verdict === 'expectation' || schedule.cluster.configured || schedule.workload.runtime
+  return keepsSize ? SIMPLER_RUNS : [...FEWER_PARTICIPANTS, ...SIMPLER_RUNS]
+}
+
+const FEWER_PARTICIPANTS: readonly Reduction[] = [
   ({ schedule }) =>
     fewer(schedule.workload.watchers, 0).map((watchers) => withWorkload(schedule, { watchers })),
   (failing) => {
@@ -135,6 +148,9 @@ export const OTHER_REDUCTIONS: readonly ((failing: Failing) => Schedule[])[] = [
     return fewer(timed.workload.clients, 1).map((clients) => withWorkload(timed, { clients }))
   },
   ({ schedule }) => [1, 3].flatMap((nodes) => withNodes(schedule, nodes) ?? []),
+]
+
+const SIMPLER_RUNS: readonly Reduction[] = [
   ({ schedule }) => [
     {
       ...schedule,

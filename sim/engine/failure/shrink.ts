@@ -9,7 +9,7 @@ import {
   cutAtViolation,
   type Failing,
   isOperation,
-  OTHER_REDUCTIONS,
+  otherReductions,
   pairsOfChoices,
   partsOfChoices,
   subsetsOf,
@@ -87,9 +87,10 @@ export const formatSize = (size: Size): string =>
 
 /**
  * Identifies a kind of failure. All conditions of recovery share the invariant `liveness`, and a
- * smaller cluster could miss another of them for good reason, so their messages count too.
+ * smaller cluster could miss another of them for good reason, so their messages count too. So does the cause of an outage.
  */
 export function failureKind({ violations: [first] }: RunReport): string | undefined {
+  if (first?.cause !== undefined) return `${first.invariant}: ${first.cause}`
   if (first?.invariant !== 'liveness') return first?.invariant
   const words = first.message.match(/\b[a-z]+\b/gi) ?? []
   return `liveness: ${words.slice(0, 3).join(' ')}`
@@ -117,7 +118,7 @@ export async function shrink(
   for (const variants of ROUNDS) {
     while (await search.removeFaults(variants));
     if (search.best.schedule.timeline.length > FEW_FAULTS && variants !== ROUNDS.at(-1)) continue
-    for (const reduce of OTHER_REDUCTIONS)
+    for (const reduce of otherReductions(failing))
       while (await search.tryAll(reduce(search.best), variants));
   }
   await search.cut()

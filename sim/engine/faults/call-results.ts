@@ -1,10 +1,12 @@
 /** Compares the result of a scripted call with the one that its step expects. */
 
+import { isDeepStrictEqual } from 'node:util'
+import { stringifyJson } from '../../../src/base/json.ts'
 import type { CallResult, ScriptedCall } from './schedule.ts'
 
 export interface Observation {
   readonly result: CallResult
-  readonly value?: string
+  readonly value?: unknown
   /** Why the call was not served. */
   readonly reason?: string
 }
@@ -16,11 +18,12 @@ export function mismatch(
 ): string | undefined {
   const { client, request, returns } = call
   const expected = call.expect ?? (returns === undefined ? [result] : ['ok'])
-  const subject = `the ${request.kind} of ${client}`
+  const subject = `the ${request.kind === 'actor' ? request.handler : request.kind} of ${client}`
   if (!expected.includes(result)) {
-    const detail = reason ?? (value === undefined ? undefined : JSON.stringify(value))
+    const detail = reason ?? (value === undefined ? undefined : stringifyJson(value))
     return `${subject} ended with ${result}${detail ? ` (${detail})` : ''}; expected ${expected.join(' or ')}`
   }
-  if (result !== 'ok' || returns === undefined || value === returns) return undefined
-  return `${subject} returned ${JSON.stringify(value)}; expected ${JSON.stringify(returns)}`
+  if (result !== 'ok' || returns === undefined || isDeepStrictEqual(value, returns))
+    return undefined
+  return `${subject} returned ${stringifyJson(value)}; expected ${JSON.stringify(returns)}`
 }

@@ -90,6 +90,15 @@ const compare = mapping<ScriptedCompare>({
 
 const REQUESTS: Kinds<ScriptedRequest> = {
   ...WRITES,
+  actor: [
+    'Calls an actor. Needs cluster.config, or a simulation of runtime actors',
+    mapping({
+      actorKind: required('kind', name, "The actor's kind"),
+      key: optional('key', name, "The actor's key"),
+      handler: required('handler', name, 'The handler to call'),
+      input: optional('input', z.unknown(), "The handler's input"),
+    }),
+  ],
   get: [
     'Reads a key',
     mapping({ key, serializable: optional('serializable', flag, 'Allows a stale value', false) }),
@@ -138,7 +147,7 @@ const target: Codec<Target> = z.union([nodeName, list(nodeName, 1)], {
 const node = required(
   'node',
   target,
-  'The affected nodes: a name such as n1, a role such as leader, or a list of names and roles',
+  'The affected nodes: a name such as n1, a role such as leader, a label such as zone=a, or a list of those',
 )
 const oneNode = required(
   'node',
@@ -425,7 +434,7 @@ export const FAULTS: Kinds<Fault> = {
     }),
   ],
   call: [
-    'Makes one call to Chainfire from a scripted client',
+    'Makes one call from a scripted client',
     withOneOf<Omit<ScriptedCall, 'kind' | 'request'>, 'request', ScriptedRequest>(
       {
         client,
@@ -440,7 +449,16 @@ export const FAULTS: Kinds<Fault> = {
           results,
           'The result that the call must have, or a list of acceptable results',
         ),
-        returns: optional('returns', value, 'The value that a get must return if it finds the key'),
+        returns: optional(
+          'returns',
+          z.unknown(),
+          'The value that a get must return if it finds the key, or the reply that an actor must give',
+        ),
+        service: optional(
+          'service',
+          choice(['chainfire', 'flaredb'] as const),
+          'The service that gets a get, put or delete. flaredb needs cluster.config. Default: chainfire',
+        ),
       },
       'request',
       REQUESTS,

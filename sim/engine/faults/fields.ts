@@ -76,7 +76,10 @@ export function mapping<T>(fields: Fields<T>, meta: z.GlobalMeta = {}): Codec<T>
   return convert<Values, T>(
     object.meta(meta),
     (file) => {
-      const values = entries.map((each) => [each.property, file[each.key] ?? each.standard])
+      const values = entries.map((each) => [
+        each.property,
+        file[each.key] === undefined ? each.standard : file[each.key],
+      ])
       return Object.fromEntries(values.filter(([, value]) => value !== undefined))
     },
     (value) => {

@@ -20,7 +20,15 @@ import { corrupt } from './corruption.ts'
 import { intrude } from './intruder.ts'
 import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
-import type { FaultOf, MarkTrigger, PersistPoint, Schedule, Step, Target } from './schedule.ts'
+import {
+  type FaultOf,
+  type MarkTrigger,
+  nodesMatching,
+  type PersistPoint,
+  type Schedule,
+  type Step,
+  type Target,
+} from './schedule.ts'
 import { StepResults } from './step-results.ts'
 import { Targets } from './targets.ts'
 
@@ -105,6 +113,10 @@ export class Injector {
   /** Starts the initial members and the timeline. */
   start(): void {
     for (const name of this.#world.initialMembers) this.#world.node(name).start()
+    for (const { config, role } of this.#schedule.cluster.configured ?? []) {
+      const join = { kind: 'join', node: config.node, role } as const
+      if (role !== 'voter') this.#changes.submit(this.#world.node(config.node), join)
+    }
     for (const step of this.#schedule.timeline) {
       if (step.on === undefined) this.#scheduleStep(step, step.atUs, undefined)
     }
@@ -463,6 +475,7 @@ export class Injector {
     const { nodes, initialMembers } = this.#world
     if (this.#diskLost || nodes.some(({ wipes }) => wipes > 0))
       return 'a run loses at most one disk'
+    if (this.#world.isStandalone) return undefined
     if (initialMembers.length < 3) return 'it needs three initial members'
     if (!initialMembers.includes(node.name)) return 'only initial members can rejoin'
     return undefined
@@ -510,7 +523,7 @@ export class Injector {
 
   /** Restarts a wiped node with `rejoin`, as its exit message instructs the operator to. */
   #rejoin(node: SimNode): void {
-    if (this.#stopped) return
+    if (this.#stopped || this.#world.isStandalone) return
     this.#rejoins.add(node.name)
     if (this.#world.member(node) === undefined) this.#kill(node)
     this.#start(node)
@@ -614,6 +627,7 @@ export class Injector {
       replicas: names(world.replicas),
       leader: world.leader()?.name,
       trigger,
+      labelled: (label: string) => nodesMatching(this.#schedule.cluster, label),
       leadsRegion: (name: string) => world.leadsRegion(world.node(name)),
     }
     return new Targets(view, this.#randomOf(step, 'inject'))

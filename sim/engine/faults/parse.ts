@@ -1,36 +1,72 @@
 /** Parses schedule files. Errors list every problem with its line and, where possible, a fix. */
 
+import { dirname, relative, resolve } from 'node:path'
 import type { z } from 'zod'
+import { propertiesOf } from '../../../src/base/properties.ts'
 import { readDocument } from '../../../src/node/config/document.ts'
 import { ConfigError } from '../../../src/node/config/problem.ts'
-import { findProblems, type Problem } from './rules.ts'
-import type { Schedule, Step } from './schedule.ts'
-import { scheduleSchema, type WrittenStep } from './schema.ts'
+import { readConfigs } from '../configs.ts'
+import { findConflicts, findProblems, type Problem } from './rules.ts'
+import type { ClusterSpec, Schedule, Step } from './schedule.ts'
+import { DEFAULT_CLUSTER, scheduleSchema, type WrittenStep } from './schema.ts'
 
 export { ConfigError as ScheduleError }
 
-/** `file` is used in messages only. Throws `ScheduleError`. */
-export function parseSchedule(file: string, text: string): Schedule {
+/** The values that a simulation of runtime actors gives to the keys that a handwritten file omits, as they would be written. */
+export type ScheduleDefaults = Readonly<Record<'cluster' | 'workload', object>>
+
+/** `file` appears in messages, and the paths in the text are relative to it. Throws `ScheduleError`. */
+export function parseSchedule(file: string, text: string, defaults?: ScheduleDefaults): Schedule {
   const { values, locate } = readDocument(file, text)
-  const parsed = scheduleSchema.safeParse(values, { reportInput: true })
-  const problems = parsed.success
-    ? findProblems(parsed.data)
-    : parsed.error.issues.flatMap(toProblems)
-  if (!parsed.success || problems.length > 0) {
-    throw new ConfigError(
+  const errorOf = (problems: readonly Problem[]) =>
+    new ConfigError(
       problems.map(({ path, message }) => ({
         location: locate(path),
         path: path.join('.'),
         message,
       })),
     )
-  }
-  const { format: _, timeline, ...schedule } = parsed.data
+  const parsed = scheduleSchema.safeParse(withDefaults(values, defaults), { reportInput: true })
+  if (!parsed.success) throw errorOf(parsed.error.issues.flatMap(toProblems))
+  const { cluster, workload } = parsed.data
+  const conflicts = findConflicts(propertiesOf(values), workload)
+  if (conflicts.length > 0) throw errorOf(conflicts)
+  const complete = { ...parsed.data, cluster: withConfigs(cluster, dirname(file)) }
+  const problems = findProblems(complete)
+  if (problems.length > 0) throw errorOf(problems)
+  const { format: _, timeline, ...schedule } = complete
   const steps = timeline.flatMap((written, i) => {
     const location = schedule.expect.allSteps && { location: locate(['timeline', i]) }
     return expand(written).map((step) => ({ ...step, ...location }))
   })
   return { ...schedule, timeline: steps }
+}
+
+function withDefaults(values: unknown, defaults: ScheduleDefaults | undefined): unknown {
+  const { cluster = {}, workload = {} } = propertiesOf(values)
+  // A saved schedule omits what equals the format's own defaults, so it must not get others.
+  if (defaults === undefined || propertiesOf(workload).runtime === true) return values
+  const merge = (base: object, own: unknown) =>
+    typeof own === 'object' ? { ...base, ...own } : own
+  return {
+    ...propertiesOf(values),
+    cluster: merge(defaults.cluster, cluster),
+    workload: merge(defaults.workload, workload),
+  }
+}
+
+/** Reads the configs that a cluster names, if any. Its paths are relative to `directory`. Throws `ScheduleError`. */
+export function withConfigs(cluster: ClusterSpec, directory: string): ClusterSpec {
+  if (cluster.config === undefined) return cluster
+  const config = resolve(directory, cluster.config)
+  const configured = readConfigs(relative('', config) || '.')
+  const nodes = configured.filter(({ role }) => role === 'voter').length
+  return {
+    ...cluster,
+    ...{ config, configured, nodes, joiningNodes: configured.length - nodes },
+    ...(cluster.actors && { actors: cluster.actors.map((file) => resolve(directory, file)) }),
+    flare: configured[0]?.config.flare.enabled ? DEFAULT_CLUSTER.flare : undefined,
+  }
 }
 
 function toProblems(issue: z.core.$ZodIssue): Problem[] {

@@ -1,16 +1,20 @@
 /** Checks of a schedule file that involve more than one key, or names that the code defines. */
 
+import { propertiesOf } from '../../../src/base/properties.ts'
 import { actorKinds } from '../actor-kinds.ts'
 import { ALL_MARKS } from '../marks.ts'
 import { suggest } from './fields.ts'
 import {
   type ClusterSpec,
   type Fault,
+  labelsOf,
   nodeNames,
   ROLES,
   type ScriptedCall,
   type ServiceLimits,
   type Target,
+  type WorkloadSpec,
+  zoneOfNode,
 } from './schedule.ts'
 import type { WrittenSchedule, WrittenStep } from './schema.ts'
 
@@ -42,6 +46,35 @@ const GROUP_ROLES = ['minority', 'majority', 'all', 'rest']
 const ONE_NODE: readonly Fault['kind'][] = ['call', 'replace', 'store', 'transfer']
 const MAX_REPETITIONS = 10_000
 
+/** These faults need spare nodes, or a workload that only the built-in suites have. */
+const NOT_WITH_CONFIGS: readonly Fault['kind'][] = ['join', 'replace', 'misconfigure', 'probe']
+/** These faults act on Plasma's own services. */
+const NOT_WITH_RUNTIME_ACTORS: readonly Fault['kind'][] = [
+  ...NOT_WITH_CONFIGS,
+  ...(['promote', 'remove', 'invalid-change', 'install', 'finalize'] as const),
+  ...(['transfer', 'region', 'store', 'lose-calls'] as const),
+]
+const COMMON_WORKLOAD_KEYS = [
+  'clients',
+  'operations',
+  'duration',
+  'think-time',
+  'custom',
+  'test',
+  'only',
+]
+/** The keys that have an effect with `cluster.config`, and with runtime actors. */
+const USABLE_KEYS = {
+  configs: {
+    cluster: ['config', 'actors'],
+    workload: [...COMMON_WORKLOAD_KEYS, 'keys', 'watchers', 'faults', 'upgrade', 'handler-time'],
+  },
+  runtime: {
+    cluster: ['nodes', 'shards', 'fidelity', 'compact-entries', 'keep-entries'],
+    workload: [...COMMON_WORKLOAD_KEYS, 'runtime'],
+  },
+}
+
 const problem = (message: string, ...path: PropertyKey[]): Problem => ({ path, message })
 
 function* under(path: readonly PropertyKey[], problems: Problems): Problems {
@@ -53,6 +86,9 @@ function* known(noun: string, name: string, valid: readonly string[], ...path: P
   yield problem(`unknown ${noun} ${name}; ${suggest(name, valid)}`, ...path)
 }
 
+const NAMES_ONLY: readonly string[] = []
+const LABELS_FIX = 'use cluster.config, and set flare.labels in the configs'
+
 function* knownNode(
   name: string,
   cluster: ClusterSpec,
@@ -60,7 +96,12 @@ function* knownNode(
   ...path: PropertyKey[]
 ): Problems {
   const names = nodeNames(cluster)
-  if (!/^n\d+$/.test(name)) yield* known('node', name, [...names, ...roles], ...path)
+  if (name.includes('=') && roles !== NAMES_ONLY) {
+    const labels = [...new Set(names.flatMap((node) => labelsOf(cluster, node)))]
+    if (labels.length > 0) yield* known('label', name, labels, ...path)
+    else yield problem(`no node has the label ${name}; ${LABELS_FIX}`, ...path)
+  } else if (cluster.configured || !/^n\d+$/.test(name))
+    yield* known('node', name, [...names, ...roles], ...path)
   else if (!names.includes(name))
     yield problem(
       `unknown node ${name}; the last one is ${names.at(-1)}, see cluster.nodes`,
@@ -68,13 +109,43 @@ function* knownNode(
     )
 }
 
+/** Finds the keys that would silently have no effect. It looks at the file's own `values`, which have no defaults. */
+export function findConflicts(
+  values: Record<string, unknown>,
+  { runtime }: WorkloadSpec,
+): Problem[] {
+  const { config, actors } = propertiesOf(values.cluster)
+  if (!runtime && config === undefined)
+    return actors === undefined ? [] : [problem('needs cluster.config', 'cluster', 'actors')]
+  const message = `has no effect ${runtime ? 'on runtime actors' : 'with cluster.config'}; remove it`
+  return Object.entries(USABLE_KEYS[runtime ? 'runtime' : 'configs']).flatMap(([section, usable]) =>
+    Object.keys(propertiesOf(values[section]))
+      .filter((key) => !usable.includes(key))
+      .map((key) => problem(message, section, key)),
+  )
+}
+
+function* checkNetwork({ cluster, network = [] }: WrittenSchedule): Problems {
+  const zones = new Set(nodeNames(cluster).map((node) => zoneOfNode(cluster, node)))
+  for (const [i, { between }] of network.entries()) {
+    if (between === undefined && zones.size < 2)
+      yield problem(
+        `applies between zones, but there is only one; add "between", or ${LABELS_FIX}`,
+        i,
+      )
+    if (between && between.length > 2) yield problem('must have exactly two ends', i, 'between')
+    for (const end of between ?? []) yield* knownNode(end, cluster, [], i, 'between')
+  }
+}
+
 export function findProblems(schedule: WrittenSchedule): Problem[] {
   const { cluster, clocks, timeline, expect } = schedule
   return [
     ...Object.keys(expect.allSteps ? clocks : {}).flatMap((name) => [
-      ...knownNode(name, cluster, [], 'clocks', name),
+      ...knownNode(name, cluster, NAMES_ONLY, 'clocks', name),
     ]),
     ...checkServices(schedule),
+    ...under(['network'], checkNetwork(schedule)),
     ...timeline.flatMap((step, i) => [...under(['timeline', i], checkStep(step, schedule))]),
     ...expect.marks.flatMap((mark, i) => [...known('mark', mark, ALL_MARKS, 'expect', 'marks', i)]),
     ...under(['expect'], checkBounds(expect)),
@@ -89,12 +160,14 @@ export function findProblems(schedule: WrittenSchedule): Problem[] {
 
 function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Problems {
   const { flare, iam } = cluster
-  if (cluster.nodes === 0 && (!workload.custom || timeline.length > 0))
+  if (cluster.nodes === 0 && (!workload.custom || workload.runtime || timeline.length > 0))
     yield problem(
       "must be at least 1, except in a user's simulation without a timeline",
       'cluster',
       'nodes',
     )
+  if (cluster.actors && !flare)
+    yield problem('needs flare.enabled in the configs', 'cluster', 'actors')
   if (flare && iam)
     yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
   if (flare && workload.backups)
@@ -198,7 +271,10 @@ function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule)
       yield problem('"trigger" is the node that reached a mark, so the step needs "on"', ...path)
     if (own.includes('region-leader') && cluster.flare === undefined)
       yield problem('region-leader needs cluster.flare; use leader', ...path)
-    if (ONE_NODE.includes(fault.kind) && (own.length > 1 || GROUP_ROLES.includes(own[0] ?? '')))
+    // A call to a label goes to the first node that has it.
+    const isGroup = (name = '') =>
+      GROUP_ROLES.includes(name) || (name.includes('=') && fault.kind !== 'call')
+    if (ONE_NODE.includes(fault.kind) && (own.length > 1 || isGroup(own[0])))
       yield problem('must be a single node, such as n1 or follower', ...path)
   }
   const others = names.filter((name) => name !== 'rest')
@@ -209,10 +285,15 @@ function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule)
 
 function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
   const { cluster, workload, timeline } = schedule
+  if (workload.runtime && NOT_WITH_RUNTIME_ACTORS.includes(fault.kind))
+    return yield problem("acts on Plasma's services, which nodes of runtime actors do not have")
+  if (cluster.configured && NOT_WITH_CONFIGS.includes(fault.kind))
+    return yield problem('cannot be combined with cluster.config')
   switch (fault.kind) {
     case 'throw':
       // The kinds of a user's actors are known only to the run.
-      if (!workload.actors) yield* known('actor', fault.actor, actorKinds(), 'actor')
+      if (!workload.actors && !workload.runtime)
+        yield* known('actor', fault.actor, actorKinds(), 'actor')
       return
     case 'region':
     case 'store':
@@ -263,10 +344,29 @@ function* checkDiskLoss({ cluster }: WrittenSchedule): Problems {
 const callsOf = ({ timeline }: WrittenSchedule): ScriptedCall[] =>
   timeline.map(({ fault }) => fault).filter((fault) => fault.kind === 'call')
 
-function* checkCall({ request, returns }: ScriptedCall, schedule: WrittenSchedule): Problems {
-  if (schedule.cluster.flare !== undefined) yield problem('needs Chainfire; remove cluster.flare')
+/** Checks that the cluster has the service that a call needs. */
+function* checkReceiver({ request, service }: ScriptedCall, schedule: WrittenSchedule): Problems {
+  const { configured, flare } = schedule.cluster
+  const isActor = request.kind === 'actor'
+  if (service !== undefined && !['get', 'put', 'delete'].includes(request.kind))
+    yield problem('applies only to get, put and delete', 'service')
+  if (service === 'flaredb' && 'lease' in request) yield problem('FlareDB has no leases', 'service')
+  if (schedule.workload.runtime) {
+    if (!isActor) yield problem('can call only your runtime actors; use "actor"')
+  } else if (isActor || service === 'flaredb') {
+    if (!configured || !flare) yield problem('needs cluster.config, with FlareDB enabled')
+    else if (isActor && request.key === undefined) yield problem('needs a key', 'actor')
+  } else if (flare && !configured) yield problem('needs Chainfire; remove cluster.flare')
+}
+
+function* checkCall(call: ScriptedCall, schedule: WrittenSchedule): Problems {
+  const { request, returns } = call
+  yield* checkReceiver(call, schedule)
+  if (request.kind === 'actor') return
   if (returns !== undefined && request.kind !== 'get')
-    yield problem('applies only to get', 'returns')
+    yield problem('applies only to get and actor', 'returns')
+  else if (returns !== undefined && typeof returns !== 'string')
+    yield problem('must be a string; put it in quotes', 'returns')
   const granted = callsOf(schedule).flatMap(({ request }) =>
     request.kind === 'grant' ? request.lease : [],
   )

@@ -4,8 +4,10 @@
  * run.
  */
 
+import { parseLabel, zoneOf } from '../../../src/core/membership/failure-domains.ts'
 import type { Role } from '../../../src/core/membership/roster.ts'
 import type { ShardLayout } from '../../../src/runtime/index.ts'
+import type { ConfiguredNode } from '../configs.ts'
 
 /** The description of one run: its seed, cluster, workload and timeline of faults. */
 export interface Schedule {
@@ -13,9 +15,21 @@ export interface Schedule {
   readonly seed: number
   readonly cluster: ClusterSpec
   readonly clocks: Readonly<Record<string, { readonly skewMs: number; readonly driftPpm: number }>>
+  /** If several entries apply to a link, the last one counts. */
+  readonly network?: readonly NetworkPath[]
   readonly workload: WorkloadSpec
   readonly timeline: readonly Step[]
   readonly expect: Expectations
+}
+
+/** The lasting properties of some links, in both directions. */
+export interface NetworkPath {
+  /** The two ends, as node names or labels. Default: any two nodes in different zones. */
+  readonly between?: readonly string[]
+  /** The range of the one-way latency, which is added to that of a local network. */
+  readonly latencyUs: readonly [low: number, high: number]
+  /** The share of frames that must be sent again, in parts per million. */
+  readonly lossPpm: number
 }
 
 export interface Bounds {
@@ -67,6 +81,12 @@ export const layoutOf = ({ cluster, workload }: Schedule): ShardLayout => ({
 })
 
 export interface ClusterSpec {
+  /** The directory of node configs that describes the cluster. The parser makes the path absolute. */
+  readonly config?: string
+  /** With `config`: the files of durable actors that are deployed, besides those that the configs list. */
+  readonly actors?: readonly string[]
+  /** With `config`: what the parser has read. It derives `nodes`, `joiningNodes` and `flare` from this. */
+  readonly configured?: readonly ConfiguredNode[]
   /** Number of initial members, named n1, n2 and so on. With 0, a user's actors run on a model. */
   readonly nodes: number
   /** Number of nodes that `join` steps can add. Their names continue the sequence. */
@@ -144,6 +164,8 @@ export interface WorkloadSpec {
   readonly actors?: boolean
   /** If true, the actors and the workload are a user's, so no built-in suite may run the schedule. */
   readonly custom?: boolean
+  /** With `custom`: the nodes run the user's runtime actors instead of Plasma's services. */
+  readonly runtime?: boolean
   /** With `custom`: they are those of the `realtime` suite. */
   readonly realtime?: boolean
   /** Likewise, of the `calls` suite. */
@@ -268,7 +290,7 @@ export const ROLES = [
   'trigger',
 ] as const
 
-/** A node name or a role, or a list of them. */
+/** A node name, a role or a label such as `zone=a`, or a list of them. */
 export type Target = string | readonly string[]
 
 export interface Step {
@@ -435,12 +457,12 @@ export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K
 
 /**
  * `not-found`: the key or the lease does not exist. `unavailable`: the call failed or got no
- * response, so a write may still take effect.
+ * response, so a write may still take effect. `refused`: a durable actor's handler threw.
  */
-export const CALL_RESULTS = ['ok', 'not-found', 'compare-failed', 'unavailable'] as const
+export const CALL_RESULTS = ['ok', 'not-found', 'compare-failed', 'refused', 'unavailable'] as const
 export type CallResult = (typeof CALL_RESULTS)[number]
 
-/** A call to Chainfire by a named client. A client makes one call at a time, and does not retry. */
+/** A call by a named client. A client makes one call at a time, and does not retry. */
 export interface ScriptedCall {
   readonly kind: 'call'
   readonly client: string
@@ -449,12 +471,25 @@ export interface ScriptedCall {
   readonly request: ScriptedRequest
   /** The acceptable results. */
   readonly expect?: readonly CallResult[]
-  /** The value that a `get` must return if it finds the key. */
-  readonly returns?: string
+  /** The value that a `get` must return if it finds the key, or the reply that an actor must give. */
+  readonly returns?: unknown
+  /** The service that gets a `get`, `put` or `delete`. Default: Chainfire. */
+  readonly service?: 'chainfire' | 'flaredb'
+}
+
+export type ScriptedRequest = KeyRequest | ActorRequest
+
+/** Calls a durable actor, or a runtime actor on the call's node. */
+export interface ActorRequest {
+  readonly kind: 'actor'
+  readonly actorKind: string
+  readonly key?: string
+  readonly handler: string
+  readonly input?: unknown
 }
 
 /** Leases have names. All clients of a schedule share them. */
-export type ScriptedRequest =
+export type KeyRequest =
   | ScriptedWrite
   | { readonly kind: 'get'; readonly key: string; readonly serializable: boolean }
   | {
@@ -507,4 +542,43 @@ export type MemberChange =
   | { readonly kind: 'invalid-change'; readonly change: (typeof INVALID_CHANGES)[number] }
 
 export const nodeNames = (cluster: ClusterSpec): string[] =>
+  cluster.configured?.map(({ config }) => config.node) ??
   Array.from({ length: cluster.nodes + cluster.joiningNodes }, (_, i) => `n${i + 1}`)
+
+export const configOf = (cluster: ClusterSpec, node: string) =>
+  cluster.configured?.find(({ config }) => config.node === node)?.config
+
+/** Returns the zone and the rack of a node, as far as `locations` gives them. */
+export const locationOf = (spec: FlareSpec | undefined, node: string): string[] =>
+  spec?.locations?.[Number(node.slice(1)) - 1]?.split('/', 2) ?? []
+
+/** Returns a node's labels, such as `zone=a`. */
+export const labelsOf = (cluster: ClusterSpec, node: string): readonly string[] =>
+  configOf(cluster, node)?.flare.labels ??
+  locationOf(cluster.flare, node).map((value, level) => `${level === 0 ? 'zone' : 'rack'}=${value}`)
+
+export const zoneOfNode = (cluster: ClusterSpec, node: string): string | undefined =>
+  zoneOf({ labels: labelsOf(cluster, node).map(parseLabel) })
+
+/** Returns the node with this name, or the nodes with this label. */
+export const nodesMatching = (cluster: ClusterSpec, word: string): string[] =>
+  nodeNames(cluster).filter((node) => node === word || labelsOf(cluster, node).includes(word))
+
+/** Returns the entry of `network` that applies to the link between two nodes. */
+export function pathBetween({ cluster, network = [] }: Schedule, a: string, b: string) {
+  const isEnd = (node: string, end = '') => nodesMatching(cluster, end).includes(node)
+  return network.findLast(({ between }) => {
+    if (between === undefined) return zoneOfNode(cluster, a) !== zoneOfNode(cluster, b)
+    const [one, other] = between
+    return (isEnd(a, one) && isEnd(b, other)) || (isEnd(a, other) && isEnd(b, one))
+  })
+}
+
+/** Returns how many times longer than by default the slowest node waits before an election. It is at least 1. */
+export const slownessOf = ({ configured = [] }: ClusterSpec): number =>
+  Math.max(
+    1,
+    ...configured.map(({ config: { raft } }) =>
+      Math.ceil((raft.tickMs * raft.electionTicks) / 1000),
+    ),
+  )

@@ -13,6 +13,7 @@ import {
   list,
   mapping,
   optional,
+  PERCENTAGE,
   required,
   SIZE,
   text,
@@ -28,6 +29,7 @@ import {
   FLARE_OPERATION_NAMES,
   type FlareSpec,
   type MarkTrigger,
+  type NetworkPath,
   type Schedule,
   type ServiceLimits,
   type ServiceWindow,
@@ -112,11 +114,23 @@ const flare = mapping<FlareSpec>({
   leaderZone: optional('leader-zone', text(31), 'The zone in which all leaders should be'),
 })
 
-type ClusterKeys = Omit<ClusterSpec, 'keepEntries'> & { readonly keepEntries?: number | undefined }
+type ClusterKeys = Omit<ClusterSpec, 'keepEntries' | 'configured'> & {
+  readonly keepEntries?: number | undefined
+}
 const defaultKeepEntries = (spec: ClusterKeys): number => Math.floor(spec.compactEntries / 4)
 
 const cluster = convert<ClusterKeys, ClusterSpec>(
   mapping<ClusterKeys>({
+    config: optional(
+      'config',
+      text(4096),
+      'A directory of node configs that describes the cluster, relative to this file. It replaces the keys below, except actors',
+    ),
+    actors: optional(
+      'actors',
+      list(text(4096)),
+      'With config: files of durable actors that are deployed to the cluster, relative to this file',
+    ),
     nodes: optional(
       'nodes',
       integer(0, 9),
@@ -175,6 +189,24 @@ const cluster = convert<ClusterKeys, ClusterSpec>(
     spec.keepEntries === defaultKeepEntries(spec) ? { ...spec, keepEntries: undefined } : spec,
 )
 
+/** The cluster of a schedule file that says only `flare: {}`. */
+export const DEFAULT_CLUSTER: ClusterSpec = cluster.parse({ flare: {} })
+
+const networkPath = mapping<NetworkPath>({
+  between: optional(
+    'between',
+    list(name, 2),
+    'Two node names or labels, such as [zone=a, zone=b]. Default: any two nodes in different zones',
+  ),
+  latencyUs: optional('latency', times, 'The one-way latency, or its range', '0s'),
+  lossPpm: optional(
+    'loss',
+    PERCENTAGE.between(0, 500_000),
+    'The share of packets that are lost. Links send them again, so loss shows as delay',
+    '0%',
+  ),
+})
+
 const clock = mapping<Schedule['clocks'][string]>({
   skewMs: optional(
     'skew',
@@ -211,6 +243,11 @@ const workload = mapping<WorkloadSpec>({
     'custom',
     flag,
     'Marks a schedule whose actors and workload are supplied by a call of simulate()',
+  ),
+  runtime: optional(
+    'runtime',
+    flag,
+    'Marks a schedule that a simulation of runtime actors has saved',
   ),
   realtime: optional('realtime', flag, 'Runs the built-in realtime suite. Needs custom: true'),
   calls: optional('calls', flag, 'Runs the built-in calls suite. Needs custom: true'),
@@ -490,6 +527,11 @@ export const scheduleSchema = mapping<WrittenSchedule>(
       z.record(z.string(), clock, { error: 'must be a mapping' }),
       "The skew and drift of each node's clock, by node name",
       {},
+    ),
+    network: optional(
+      'network',
+      list(networkPath),
+      'The latency and loss between zones or nodes. If several entries apply to a link, the last one counts',
     ),
     workload: optional(
       'workload',

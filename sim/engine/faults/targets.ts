@@ -14,6 +14,8 @@ export interface ClusterView {
   /** The node whose coverage mark triggered the step. */
   readonly trigger: string | undefined
   leadsRegion(node: string): boolean
+  /** Returns the nodes with a label such as `zone=a`. */
+  labelled?(label: string): readonly string[]
 }
 
 /** A direction of a link. */
@@ -77,6 +79,8 @@ export class Targets {
 
   #select(name: string): readonly string[] {
     const { nodes, members, replicas, leader, trigger } = this.#view
+    // A config may give a node a name that is also a role.
+    if (nodes.includes(name)) return [name]
     switch (name) {
       case 'all':
         return nodes
@@ -97,7 +101,7 @@ export class Targets {
       case 'majority':
         return this.#pickMany(Math.floor(members.length / 2) + 1)
       default:
-        return [name]
+        return name.includes('=') ? (this.#view.labelled?.(name) ?? []) : [name]
     }
   }
 

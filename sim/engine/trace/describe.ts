@@ -1,5 +1,7 @@
 /** Turns messages, calls and actors' states into short text or plain JSON. */
 
+import { Payload } from '../../../src/actors/standalone/payload.ts'
+import { decodeData } from '../../../src/actors/standalone/plain-data.ts'
 import { clip } from '../../../src/formats/history.ts'
 
 const MAX_LINE = 400
@@ -23,6 +25,7 @@ const isDefault = (value: unknown): boolean =>
 
 /** One line of bounded length. Fields that are zero, false or empty are left out, unless `exact`. */
 export function describe(value: unknown, exact = false): string {
+  if (value instanceof Payload) return describe(decodeData(value.bytes), true)
   let line = ''
   const writeAll = (open: string, items: Iterable<readonly [string, unknown]>, close: string) => {
     let separator = ''
@@ -41,6 +44,8 @@ export function describe(value: unknown, exact = false): string {
       .map(([name, field]) => [`${name}=`, field])
   const write = (item: unknown): void => {
     if (item instanceof Uint8Array) line += bytesText(item)
+    else if (item instanceof Set || item instanceof Map) write([...item])
+    else if (item instanceof Date) line += item.toJSON()
     else if (Array.isArray(item))
       writeAll(
         '[',

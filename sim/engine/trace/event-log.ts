@@ -11,6 +11,8 @@ const MAX_ENTRIES_BYTES = 128 * 1024 * 1024
 
 export interface Cause {
   readonly event: number | undefined
+  /** For a message of a user's runtime actor: what the sending event says if the message never arrives. */
+  readonly ifLost?: string
   /** Set for code outside of actors, which may have acted on a client's call at that time. */
   readonly external?: { readonly node: string; readonly atUs: number }
 }
@@ -46,9 +48,9 @@ export class EventLog {
     return this.#clock.nowUs
   }
 
-  /** Whether the period of interest is over. */
+  /** Whether the period of interest is over, or has not begun because the cluster is still warming up. */
   get isClosed(): boolean {
-    return this.nowUs > (this.#options.untilUs ?? Number.POSITIVE_INFINITY)
+    return this.nowUs < 0 || this.nowUs > (this.#options.untilUs ?? Number.POSITIVE_INFINITY)
   }
 
   get added(): number {

@@ -9,13 +9,16 @@ const MAX_LINE = 180
 
 /** The faults, leaders, operations and messages that led to the first violation. */
 export function formatExplanation(trace: Trace): string[] {
-  if (trace.story) return [...trace.story]
+  const text = trace.story ?? trace.narrative
+  if (text) return [...text]
   const wanted = new Set(trace.explanation)
   const events = trace.events.filter(({ id }) => wanted.has(id))
   const linesOf = (matches: (event: TraceEvent) => boolean) => events.filter(matches).map(lineOf)
   const actors = new Set(events.map(({ actor }) => actor))
   const leaders = trace.spans.filter(({ type }) => type === 'leader')
   const involved = leaders.filter(({ label }) => actors.has(label.split(',')[0]))
+  // The messages at the end of an outage say nothing about its cause.
+  const isOutage = trace.violations[0]?.cause !== undefined
   return [
     ...section(
       'faults before it',
@@ -32,11 +35,11 @@ export function formatExplanation(trace: Trace): string[] {
     ),
     ...section(
       'operations involved',
-      linesOf(({ type }) => type === 'invoke' || type === 'return'),
+      linesOf(({ type }) => !isOutage && (type === 'invoke' || type === 'return')),
     ),
     ...section(
       'messages that led to it',
-      linesOf(({ actor }) => actor !== undefined),
+      linesOf(({ actor }) => !isOutage && actor !== undefined),
     ),
   ]
 }

@@ -42,6 +42,11 @@ export class InFlight<Sender> {
       this.#senders.delete(oldest)
   }
 
+  /** The senders of the messages that have not been received. */
+  get remaining(): Sender[] {
+    return [...this.#senders.values()].flat()
+  }
+
   /** Of equal messages it takes the latest, because earlier ones may have been lost. */
   take(key: string): Sender | undefined {
     const senders = this.#senders.get(key)

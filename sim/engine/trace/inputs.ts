@@ -3,6 +3,7 @@
  * actors' definitions, so the runtime knows nothing of it and a run without it pays nothing.
  */
 
+import { Payload } from '../../../src/actors/standalone/payload.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import {
   type Actor,
@@ -45,6 +46,13 @@ export class InputRecorder {
   constructor(log: EventLog, spans: SpanRecorder) {
     this.#spans = spans
     this.#log = log
+  }
+
+  /** Returns a line for each message of a user's runtime actor that has not arrived, by the ID of the event that sent it. */
+  lostMessages(): Map<number | undefined, string[]> {
+    const lost = this.#inFlight.remaining.filter(({ ifLost }) => ifLost !== undefined)
+    const byEvent = [...Map.groupBy(lost, ({ event }) => event)]
+    return new Map(byEvent.map(([id, causes]) => [id, causes.map(({ ifLost = '' }) => ifLost)]))
   }
 
   createShard(platform: Platform, program: ShardProgram): Shard {
@@ -139,7 +147,8 @@ export class InputRecorder {
       if (this.#log.isClosed) return value
       const result: Result = ok ? { ok, value } : { ok, reason: 'rejected', error: value }
       const key = this.#inFlight.replyKey(self.address, address, kind, result)
-      this.#inFlight.add(key, this.#cause(self))
+      const lost = address.kind !== EXTERNAL && ifLost(`reply to ${kind}`, value, address)
+      this.#inFlight.add(key, { ...this.#cause(self), ...lost })
       return value
     }
     return {
@@ -179,7 +188,9 @@ export class InputRecorder {
 
   #send<M extends Message>(self: Receiver, to: Address, message: M, from = self.address): M {
     if (this.#log.isClosed) return message
-    this.#inFlight.add(this.#inFlight.messageKey(from, to, message), this.#cause(self))
+    const lost = 'fields' in message && ifLost(message.kind, message.fields, to)
+    const key = this.#inFlight.messageKey(from, to, message)
+    this.#inFlight.add(key, { ...this.#cause(self), ...lost })
     return message
   }
 
@@ -195,10 +206,11 @@ export class InputRecorder {
       // Raft's messages all travel in one kind of envelope.
       const inner = (fields as { message?: { kind?: unknown } }).message
       const isEnvelope = typeof inner?.kind === 'string'
+      const own = 'fields' in fields && fields.fields instanceof Payload ? fields.fields : fields
       return {
         type: 'message',
         name: isEnvelope ? `${kind}.${inner.kind}` : kind,
-        detail: `from ${nameOf(from)}: ${describe(isEnvelope ? { ...inner, kind: '', from: '', to: '' } : fields)}`,
+        detail: `from ${nameOf(from)}: ${describe(isEnvelope ? { ...inner, kind: '', from: '', to: '' } : own)}`,
         cause: this.#inFlight.take(this.#inFlight.messageKey(from, to, message)),
       }
     }
@@ -248,9 +260,9 @@ export class InputRecorder {
 
   #run<T>(self: Receiver, input: () => Input, run: () => T): T {
     if (this.#log.isClosed) return run()
-    const { node, kind, key } = self.address
+    const { node } = self.address
     const outer = this.#current
-    const actor = kind === EXTERNAL ? kind : `${kind}/${key}`
+    const actor = actorOf(self.address)
     const event = this.#log.add({ process: node, actor, ...input() })
     this.#current = event
     try {
@@ -273,5 +285,12 @@ const plain = (type: Input['type'], name: string, cause?: Cause) => (): Input =>
   cause,
 })
 
-const nameOf = ({ node, kind, key }: Address): string =>
-  `${node} ${kind === EXTERNAL ? kind : `${kind}/${key}`}`
+const actorOf = ({ kind, key }: Address): string =>
+  kind === EXTERNAL || key === '' ? kind : `${kind}/${key}`
+
+const nameOf = (address: Address): string => `${address.node} ${actorOf(address)}`
+
+const ifLost = (name: string, content: unknown, to: Address) =>
+  content instanceof Payload && {
+    ifLost: `its ${`${name} ${describe(content)}`.trim()} does not reach ${nameOf(to)}`,
+  }

@@ -55,6 +55,7 @@ export class Recorder {
     )
     const ids = new Map(recorded.map(({ id }, index) => [id, index]))
     const states = new Map<string, number>()
+    const lost = this.inputs.lostMessages()
     const events = recorded.map((event, id): TraceEvent => {
       const { cause: _, state, invoke, ...fields } = event
       const cause = clients
@@ -62,8 +63,10 @@ export class Recorder {
         .map((each) => ids.get(each) ?? id)
         .find((each) => each < id)
       if (state !== undefined && !states.has(state)) states.set(state, states.size)
+      const notes = lost.get(event.id)
       return {
         ...fields,
+        ...(notes && { notes }),
         id,
         ...(cause !== undefined && { cause }),
         ...(invoke !== undefined && { invoke: ids.get(invoke) as number }),

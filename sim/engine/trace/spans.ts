@@ -86,8 +86,12 @@ export class SpanRecorder {
     if (isDown) this.#set(node, '', 'down')
   }
 
-  /** Looks for a Raft peer in the result of an actor's `inspect`. */
+  /** Looks for a Raft peer, or for a user's `isLeader`, in the result of an actor's `inspect`. */
   onInspect(node: string, actor: string, state: object): void {
+    if ('isLeader' in state && !('raft' in state)) {
+      this.#set(node, actor, state.isLeader === true ? actor : undefined)
+      return
+    }
     if (!('raft' in state) && !this.#open.get(node)?.has(actor)) return
     const core = 'raft' in state && state.raft instanceof RaftMachine ? state.raft.core : undefined
     this.#set(node, actor, core?.role === 'leader' ? `${actor}, term ${core.term}` : undefined)

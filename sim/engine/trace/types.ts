@@ -62,6 +62,8 @@ export interface Trace {
   readonly endUs: number
   /** Of a user's simulation, whose `nodes` are its actors and effects: the explanation as text. */
   readonly story?: readonly string[]
+  /** Of a simulation of runtime actors: the explanation as text. */
+  readonly narrative?: readonly string[]
   /** The same run in terms of Plasma's own actors, if it had nodes. */
   readonly internals?: Trace
   /** One line for everything that happened, from the start and up to 128 MiB, to compare two runs. */

@@ -22,13 +22,14 @@ export class NodeClock implements Clock {
   #driftPpm: number
   #skewMs: number
   /** Virtual time and local time at which the current drift took effect. */
-  #baseVirtualUs = 0
+  #baseVirtualUs: number
   #baseLocalUs: number
 
   constructor(scheduler: Scheduler, fault: ClockFault, startUs: number) {
     this.#scheduler = scheduler
     this.#driftPpm = fault.driftPpm
     this.#skewMs = fault.skewMs
+    this.#baseVirtualUs = scheduler.nowUs
     this.#baseLocalUs = startUs
   }
 
@@ -43,6 +44,13 @@ export class NodeClock implements Clock {
   /** Moves the wall clock without affecting the monotonic clock. */
   jump(byMs: number): void {
     this.#skewMs += byMs
+  }
+
+  /** Sets the monotonic clock, as the start of a process does, without affecting the wall clock. */
+  restartMonotonic(atMs: number): void {
+    const byMs = atMs - this.monotonicMs()
+    this.#baseLocalUs += byMs * 1000
+    this.#skewMs -= byMs
   }
 
   setDrift(ppm: number): void {

@@ -20,6 +20,14 @@ export class MicrotaskDrain {
     this.#drainRequested = true
   }
 
+  /** Wraps a function that may settle a promise. */
+  draining(settle: () => void): () => void {
+    return () => {
+      this.requestDrain()
+      settle()
+    }
+  }
+
   /** Runs all pending microtasks. Call only between events. */
   drain(): Promise<void> {
     this.#drainRequested = false

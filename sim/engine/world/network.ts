@@ -10,6 +10,7 @@
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { LinkEvents, LinkLane, LinkPeer, Links, PeerIdentity } from '../../../src/net/link.ts'
+import type { NetworkPath } from '../faults/schedule.ts'
 import { hashBytes } from './hash.ts'
 import type { Randomness, RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -90,6 +91,8 @@ interface Link {
   readonly ends: readonly [NodeState, NodeState]
   readonly directions: readonly [Direction, Direction]
   readonly random: RandomStream
+  /** It is undefined within a local network. */
+  readonly path: NetworkPath | undefined
   /** The id of the connection that each side considers open, or 0. */
   readonly connectionIds: [number, number]
   lastConnectionId: number
@@ -124,7 +127,12 @@ export class Network {
   readonly #nodes = new Map<NodeName, NodeState>()
   readonly conditions: NetworkConditions = { ...NORMAL_CONDITIONS }
 
-  constructor(scheduler: Scheduler, randomness: Randomness, names: readonly NodeName[]) {
+  constructor(
+    scheduler: Scheduler,
+    randomness: Randomness,
+    names: readonly NodeName[],
+    pathOf: (a: NodeName, b: NodeName) => NetworkPath | undefined = () => undefined,
+  ) {
     this.#scheduler = scheduler
     for (const name of names) this.#nodes.set(name, { name, attached: undefined, silent: true })
     const nodes = [...this.#nodes.values()]
@@ -134,6 +142,7 @@ export class Network {
           ends: [a, b],
           directions: [new Direction(), new Direction()],
           random: randomness.stream('net', `${a.name}-${b.name}`),
+          path: pathOf(a.name, b.name),
           connectionIds: [0, 0],
           lastConnectionId: 0,
           dialling: false,
@@ -234,7 +243,7 @@ export class Network {
     const overtakes = lane === 'raft' && link.random.perMillion(this.conditions.reorderPpm)
     if (!overtakes) direction.send(inFlight)
     const label = { node: link.ends[other(side)].name, kind: `frame.${lane}` }
-    const delay = link.random.longTailed(low, high) + (frame.length >>> 7)
+    const delay = link.random.longTailed(low, high) + (frame.length >>> 7) + pathDelayUs(link)
     this.#scheduler.after(delay, { ...label, digest: hashBytes(frame) }, () => {
       inFlight.arrived = true
       if (overtakes && !direction.blocked) this.#deliver(link, side, inFlight)
@@ -371,6 +380,17 @@ export class Network {
     }
     throw new RangeError(`no link from ${from} to ${to}`)
   }
+}
+
+/** A sender notices a lost packet after about two round trips, and no sooner than this. */
+const MIN_RETRANSMIT_US = 10_000
+
+function pathDelayUs({ path, random }: Link): number {
+  if (path === undefined) return 0
+  const oneWayUs = random.between(...path.latencyUs)
+  let delayUs = oneWayUs
+  while (random.perMillion(path.lossPpm)) delayUs += Math.max(MIN_RETRANSMIT_US, 4 * oneWayUs)
+  return delayUs
 }
 
 type Side = 0 | 1

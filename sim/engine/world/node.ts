@@ -9,9 +9,10 @@
 import { groupRange } from '../../../src/actors/chainfire/state-keys.ts'
 import { actorKeyOf } from '../../../src/actors/flaredb/peer-bootstrap.ts'
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
+import { replicaKeyOf } from '../../../src/actors/standalone/replicated/actor.ts'
 import { AuthMarker } from '../../../src/api/chainfire/auth/marker.ts'
 import { must } from '../../../src/base/assert.ts'
-import type { Bytes } from '../../../src/base/bytes.ts'
+import { type Bytes, EMPTY } from '../../../src/base/bytes.ts'
 import type { GroupId } from '../../../src/base/ids.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { Mark } from '../../../src/base/marks.ts'
@@ -44,6 +45,8 @@ import type { Scheduler } from './scheduler.ts'
 interface NodeSetup extends ShardLayout {
   readonly name: NodeName
   readonly config: ClusterConfig
+  /** The node runs a user's runtime actors, as in `src/node/standalone`. It has no roster, and links with every peer. */
+  readonly isStandalone?: boolean
   readonly scheduler: Scheduler
   readonly randomness: Randomness
   readonly network: Network
@@ -79,7 +82,7 @@ interface NodeEvents {
 }
 
 /** Thrown by `fatal` to unwind the stack of the exiting process. */
-class ProcessExit extends Error {
+export class ProcessExit extends Error {
   override readonly name = 'ProcessEnded'
 }
 
@@ -90,7 +93,8 @@ interface Process {
   readonly openShard: (setup: ShardStoreSetup) => OpenShardStore
   readonly shardStores: OpenShardStore[]
   readonly links: Links
-  readonly admission: PeerAdmission
+  /** It is undefined on a standalone node. */
+  readonly admission: PeerAdmission | undefined
   readonly shards: (Shard | undefined)[]
   readonly peers: Map<NodeName, ShardLayout>
   /** Virtual time of the last delivery per pair of shards, used to keep deliveries in order. */
@@ -176,8 +180,10 @@ export class SimNode {
   /** `rejoin` has an effect only on an empty data directory. */
   start(rejoin = false): void {
     if (this.#running !== undefined) return
-    const { disk, network, name, workers, userThreads, config } = this.setup
+    const { disk, network, name, workers, userThreads, config, isStandalone } = this.setup
     const number = ++this.#starts
+    // This exposes actors that store `nowMs`, or that compare it between nodes.
+    if (isStandalone) this.setup.clock.restartMonotonic(this.#random.below(1_000_000))
     this.setup.recorder?.spans.setDown(name, false)
     const { roster } = this.files
     if (roster === undefined) this.files.rejoined = rejoin
@@ -196,7 +202,7 @@ export class SimNode {
       identity,
       events: this.#linkEvents(number),
       greeting: () => this.greeting(),
-      admits: (greeting) => this.admits(greeting),
+      admits: (greeting) => isStandalone || this.admits(greeting),
       run: (kind, task) => this.#run(number, kind, task),
     })
     this.authMarker = new AuthMarker()
@@ -207,16 +213,18 @@ export class SimNode {
       openShard,
       shardStores: [],
       links,
-      admission: startAdmission(this.files, {
-        name,
-        start: `${name}/${number}`,
-        address: name,
-        config,
-        release: this.release,
-        rejoin: rejoin && roster === undefined,
-        onRoster: this.setup.events.onRosterCached,
-        report: this.setup.events.onViolation,
-      }),
+      admission: isStandalone
+        ? undefined
+        : startAdmission(this.files, {
+            name,
+            start: `${name}/${number}`,
+            address: name,
+            config,
+            release: this.release,
+            rejoin: rejoin && roster === undefined,
+            onRoster: this.setup.events.onRosterCached,
+            report: this.setup.events.onViolation,
+          }),
       shards,
       peers: new Map(),
       lastDeliveryUs: new Map(),
@@ -248,10 +256,11 @@ export class SimNode {
     const opened = Array.from({ length: this.#lastMisplaced + 1 }, (_, shard) =>
       this.#openShard(running, shard, undefined),
     )
+    const keyOf = this.setup.isStandalone ? replicaKeyOf : actorKeyOf
     const moves = logMoves(
       this.#lastMisplaced,
       (shard) => must(opened[shard], 'the shard is open').store,
-      (group) => shardOfKey(actorKeyOf(group), this.setup.workers),
+      (group) => shardOfKey(keyOf(group), this.setup.workers),
     )
     const closeNext = (): void => {
       const next = opened.pop()
@@ -282,6 +291,7 @@ export class SimNode {
   /** Returns the running process's handshake message. */
   greeting(): Bytes {
     const { admission } = must(this.#running, 'a handshake requires a running node')
+    if (admission === undefined) return EMPTY
     return encodeGreeting({
       profile: admission.profile(this.setup.clock.monotonicMs()),
       tuning: [],
@@ -294,7 +304,7 @@ export class SimNode {
    */
   admits(greeting: Bytes): boolean {
     const { profile } = decodeGreeting(greeting)
-    const decision = this.#running?.admission.admit(profile, this.setup.clock.monotonicMs())
+    const decision = this.#running?.admission?.admit(profile, this.setup.clock.monotonicMs())
     this.#obeyAdmission(decision?.type === 'exit' ? decision.reason : undefined)
     return decision?.type === 'accept'
   }
@@ -399,8 +409,8 @@ export class SimNode {
     return this.setup.program({
       disk: () => store.stats(),
       authMarker: this.authMarker,
-      roster: () => admission.roster,
-      confirmedRoster: () => admission.confirmedRoster,
+      roster: () => admission?.roster,
+      confirmedRoster: () => admission?.confirmedRoster,
       versions: () => this.versions,
       raiseDiskVersion: (version) =>
         onMainThread(() => {
@@ -410,7 +420,9 @@ export class SimNode {
         }),
       saveRoster: (roster, from) => {
         events.onRosterSeen(roster)
-        onMainThread(() => this.#obeyAdmission(admission.update(roster, clock.monotonicMs(), from)))
+        onMainThread(() =>
+          this.#obeyAdmission(admission?.update(roster, clock.monotonicMs(), from)),
+        )
       },
     })
   }
@@ -423,7 +435,7 @@ export class SimNode {
       this.crash()
       return
     }
-    for (const name of running?.admission.revoked() ?? []) {
+    for (const name of running?.admission?.revoked() ?? []) {
       running?.links.reject(nodeName(name), 'the node is no longer a member')
     }
   }
@@ -505,14 +517,14 @@ export class SimNode {
       up: (peer) => {
         this.setup.events.onPeerInput(peer.publicKey)
         running()?.peers.set(peer.name, { workers: peer.shards, userThreads: peer.userThreads })
-        running()?.admission.linkUp(
+        running()?.admission?.linkUp(
           decodeGreeting(peer.greeting).profile,
           this.setup.clock.monotonicMs(),
         )
       },
       down: (peer) => {
         running()?.peers.delete(peer.name)
-        running()?.admission.linkDown(peer.name, this.setup.clock.monotonicMs())
+        running()?.admission?.linkDown(peer.name, this.setup.clock.monotonicMs())
       },
       frame: (peer, _lane: LinkLane, bytes) => {
         this.setup.events.onPeerInput(peer.publicKey)

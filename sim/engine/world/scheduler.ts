@@ -38,11 +38,12 @@ export class Scheduler {
   readonly #heap = new Heap(runsBefore)
   readonly #hash = new RollingHash()
   readonly #nameHashes = new Map<string, number>()
-  #nowUs = 0
+  #nowUs: number
   #seq = 0
   #events = 0
 
-  constructor(ties: RandomStream) {
+  constructor(ties: RandomStream, startUs = 0) {
+    this.#nowUs = startUs
     this.#ties = ties
   }
 

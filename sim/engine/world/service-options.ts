@@ -47,13 +47,6 @@ export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOption
   }
 }
 
-/** Returns the zone and the rack of a node, as far as the schedule gives them. */
-export const locationOf = (spec: FlareSpec | undefined, node: string): string[] =>
-  spec?.locations?.[Number(node.slice(1)) - 1]?.split('/', 2) ?? []
-
-export const labelsOf = (spec: FlareSpec | undefined, node: string): FlareOptions['labels'] =>
-  locationOf(spec, node).map((value, level) => ({ name: level === 0 ? 'zone' : 'rack', value }))
-
 /** Small limits, so that a short run signs many checkpoints, a single node trims its audit log, and the members trim the administrative chain. */
 export const auditOptions = (node: string): AuditOptions => ({
   signingSeed: sha256(keyBytes(`key of ${node}`)),

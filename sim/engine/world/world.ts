@@ -15,8 +15,11 @@ import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
+import { parseLabel } from '../../../src/core/membership/failure-domains.ts'
+import { actorSettingsOf } from '../../../src/node/actor-settings.ts'
+import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
-import type { StoreLimits } from '../../../src/storage/shard-store.ts'
+import { STORE_LIMITS, type StoreLimits } from '../../../src/storage/shard-store.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import { unfencedWrite } from '../checkers/fencing.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
@@ -25,7 +28,15 @@ import { PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
 import { FlareInvariants } from '../checkers/regions/invariants.ts'
 import { isRemoved, RosterChecker } from '../checkers/rosters.ts'
 import { keyText } from '../checkers/timeline.ts'
-import { layoutOf, nodeNames, type Schedule } from '../faults/schedule.ts'
+import {
+  configOf,
+  labelsOf,
+  layoutOf,
+  nodeNames,
+  pathBetween,
+  type Schedule,
+  slownessOf,
+} from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
@@ -39,7 +50,7 @@ import { Network } from './network.ts'
 import { SimNode } from './node.ts'
 import { Randomness } from './random.ts'
 import { Scheduler } from './scheduler.ts'
-import { auditOptions, flareOptions, labelsOf } from './service-options.ts'
+import { auditOptions, flareOptions } from './service-options.ts'
 import { KEEP_REVISIONS, KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
 import { WorkChecker } from './work.ts'
 
@@ -51,6 +62,9 @@ export const GROUPS = [GROUP, SYSTEM]
 const LAZY_MS = [0, 0, 10, 500]
 
 const CORRUPT_CHECK_MS = 1000
+
+/** A cluster from config files starts this long before time 0, so that the timeline finds it formed and balanced. */
+const WARM_UP_US = 30_000_000
 
 const SMALL_SEGMENTS: StoreLimits = {
   segmentBytes: 3000,
@@ -81,6 +95,17 @@ export interface ProgramOverrides {
   readonly defineActors?: typeof defineActors
   /** Whether an input that does too much work is a violation. Default: true. */
   readonly boundsWork?: boolean
+  /** With `workload.runtime`, this replaces Plasma's services and their checkers. */
+  readonly standalone?: StandaloneProgram
+}
+
+export interface StandaloneProgram {
+  programOf(node: SimNode, deps: Pick<NodeActorDeps, 'disk'>): ShardProgram
+  /** Is called after each turn of any shard. */
+  onTurn(): void
+  onActorEvent(event: ActorEvent): void
+  /** Returns the node that the role `leader` selects. */
+  leader(): SimNode | undefined
 }
 
 interface WorldEvents {
@@ -120,7 +145,7 @@ export class World {
   readonly #chainfireObserver = new KvObserver(GROUP)
   readonly #pins = new Map(GROUPS.map((group) => [group as string, new PinObserver(group)]))
   readonly #nodes = new Map<string, SimNode>()
-  readonly #leadership = new LeadershipChecker(this)
+  readonly #leadership: LeadershipChecker
   readonly #work: WorkChecker
   readonly #schedule: Schedule
   readonly #events: WorldEvents
@@ -145,7 +170,10 @@ export class World {
     this.#work = new WorkChecker(workBound(schedule.workload), (message) =>
       this.reportViolation('work', message),
     )
-    this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
+    const { flare, configured } = schedule.cluster
+    const slowness = slownessOf(schedule.cluster)
+    this.#leadership = new LeadershipChecker(this, slowness)
+    this.group = flare === undefined || configured ? GROUP : SYSTEM
     this.observer = this.#observerOf(this.group)
     const onSituation = (name: SimMark, node: string): void => {
       if (name === 'raft.elected') this.#leadership.checkLeases()
@@ -167,15 +195,31 @@ export class World {
       if (kv === undefined || keyText(key) !== ROSTER_KEY) return
       this.rosters.onStored(rosterRecord.decode(kv.value), kv.modRevision, disk)
     }
-    const { flare } = schedule.cluster
-    this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
+
+    if (configured?.[0]) this.#options = actorSettingsOf(configured[0].config).flare
+    else this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
     this.flare = flare && new FlareInvariants((name) => this.#wallMs(name), onSituation)
     this.randomness = new Randomness(schedule.seed)
-    this.scheduler = new Scheduler(this.randomness.stream('sched', ''))
+    const startUs = configured ? -slowness * WARM_UP_US : 0
+    this.scheduler = new Scheduler(this.randomness.stream('sched', ''), startUs)
     this.recorder = record && new Recorder(this.scheduler, record)
     const names = nodeNames(schedule.cluster).map(nodeName)
-    this.network = new Network(this.scheduler, this.randomness, names)
+    this.network = new Network(this.scheduler, this.randomness, names, (a, b) =>
+      pathBetween(schedule, a, b),
+    )
     for (const name of names) this.#nodes.set(name, this.#createNode(name))
+  }
+
+  /** Whether the nodes run a user's runtime actors instead of Plasma's services. */
+  get isStandalone(): boolean {
+    return this.#schedule.workload.runtime === true
+  }
+
+  get #standalone(): StandaloneProgram {
+    return must(
+      this.#events.suite?.().standalone,
+      'only a suite of runtime actors runs this schedule',
+    )
   }
 
   #observerOf(group: string): KvObserver {
@@ -240,6 +284,7 @@ export class World {
 
   /** Returns the node that considers itself leader in the highest term. */
   leader(group = this.group): SimNode | undefined {
+    if (this.isStandalone) return this.#standalone.leader()
     let best: { readonly node: SimNode; readonly term: number } | undefined
     for (const node of this.nodes) {
       const core = this.member(node, group)?.raft.core
@@ -296,13 +341,15 @@ export class World {
   }
 
   #createNode(name: NodeName): SimNode {
-    const { scheduler, randomness, network } = this
+    const { scheduler, randomness, network, isStandalone } = this
     const { cluster, clocks } = this.#schedule
+    const config = configOf(cluster, name)
     const disk = new SimDisk(scheduler, randomness.stream('disk', name), name)
     const clock = clocks[name] ?? { skewMs: 0, driftPpm: 0 }
     // Start offsets add to wall clock skew. Eventual namespaces and tokens can be checked only if
-    // the skew is small.
-    const maxOffsetUs = cluster.flare?.tombstonesMs || cluster.iam ? 1 : 1_000_000_000
+    // the skew is small. A user's nodes get only the skew that the schedule gives them.
+    const hasSmallSkew = cluster.flare?.tombstonesMs || cluster.iam || config || isStandalone
+    const maxOffsetUs = hasSmallSkew ? 1 : 1_000_000_000
     const startUs = randomness.stream('clock', name).below(maxOffsetUs)
     const node: SimNode = new SimNode({
       name,
@@ -310,21 +357,25 @@ export class World {
         members: this.initialMembers,
         settings: [['access', cluster.iam ? 'iam' : 'open']],
       },
+      isStandalone,
       ...layoutOf(this.#schedule),
+      ...(config && { workers: config.shards, userThreads: config.userThreads }),
       scheduler,
       randomness,
       network,
       disk,
-      segmentLimits: SMALL_SEGMENTS,
+      segmentLimits: config ? STORE_LIMITS : SMALL_SEGMENTS,
       valueGroup: GROUP,
       clock: new NodeClock(scheduler, clock, startUs),
       log: this.#log,
       recorder: this.recorder,
-      program: (deps) => this.#program(node, deps),
+      program: (deps) =>
+        isStandalone ? this.#standalone.programOf(node, deps) : this.#program(node, deps),
       events: {
         mark: (mark) => this.#events.mark(mark, name),
         actor: (event) => {
-          if (event.type === 'failed') {
+          if (isStandalone) this.#standalone.onActorEvent(event)
+          else if (event.type === 'failed') {
             this.reportViolation(
               'actor',
               `${name}: actor ${event.address.kind} failed permanently: ${event.reason}`,
@@ -334,7 +385,8 @@ export class World {
             this.exception ??= { invariant: 'exception', message, atUs: scheduler.nowUs }
           }
         },
-        onTurn: (shard) => this.#checkInvariants(node, shard),
+        onTurn: (shard) =>
+          isStandalone ? this.#standalone.onTurn() : this.#checkInvariants(node, shard),
         onDiskRaised: () => this.mark('upgrade.disk-raised', name),
         onRosterSeen: (roster) => this.rosters.observe(roster, name),
         onRosterCached: (roster) => this.rosters.onCached(roster, node),
@@ -344,6 +396,8 @@ export class World {
         onError: (_node, error) => this.#onError(name, error),
       },
     })
+    disk.onLogOverwrite = (problem) => this.reportViolation('raft', `${name}: ${problem}`)
+    if (isStandalone) return node
     // Only a run that installs releases starts at the previous cluster version.
     if (this.#schedule.timeline.some(({ fault }) => fault.kind === 'install')) node.release = 'old'
     disk.onBatchDurable = (ops) => {
@@ -353,7 +407,6 @@ export class World {
       }
       this.flare?.onDurable(name, ops, scheduler.nowUs)
     }
-    disk.onLogOverwrite = (problem) => this.reportViolation('raft', `${name}: ${problem}`)
     disk.onLogDurable = (op) => {
       const logs = this.#pins.has(op.group)
         ? this.#observerOf(op.group).logs
@@ -387,6 +440,7 @@ export class World {
         quotaBytes: workload.quotaBytes ?? 0,
       }),
     }
+    const config = configOf(cluster, name)
     const options = {
       node: name,
       initialMembers: this.initialMembers,
@@ -397,7 +451,8 @@ export class World {
       incarnation: files.incarnation,
       rejoin: files.rejoined,
       limits,
-      flare: this.#options && { ...this.#options, labels: labelsOf(cluster.flare, name) },
+      flare: this.#options && { ...this.#options, labels: labelsOf(cluster, name).map(parseLabel) },
+      ...(config && actorSettingsOf(config)),
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     const suite = this.#events.suite?.()
@@ -409,7 +464,9 @@ export class World {
         ),
       ports: PORTS,
       local: cluster.messages,
-      limits: { ...SHARD_SLICES, lazyMs: LAZY_MS[this.#schedule.seed % LAZY_MS.length] as number },
+      limits: config
+        ? {}
+        : { ...SHARD_SLICES, lazyMs: LAZY_MS[this.#schedule.seed % LAZY_MS.length] as number },
     }
   }
 

@@ -1,6 +1,6 @@
 /** Checks the calls of one client to an actor that replies with the IDs of its latest calls. */
 
-import type { Outcome } from '../history.ts'
+import type { Outcome } from '../../clients/history.ts'
 
 export class AppliedOnce {
   /** The calls that may still be applied. */

@@ -10,7 +10,10 @@ import { makeDirectory } from '../../../src/node/os/directories.ts'
 import type { Output } from '../../commands/output.ts'
 import { EXIT } from '../../engine/report.ts'
 import { History } from '../history.ts'
-import { type Playing, runReal, SERVE_TIMEOUT_MS } from '../run.ts'
+import { runReal } from '../run.ts'
+import type { Playing } from '../store-suite.ts'
+import { storeSuite } from '../store-suite.ts'
+import { SERVE_TIMEOUT_MS } from '../suite.ts'
 import { Workload } from '../workload.ts'
 import { deployActors, writeProject } from './actors.ts'
 import { backUp, compact, crashActors, expireLease, killActors } from './chores.ts'
@@ -53,7 +56,7 @@ export async function runSoak(
   const issuer = await startIssuer()
   const urls = new Map<string, string>()
   const site = { out, issuer, ports: () => [...urls.values()] }
-  const code = await runReal(schedule, output, {
+  const suite = storeSuite(schedule, {
     sets: [
       `debug.retentionSeconds=${retentionSecondsOf(durationUs)}`,
       'users.port=0',
@@ -68,7 +71,10 @@ export async function runSoak(
       return deployActors(cluster.node('n1').client, cluster.local.directory, 0)
     },
     play: (playing) => play(playing, durationUs, site, output),
-  }).finally(issuer.close)
+  })
+  const report = await runReal(schedule, suite, output).finally(issuer.close)
+  const code = EXIT[report.verdict]
+  output.result(report)
   if (code === EXIT.pass) rmSync(log)
   else output.message(`the nodes' logs are in ${log}`)
   return code

@@ -2,6 +2,7 @@
 
 import { checkKind } from '../../core/durable/keys.ts'
 import type { DurableActor } from '../durable/definition.ts'
+import { isRuntimeActor } from '../standalone/definition.ts'
 import { builtInKinds } from '../tree.ts'
 
 let reserved: readonly string[] | undefined
@@ -38,6 +39,13 @@ const OUTDATED =
 
 /** Returns the durable actors among the values that files export, each once. Throws `InvalidActor`. */
 export function durableActorsOf(exported: readonly unknown[]): DurableActor[] {
+  const runtimeActor = exported.find(isRuntimeActor)
+  if (runtimeActor !== undefined) {
+    throw new InvalidActor(
+      runtimeActor,
+      'a runtime actor cannot run in a Plasma cluster; run it with startNode, or use defineDurableActor',
+    )
+  }
   const outdated = exported.find(isOutdated)
   if (outdated !== undefined) throw new InvalidActor(outdated, OUTDATED)
   const actors = [...new Set(exported.filter(isDurableActor))]

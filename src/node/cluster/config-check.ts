@@ -9,8 +9,8 @@ import type { Tolerance } from '../../core/membership/tolerance.ts'
 import { isLoopback, isWildcard, parseAdvertised } from '../config/addresses.ts'
 import type { ConfigProblem } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { clusterSettings, tuningSettings } from './membership.ts'
 import { type PlannedCluster, plannedCluster } from './planned-tolerance.ts'
+import { clusterSettings, tuningSettings } from './settings.ts'
 
 export interface CheckedConfig {
   readonly config: NodeConfig

@@ -21,7 +21,8 @@ import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../runtime/threads/system.ts'
 import { layoutOf } from '../config/schema.ts'
 import { markSuperseded } from '../disk/start-history.ts'
 import { NodeError } from '../error.ts'
-import { type NodeMembership, tuningSettings } from './membership.ts'
+import type { NodeMembership } from './membership.ts'
+import { tuningSettings } from './settings.ts'
 
 export interface LinksOptions {
   readonly membership: NodeMembership

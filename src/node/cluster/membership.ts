@@ -12,7 +12,6 @@ import { PeerAdmission, rejoinObstacle } from '../../core/membership/admission.t
 import {
   type ClusterConfig,
   differingSettings,
-  type Setting,
   sortedMembers,
 } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
@@ -40,6 +39,7 @@ import {
   writePeerStarts,
 } from '../disk/start-history.ts'
 import { EXIT_MISCONFIGURED, logAndExit, NodeError } from '../error.ts'
+import { clusterSettings } from './settings.ts'
 
 export interface JoinOptions {
   /**
@@ -49,44 +49,6 @@ export interface JoinOptions {
   readonly rejoin: boolean
   /** Replaces the cluster settings in the data directory with those of the config. */
   readonly updateSettings: boolean
-}
-
-/** Settings that belong to the cluster: nodes that differ in one are not linked. */
-export function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
-  return [
-    ['access', access],
-    ['flare.enabled', String(flare.enabled)],
-    ['iam.issuer', iam.issuer ?? 'unset'],
-  ]
-}
-
-/**
- * Settings for which the current leader's value applies. They may differ during a rolling change,
- * with a warning.
- */
-export function tuningSettings({
-  cluster,
-  raft,
-  limits,
-  flare,
-  unsafe,
-  debug,
-}: NodeConfig): Setting[] {
-  return Object.entries({
-    'cluster.leaderZone': cluster.leaderZone ?? 'unset',
-    'raft.tickMs': raft.tickMs,
-    'raft.electionTicks': raft.electionTicks,
-    'limits.keepRevisions': limits.keepRevisions,
-    'limits.keepSeconds': limits.keepSeconds,
-    'limits.quotaBytes': limits.quotaBytes,
-    'limits.corruptCheckSeconds': limits.corruptCheckSeconds,
-    'flare.replicas': flare.replicas,
-    'flare.deadSeconds': flare.deadSeconds,
-    'flare.regionBytes': flare.regionBytes,
-    'flare.merge': flare.merge,
-    'debug.groups': debug.groups,
-    'unsafe.noSync': unsafe.noSync,
-  }).map(([key, value]) => [key, String(value)])
 }
 
 /** The delay before a roster that could not be written is written again. */

@@ -11,7 +11,7 @@ interface PlannedNode {
 }
 
 export interface PlannedCluster {
-  /** A config does not give a node's role, so every node counts as a voter. */
+  /** A node counts as a voter unless its `join.role` says otherwise. */
   readonly voters: readonly string[]
   /** The zone of each node. It is empty unless every node has a config here. */
   readonly zones: ReadonlyMap<string, string>
@@ -23,18 +23,22 @@ export function plannedCluster(configs: readonly [NodeConfig, ...NodeConfig[]]):
   // Several files describe the cluster as it is now, while `cluster.nodes` may still name nodes that have been replaced.
   const initial = [...new Set(configs.flatMap(({ cluster }) => cluster.nodes))]
   const isComplete = configs.length >= initial.length
-  const voters = isComplete ? configs.map(({ node }) => node) : initial
-  const nodes = voters.map((name, i) => ({
-    name,
-    labels: (isComplete && configs[i]?.flare.labels.map(parseLabel)) || [],
-  }))
+  const nodes = isComplete
+    ? configs.map(({ node, flare, join }) => ({
+        name: node,
+        labels: flare.labels.map(parseLabel),
+        role: join.role ?? 'voter',
+      }))
+    : initial.map((name) => ({ name, labels: [], role: 'voter' }))
+  const voters = nodes.filter(({ role }) => role === 'voter').map(({ name }) => name)
+  const stores = nodes.filter(({ role }) => role !== 'learner')
   const zones = new Map<string, string>()
   for (const node of nodes) {
     const zone = zoneOf(node)
     if (zone !== undefined) zones.set(node.name, zone)
   }
-  const replicas = Math.min(voters.length, replicasFor(flare.replicas, voters.length))
-  const regions = flare.enabled ? nodes.map((first) => regionFrom(first, nodes, replicas)) : []
+  const replicas = Math.min(stores.length, replicasFor(flare.replicas, voters.length))
+  const regions = flare.enabled ? stores.map((first) => regionFrom(first, stores, replicas)) : []
   const chainfire = { name: 'Chainfire', voters: voters.length, healthy: voters }
   return { voters, zones, tolerance: toleranceOf([chainfire, ...regions], zones) }
 }

@@ -57,7 +57,7 @@ function parseConfig(sources: ConfigSources): ParsedConfig {
   return { config: withAbsolutePaths(parsed, dirname(sources.file)), merged }
 }
 
-function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig): void {
+export function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig): void {
   if (violations.length === 0) return
   throw new ConfigError(
     violations.map(({ path, message, fix }) => ({

@@ -5,9 +5,10 @@ import type { Violation } from './problem.ts'
 import { type NodeConfig, usersListenerOf } from './schema.ts'
 import { clientAuthOf } from './tls-files.ts'
 
-type Rule = (config: NodeConfig) => Violation | undefined
+type Rule<Config = NodeConfig> = (config: Config) => Violation | undefined
 
-const RULES: readonly Rule[] = [
+/** These also apply to a node that runs a user's runtime actors instead of Plasma's services. */
+export const LINK_RULES: readonly Rule<Pick<NodeConfig, 'cluster' | 'node' | 'links'>>[] = [
   ({ cluster }) => {
     const duplicate = cluster.nodes.find((name, i) => cluster.nodes.indexOf(name) !== i)
     if (duplicate === undefined) return undefined
@@ -17,11 +18,33 @@ const RULES: readonly Rule[] = [
       fix: 'remove the duplicate',
     }
   },
+  ({ cluster, links, node }) => {
+    const isSoleMember = cluster.nodes.every((member) => member === node)
+    if (isSoleMember || links.bootstrap.length > 0 || links.dht) return undefined
+    const message = 'is empty, so the nodes cannot find each other'
+    return { path: ['links', 'bootstrap'], message, fix: "list the nodes' link addresses" }
+  },
+  ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap),
+  ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : []),
+  ({ links }) => {
+    if (!links.host.includes(':')) return undefined
+    const message = `${links.host} is an IPv6 address, but links between nodes use IPv4 only`
+    return { path: ['links', 'host'], message, fix: 'use an IPv4 address, a host name, or 0.0.0.0' }
+  },
+]
+
+const RULES: readonly Rule[] = [
+  ...LINK_RULES,
   ({ cluster, node }) => {
     if (cluster.nodes.includes(node) || cluster.nodes.length === 0) return undefined
     const message = `${node} is not in cluster.nodes`
     const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join; to join with this config, remove cluster.nodes and set join.ticketFile`
     return { path: ['node'], message, fix }
+  },
+  ({ cluster, join: { role = 'voter' } }) => {
+    if (role === 'voter' || cluster.nodes.length === 0) return undefined
+    const message = `is ${role}, but the nodes in cluster.nodes are voters`
+    return { path: ['join', 'role'], message, fix: 'remove it, or remove cluster.nodes' }
   },
   ({ client, http, links }) => {
     const listeners = [client, http, links].filter(({ port }) => port !== 0)
@@ -36,14 +59,6 @@ const RULES: readonly Rule[] = [
       fix: 'use different ports for client, http and links',
     }
   },
-  ({ cluster, links, node }) => {
-    const isSoleMember = cluster.nodes.every((member) => member === node)
-    if (isSoleMember || links.bootstrap.length > 0 || links.dht) return undefined
-    const message = 'is empty, so the nodes cannot find each other'
-    return { path: ['links', 'bootstrap'], message, fix: "list the nodes' link addresses" }
-  },
-  ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap),
-  ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : []),
   ({ access, client, http }) => {
     const listeners = client.remoteEtcdUsers ? [http] : [client, http]
     const exposed = listeners.find(({ host }) => !isLoopback(host))
@@ -102,11 +117,6 @@ const RULES: readonly Rule[] = [
       message,
       fix: 'remove it, or set flare.enabled to true',
     }
-  },
-  ({ links }) => {
-    if (!links.host.includes(':')) return undefined
-    const message = `${links.host} is an IPv6 address, but links between nodes use IPv4 only`
-    return { path: ['links', 'host'], message, fix: 'use an IPv4 address, a host name, or 0.0.0.0' }
   },
   ({ iam }) => {
     const host = iam.issuer && canonicalHost(new URL(iam.issuer).hostname)

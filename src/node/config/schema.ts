@@ -388,8 +388,14 @@ const join = z
       .min(1)
       .optional()
       .describe('A file that holds a ticket from plasma invite, relative to this file'),
+    role: z
+      .enum(['voter', 'learner', 'store'], { error: 'must be voter, learner or store' })
+      .optional()
+      .describe(
+        "The role that plasma config check and plasma sim assume for this node. The node's ticket decides its real role. Default: voter",
+      ),
   })
-  .describe('Makes a node without data join an existing cluster. A member ignores this section')
+  .describe('Makes a node without data join an existing cluster. A member ignores the ticket')
 
 const s3 = z
   .strictObject({

@@ -21,6 +21,12 @@ export interface ConfigSources {
 
 const VARIABLE = /\$(?:\{(\w+)(?::-([^}]*))?\}|([A-Za-z_]\w*))/g
 
+/** Returns the environment variables that a text uses without a default. */
+export const requiredVariables = (text: string): string[] =>
+  [...text.matchAll(VARIABLE)].flatMap(([, braced, fallback, bare]) =>
+    fallback === undefined ? (braced ?? bare ?? []) : [],
+  )
+
 type Tree = { [key: string]: unknown }
 
 export interface MergedConfig {

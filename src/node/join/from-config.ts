@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import type { Log } from '../../base/ports.ts'
 import { differingSettings } from '../../core/membership/identity.ts'
-import { clusterSettings } from '../cluster/membership.ts'
+import { clusterSettings } from '../cluster/settings.ts'
 import { readTextFile } from '../config/document.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { checkJoinable, createJoinedDirectory, isUnusedDirectory } from '../disk/data-directory.ts'

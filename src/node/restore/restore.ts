@@ -10,7 +10,8 @@ import type { BackupSummary } from '../../formats/backup/reader.ts'
 import type { BackupHeader, BackupRecord } from '../../formats/backup/records.ts'
 import { StoreOpenError } from '../../storage/level/level-store.ts'
 import type { StoreOp } from '../../storage/store.ts'
-import { clusterSettings } from '../cluster/membership.ts'
+import { flareOptions } from '../actor-settings.ts'
+import { clusterSettings } from '../cluster/settings.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import {
   beginRestore,
@@ -23,7 +24,7 @@ import { createPrivateFiles } from '../disk/permissions.ts'
 import { NodeError } from '../error.ts'
 import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
 import { withStore } from '../offline/stopped-node.ts'
-import { flareOptions, replicatedGroups } from '../spec.ts'
+import { replicatedGroups } from '../spec.ts'
 import { RestoredContents } from './contents.ts'
 import { type KindWork, UnfinishedWork } from './unfinished-work.ts'
 

@@ -1,0 +1,115 @@
+/** Judges the runs of `plasma sim survive`, and lays out their results as tables. */
+
+import { formatTable } from '../../src/cli/output.ts'
+import { describeVerdict, type RunReport } from '../engine/report.ts'
+import { lengthOf, type OwnMeasures } from '../engine/service.ts'
+import type { Requirement, Scenario } from './scenarios.ts'
+
+/** How one service fared in one scenario. */
+export interface Cell {
+  /** `down`: it did not come back while the fault lasted. `partial`: that would be so for some regions of a full cluster. */
+  readonly status: 'survives' | 'partial' | 'down'
+  readonly outageMs: number
+  /** Real runs have none. */
+  readonly cause: string | undefined
+  /** The median duration of a write, by the zone of the node that was called. */
+  readonly writeMs: Readonly<Record<string, number>>
+}
+
+export interface Row {
+  readonly scenario: string
+  readonly group: Requirement | undefined
+  /** It is `pass` unless Plasma has broken a guarantee, or the run has failed. */
+  readonly verdict: RunReport['verdict']
+  readonly services: Readonly<Record<string, Cell>>
+}
+
+/** An outage that lasts until the end of the load counts as final if it has at least this share of the load's time. */
+const FINAL_SHARE = 0.25
+
+export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 'services'>): Row {
+  const { name, group, schedule, endangersRegions } = scenario
+  const endUs = schedule.workload.durationUs ?? 0
+  const cellOf = (service: string, { longestOutage: outage, writeUsByZone }: OwnMeasures): Cell => {
+    const reachesEnd = outage.toUs >= endUs - 5 * schedule.workload.thinkTimeUs
+    const isDown = reachesEnd && lengthOf(outage) >= FINAL_SHARE * endUs
+    const latencies = Object.entries(writeUsByZone).map(([zone, us]) => [zone, us / 1000])
+    return {
+      status: isDown
+        ? 'down'
+        : endangersRegions && service !== 'chainfire'
+          ? 'partial'
+          : 'survives',
+      outageMs: Math.round(lengthOf(outage) / 1000),
+      cause: outage.cause?.kind === 'none' ? undefined : outage.cause?.text,
+      writeMs: isDown ? {} : Object.fromEntries(latencies),
+    }
+  }
+  const cells = Object.entries(report.services ?? {}).map(([each, own]) => [
+    each,
+    cellOf(each, own),
+  ])
+  return { scenario: name, group, verdict: report.verdict, services: Object.fromEntries(cells) }
+}
+
+/** Says why a scenario is not survived, or returns undefined if it is. */
+export function shortfallOf(
+  { verdict, services }: Row,
+  maxOutageMs = Infinity,
+): string | undefined {
+  if (verdict !== 'pass') return `the run ended with: ${describeVerdict(verdict)}`
+  for (const [service, { status, outageMs, cause }] of Object.entries(services)) {
+    const reason = cause ? `: ${cause}` : ''
+    if (status === 'down') return `${service} is down${reason}`
+    if (status === 'partial')
+      return 'some regions can have a majority of their replicas on these nodes'
+    if (outageMs > maxOutageMs) return `${service} has an outage of ${outageMs} ms${reason}`
+  }
+  return undefined
+}
+
+const right = (title: string) => [title, 'right'] as const
+const formatMs = (ms: number | undefined): string =>
+  ms === undefined ? '-' : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
+
+function formatOutage(cell: Cell | undefined): string {
+  if (cell === undefined) return '?'
+  return cell.status === 'survives'
+    ? `${(cell.outageMs / 1000).toFixed(1)} s`
+    : cell.status.toUpperCase()
+}
+
+export function formatSurvival(rows: readonly Row[]): string {
+  const cells = rows.flatMap(({ services }) => Object.entries(services))
+  const services = [...new Set(cells.map(([service]) => service))]
+  const zones = [...new Set(cells.flatMap(([, { writeMs }]) => Object.keys(writeMs)))].sort()
+  const zoneColumns = zones.map((zone) => right(zone === '' ? 'latency' : `from ${zone}`))
+  const latencies = (cell: Cell | undefined) => zones.map((zone) => formatMs(cell?.writeMs[zone]))
+  const has = (status: Cell['status']) => cells.some(([, cell]) => cell.status === status)
+  const calm = rows.find(({ group }) => group === undefined)
+  const lines = [
+    'The longest outage of each service, and the median latency of writes to Chainfire:',
+    formatTable(
+      ['scenario', ...services.map(right), ...zoneColumns],
+      rows.map((row) => [
+        row.scenario,
+        ...services.map((service) => formatOutage(row.services[service])),
+        ...latencies(row.services.chainfire),
+      ]),
+    ),
+  ]
+  if (has('down')) lines.push('DOWN: no write succeeds until the fault ends.')
+  if (has('partial'))
+    lines.push(
+      'PARTIAL: once the data fills many regions, some of them are down until the fault ends.',
+    )
+  if (calm !== undefined && services.length > 1) {
+    const body = services.map((service) => [service, ...latencies(calm.services[service])])
+    lines.push(
+      '',
+      'The median latency of writes without a fault:',
+      formatTable(['service', ...zoneColumns], body),
+    )
+  }
+  return lines.join('\n')
+}

@@ -1,0 +1,120 @@
+/**
+ * Reads a directory of node configs for a simulation, with the node's own parser. It opens no other file, and needs no
+ * secret. `src/node/actor-settings.ts` then derives the simulated node's settings, as it does for a real node.
+ */
+
+import type { Role } from '../../src/core/membership/roster.ts'
+import { checkTogether } from '../../src/node/cluster/config-check.ts'
+import { readDocument, readTextFile } from '../../src/node/config/document.ts'
+import { nodeConfigFiles } from '../../src/node/config/files.ts'
+import { loadParsedConfig } from '../../src/node/config/load.ts'
+import { ConfigError } from '../../src/node/config/problem.ts'
+import { leafPaths, type NodeConfig, valueAt } from '../../src/node/config/schema.ts'
+import { requiredVariables } from '../../src/node/config/sources.ts'
+
+/** One node of a cluster that is simulated from its config files. */
+export interface ConfiguredNode {
+  readonly config: NodeConfig
+  readonly role: Role
+  /** The keys that its file sets, but that have no effect on a simulation. */
+  readonly ignored: readonly string[]
+}
+
+/** The keys and sections that have no effect on a simulation, by the reason. A test compares this with the schema. */
+export const NOT_MODELLED: Readonly<Record<string, readonly string[]>> = {
+  'the simulator replaces the network and the disks': ['data', 'client', 'http', 'links', 'unsafe'],
+  'simulated clients and nodes are not authenticated': [
+    ...['cluster.secret', 'tls', 'access', 'iam', 'users', 'audit'],
+    ...['join.ticket', 'join.ticketFile'],
+  ],
+  'simulated clients bypass the gRPC server': [
+    ...['limits.maxRequestBytes', 'limits.maxTxnOps'],
+    ...['limits.maxWatchers', 'limits.maxConcurrentStreams'],
+  ],
+  'simulated actors have no processes of their own': [
+    ...['deploy', 'limits.handlerTimeoutMs', 'limits.stopEffectsMs'],
+  ],
+  'no backups are taken': ['backup'],
+  'they only serve diagnosis': ['log', 'debug.faults', 'debug.groups'],
+}
+
+/** Replaces the secret, and unset variables in ignored keys. It is valid as a secret, a host name and a path. */
+const STAND_IN = '127.0.0.1'
+const MAX_THREADS = 4
+const MAX_NODES = 15
+
+export const whyIgnored = (key: string): string | undefined =>
+  Object.entries(NOT_MODELLED).find(([, keys]) =>
+    keys.some((each) => key === each || key.startsWith(`${each}.`)),
+  )?.[0]
+
+/** Returns the voters first, and otherwise sorts by name. Throws `ConfigError`. */
+export function readConfigs(directory: string): ConfiguredNode[] {
+  const invalid = (message: string) => new ConfigError([{ location: directory, path: '', message }])
+  let files: string[]
+  try {
+    files = nodeConfigFiles(directory)
+  } catch (error) {
+    throw invalid((error as Error).message)
+  }
+  const nodes = files.map(readNode)
+  // Differences in `access` and `iam` keep real nodes from linking. Addresses may be stand-ins, and so seem to collide.
+  const errors = checkTogether(nodes).errors.filter(({ path }) => !/^data$|\.port$/.test(path))
+  if (errors.length > 0) throw new ConfigError(errors)
+  const names = nodes.map(({ config }) => config.node)
+  const initial = new Set(nodes.flatMap(({ config }) => config.cluster.nodes))
+  const voters = nodes.filter(({ role }) => role === 'voter')
+  if (voters.length < Math.max(1, initial.size)) {
+    const missing = [...initial].filter((name) => !names.includes(name)).join(', ') || 'some voters'
+    throw invalid(`there is no config for ${missing}; give a directory with those of all nodes`)
+  }
+  if (voters.length > 9 || nodes.length > MAX_NODES)
+    throw invalid(`a simulation has at most 9 voters and ${MAX_NODES} nodes; see join.role`)
+  const rank = ({ role, config }: ConfiguredNode) => `${Number(role !== 'voter')} ${config.node}`
+  return nodes.map(({ locate: _, ...node }) => node).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+}
+
+function readNode(file: string): ConfiguredNode & { locate(key: string): string } {
+  const { values } = readDocument(file, readTextFile(file, 'give a directory of node configs'))
+  const written = leafPaths()
+    .map((path) => path.join('.'))
+    .filter((key) => valueAt(values, key) !== undefined)
+  const ignored = written.filter(whyIgnored)
+  const variablesIn = (keys: readonly string[]): string[] =>
+    keys.flatMap((key) => requiredVariables(JSON.stringify(valueAt(values, key))))
+  const needed = variablesIn(written.filter((key) => !ignored.includes(key)))
+  const standIns = variablesIn(ignored)
+    .filter((name) => !needed.includes(name))
+    .map((name) => [name, STAND_IN])
+  const { config, merged } = loadParsedConfig({
+    file,
+    environment: { ...Object.fromEntries(standIns), ...process.env },
+    sets: [`cluster.secret=${STAND_IN}`],
+    skipsTlsFiles: true,
+  })
+  // `auto` depends on the machine, and a simulation must be the same everywhere.
+  const threads = (key: string, ifAuto: number): number => {
+    const given = valueAt(merged.values, key)
+    return typeof given === 'number' ? Math.min(given, MAX_THREADS) : ifAuto
+  }
+  return {
+    config: { ...config, shards: threads('shards', 0), userThreads: threads('userThreads', 1) },
+    role: config.join.role ?? 'voter',
+    ignored,
+    locate: (key) => merged.locate(key.split('.')),
+  }
+}
+
+/** Returns lines that say what a simulation of these nodes leaves out or assumes. */
+export function describeLimits(nodes: readonly ConfiguredNode[]): string[] {
+  const ignored = nodes.flatMap((node) => node.ignored)
+  const lines = Object.entries(NOT_MODELLED).flatMap(([reason, keys]) => {
+    const used = keys.filter((key) => ignored.some((each) => `${each}.`.startsWith(`${key}.`)))
+    return used.length === 0 ? [] : `not modelled: ${used.join(', ')} (${reason})`
+  })
+  const guessed = nodes
+    .filter(({ config }) => config.cluster.nodes.length === 0 && config.join.role === undefined)
+    .map(({ config }) => config.node)
+  if (guessed.length === 0) return lines
+  return [...lines, `assumed to be voters: ${guessed.join(', ')} (set join.role in their configs)`]
+}

@@ -1,0 +1,17 @@
+/** Chooses the real suite for a schedule that needs no simulation of a user. */
+
+import { UsageError } from '../commands/arguments.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import { configuredSuite } from './configured-suite.ts'
+import type { RealOutput, RealReport } from './report.ts'
+import { runReal } from './run.ts'
+import { storeSuite } from './store-suite.ts'
+
+export function runBuiltIn(schedule: Schedule, output: RealOutput): Promise<RealReport> {
+  if (schedule.workload.actors)
+    throw new UsageError(
+      `${schedule.name}: --real runs only the workloads of Chainfire and FlareDB`,
+    )
+  const suite = schedule.cluster.configured ? configuredSuite(schedule) : storeSuite(schedule)
+  return runReal(schedule, suite, output)
+}

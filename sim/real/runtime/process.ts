@@ -1,0 +1,60 @@
+/**
+ * The process of one node in a real run of runtime actors: `node process.ts MODULE CONFIG PORT`. It starts the node as a
+ * user's program would, and lets `suite.ts` call it, inspect it and inject faults through an HTTP port on loopback.
+ */
+
+import { createServer } from 'node:http'
+import { buffer } from 'node:stream/consumers'
+import type { ActorDefinition } from '../../../src/actors/standalone/definition.ts'
+import { decodeData, encodeData } from '../../../src/actors/standalone/plain-data.ts'
+import type { Address } from '../../../src/actors/standalone/protocol.ts'
+import { faultsPage } from '../../../src/api/admin/faults.ts'
+import { onParentExit } from '../../../src/cli/shutdown.ts'
+import { startStandaloneNode } from '../../../src/node/standalone/start.ts'
+import { serve } from '../../../src/rpc/http.ts'
+
+export type Command =
+  | { type: 'ask'; to: Address; request: { kind: string }; timeoutMs: number }
+  | { type: 'send'; to: Address; message: { kind: string } }
+  | { type: 'inspect'; actors: readonly Address[] }
+
+export interface Inspection {
+  /** They are in the order of the command's `actors`. */
+  readonly states: readonly unknown[]
+  readonly connectedPeers: number
+}
+
+const [actors = '', config = '', port] = process.argv.slice(2)
+onParentExit(() => process.exit(1))
+const { node, faults, log } = await startStandaloneNode({ actors, config }, { faults: true }).catch(
+  (error: Error) => {
+    // The run reports only the last lines of a process, which would otherwise be those of a stack.
+    console.error(error.message)
+    process.exit(1)
+  },
+)
+process.on('SIGTERM', () => void node.stop().then(() => process.exit(0)))
+
+async function execute(command: Command): Promise<unknown> {
+  if (command.type === 'ask') return node.ask(command.to, command.request, command)
+  if (command.type === 'send') return node.send(command.to, command.message)
+  const states = command.actors.map((address) =>
+    node.inspect({ kind: address.kind, at: (_node) => address } as ActorDefinition),
+  )
+  const connectedPeers = node.connectedPeers().length
+  return { states: await Promise.all(states), connectedPeers } satisfies Inspection
+}
+
+const transferLeader = () =>
+  Promise.reject(new Error('runtime actors have no transfer of leadership'))
+const serveFaults = serve({ '/debug/faults/': faultsPage({ ...faults, transferLeader }) }, log)
+
+createServer(async (request, response) => {
+  if (request.url !== '/command') return void serveFaults(request, response)
+  try {
+    const result = await execute(decodeData(await buffer(request)) as Command)
+    response.end(encodeData(result, 'the result'))
+  } catch (error) {
+    response.writeHead(500).end(String(error))
+  }
+}).listen(Number(port), '127.0.0.1', () => log.info({}, 'ready'))

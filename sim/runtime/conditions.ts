@@ -1,0 +1,55 @@
+/** Evaluates the `invariants`, `eventually` and `sometimes` of a simulation of runtime actors. */
+
+import type { Address } from '../../src/actors/standalone/protocol.ts'
+import type { Wire } from '../../src/actors/standalone/wire.ts'
+import { describeThrown, withUserFrames } from '../user/user-stack.ts'
+import type { RuntimeConditionContext, RuntimeConditions, RuntimeView } from './types.ts'
+
+export interface UnmetCondition {
+  readonly name: string
+  /** Returns a phrase such as `returned false`. It is a function because formatting a stack is slow. */
+  explain(): string
+}
+
+/** Returns the conditions that do not hold. */
+export function unmetConditions<Shared>(
+  conditions: RuntimeConditions<Shared> | undefined,
+  context: RuntimeConditionContext<Shared>,
+): UnmetCondition[] {
+  const unmet: UnmetCondition[] = []
+  for (const [name, condition] of Object.entries(conditions ?? {})) {
+    try {
+      const result = condition(context)
+      // A falsy result such as 0 or null must not pass for an assertion that has held.
+      if (!result && result !== undefined) unmet.push({ name, explain: () => `returned ${result}` })
+    } catch (error) {
+      unmet.push({ name, explain: () => withUserFrames(`threw ${describeThrown(error)}`, error) })
+    }
+  }
+  return unmet
+}
+
+export const describeUnsettled = ({ explain }: UnmetCondition, settleMs: number): string =>
+  `${settleMs / 1000} s after the faults had ended, it still ${explain()}`
+
+/** @param stateOf Returns the result of an actor's `inspect`, or undefined if the actor is down. */
+export function conditionContext<Shared>(
+  view: RuntimeView<Shared>,
+  wire: Wire,
+  stateOf: (actor: Address) => unknown,
+): RuntimeConditionContext<Shared> {
+  return {
+    ...view,
+    states(actor, key) {
+      const states = new Map()
+      for (const node of wire.nodes) {
+        const address = actor.at(node, key)
+        // With a wrong kind or key, every loop over the states would pass.
+        wire.kindAt(address)
+        const state = stateOf(address)
+        if (state !== undefined) states.set(node, state)
+      }
+      return states
+    },
+  }
+}

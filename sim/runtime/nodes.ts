@@ -1,0 +1,141 @@
+/**
+ * Runs a user's runtime actors on the simulated nodes, and watches their code. It reports exceptions, the use of real
+ * clocks and the like, replicas that differ, and storms of messages.
+ */
+
+import { GROUP_LIMITS } from '../../src/actors/options.ts'
+import { encodeData } from '../../src/actors/standalone/plain-data.ts'
+import { defineStandaloneActors } from '../../src/actors/standalone/program.ts'
+import type { Address } from '../../src/actors/standalone/protocol.ts'
+import { describeActor, type UserCodeHooks } from '../../src/actors/standalone/user-code.ts'
+import type { Wire } from '../../src/actors/standalone/wire.ts'
+import { propertiesOf } from '../../src/base/properties.ts'
+import { declareActor, shardOfKey } from '../../src/runtime/index.ts'
+import type { ActorEvent } from '../../src/runtime/platform.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { hashBytes } from '../engine/world/hash.ts'
+import { ProcessExit, type SimNode } from '../engine/world/node.ts'
+import { RAFT_SLICES, SHARD_SLICES } from '../engine/world/slices.ts'
+import type { StandaloneProgram } from '../engine/world/world.ts'
+import type { Tasks } from '../user/tasks.ts'
+
+/** Simulated code takes no time, so nothing else would end actors that answer each message with more messages. */
+const MAX_INPUTS_PER_SECOND = 100_000
+
+interface Deps {
+  readonly sim: Simulation
+  readonly tasks: Tasks
+  readonly wire: Wire
+  readonly allowsExceptions: boolean
+  /** Is called after a turn in which any of the user's actors may have changed. */
+  onChange(): void
+}
+
+export class RuntimeNodes implements StandaloneProgram, UserCodeHooks {
+  /** The addresses of all the user's actors. */
+  readonly addresses: readonly Address[]
+  readonly #deps: Deps
+  /** The first state that any replica had at each index of its log. */
+  readonly #replicaStates = new Map<string, { readonly node: string; readonly hash: number }>()
+  readonly #thrown = new Set<string>()
+  #second = { endUs: 0, inputs: 0 }
+  #leader: { readonly node: SimNode | undefined } | undefined
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+    this.addresses = deps.wire.addresses
+  }
+
+  readonly programOf: StandaloneProgram['programOf'] = ({ name, setup }, { disk }) => {
+    const { wire, sim } = this.#deps
+    const { compactEntries, keepEntries } = sim.schedule.cluster
+    const limits = {
+      ...GROUP_LIMITS,
+      ...RAFT_SLICES,
+      compactEntries,
+      keepEntries,
+      snapshotChunkBytes: 64,
+    }
+    const deps = { node: name, workers: setup.workers, wire, hooks: this, limits, disk }
+    return { actors: defineStandaloneActors(deps), limits: SHARD_SLICES }
+  }
+
+  /** Returns the result of an actor's `inspect`, or undefined if the actor is down. */
+  stateOf({ node, kind, key }: Address): object | undefined {
+    const { shards, setup } = this.#deps.sim.world.node(node)
+    return shards[shardOfKey(key, setup.workers)]?.inspectActor(declareActor(kind, {}), key)
+  }
+
+  leader(): SimNode | undefined {
+    if (this.#leader === undefined || this.#leader.node?.up === false) {
+      const name = leaderAmong(this.addresses.map((each) => [each, this.stateOf(each)]))
+      this.#leader = { node: name === undefined ? undefined : this.#deps.sim.world.node(name) }
+    }
+    return this.#leader.node
+  }
+
+  onTurn(): void {
+    this.#leader = undefined
+    this.#deps.onChange()
+  }
+
+  /** The user's own exceptions are reported where they are thrown, with their stack. Any other is a bug of Plasma. */
+  onActorEvent(event: ActorEvent): void {
+    if (event.type !== 'restarting' && event.type !== 'failed') return
+    if (event.reason.startsWith('fault injected') || this.#thrown.has(event.reason)) return
+    const message = `${describeActor(event.address)} restarts: ${event.reason}`
+    this.#deps.sim.world.reportViolation('exception', message)
+  }
+
+  run<T>(actor: Address, label: string, code: () => T): T {
+    const { tasks, allowsExceptions } = this.#deps
+    const name = `${label} of ${describeActor(actor)}`
+    const isInspection = label === 'inspect'
+    if (!isInspection) this.#countInput(name)
+    try {
+      return tasks.guard(name, code, /^the (command|query) /.test(label) ? 'replicated' : 'runtime')
+    } catch (error) {
+      if (error instanceof ProcessExit) throw error
+      this.#thrown.add(error instanceof Error ? error.message : String(error))
+      const isReported = (isInspection || !allowsExceptions) && !this.#deps.sim.world.hasViolation
+      if (isReported) tasks.reportThrown({ invariant: 'exception', name }, error)
+      if (isInspection) return undefined as T
+      throw error
+    }
+  }
+
+  onReplicaState(replica: Address, index: number, state: object, cause: string): void {
+    const { world } = this.#deps.sim
+    const encode = () => encodeData(state, `after ${cause}, the state`)
+    const own = { node: replica.node, hash: hashBytes(this.run(replica, 'the snapshot', encode)) }
+    const id = `${replica.kind}/${replica.key}/${index}`
+    const first = this.#replicaStates.get(id) ?? own
+    this.#replicaStates.set(id, first)
+    if (first.hash === own.hash || world.hasViolation) return
+    const problem = cause.startsWith('the query')
+      ? 'has changed the state, which the other replicas never learn; move it to commands'
+      : `has left a state that differs from the one that ${first.node} had at log index ${index}; a command may use only its arguments, and no object may be in the state twice, because a snapshot makes two of it`
+    world.reportViolation('replicas-agree', `${cause} of ${describeActor(replica)} ${problem}`)
+  }
+
+  #countInput(name: string): void {
+    const { world } = this.#deps.sim
+    const { nowUs } = world.scheduler
+    if (nowUs >= this.#second.endUs) this.#second = { endUs: nowUs + 1_000_000, inputs: 0 }
+    if (++this.#second.inputs !== MAX_INPUTS_PER_SECOND) return
+    world.reportViolation(
+      'message-storm',
+      `the actors ran ${MAX_INPUTS_PER_SECOND} times in one second, last ${name}; look for a message that is passed on without end, or a timer without a delay`,
+    )
+  }
+}
+
+/** Returns the node of the first kind and key whose state has `isLeader`. If several nodes claim that, the highest `term` wins. */
+export function leaderAmong(states: readonly (readonly [Address, unknown])[]): string | undefined {
+  const claims = states.filter(([, state]) => propertiesOf(state).isLeader === true)
+  const first = claims[0]?.[0]
+  const termOf = (state: unknown): number => Number(propertiesOf(state).term) || 0
+  return claims
+    .filter(([{ kind, key }]) => kind === first?.kind && key === first.key)
+    .sort(([, a], [, b]) => termOf(b) - termOf(a))[0]?.[0].node
+}

@@ -1,0 +1,28 @@
+/** Exports the calls to durable actors, with one history for each actor. See `sim/engine/jepsen.ts`. */
+
+import type { ExportedHistory, Operation } from '../engine/jepsen.ts'
+import type { RecordedCall } from './client-state.ts'
+
+export const actorHistories = (calls: readonly RecordedCall[]): ExportedHistory[] =>
+  Array.from(
+    Map.groupBy(calls, ({ actor }) => actor),
+    ([actor, own]) => ({
+      path: ['calls', actor],
+      operations: own.map(operationOf),
+    }),
+  )
+
+function operationOf({
+  type: f,
+  input,
+  retryOf,
+  invokeUs,
+  returnUs,
+  outcome,
+}: RecordedCall): Operation {
+  const value = { input, ...(retryOf !== undefined && { retryOf }) }
+  const base = { f, invokeUs, returnUs, input: value }
+  if (outcome?.ok) return { ...base, outcome: 'ok', output: { ...value, reply: outcome.value } }
+  const isUnknown = outcome === undefined || outcome.code === 'undetermined'
+  return { ...base, outcome: isUnknown ? 'info' : 'fail', output: undefined }
+}

@@ -1,0 +1,72 @@
+/**
+ * A user's value that has been checked against its zod schema and encoded: the fields of a message, a reply, or a stored
+ * value. It is encoded at once, because the runtime holds messages back until the disk has synced, and the user's code
+ * may change the original in the meantime.
+ */
+
+import type { z } from 'zod'
+import type { Bytes } from '../../base/bytes.ts'
+import { bytes, type Schema } from '../../base/schema.ts'
+import { decodeData, encodeData } from './plain-data.ts'
+
+export const MAX_PAYLOAD_BYTES = 1024 * 1024
+
+const payloadBytes = bytes(MAX_PAYLOAD_BYTES)
+
+/** The schema of a payload, and the words by which errors name it. */
+export class PayloadType implements Schema<Payload> {
+  readonly #schema: z.ZodType
+  readonly #subject: string
+
+  /** @param subject For example, `the message sync of gossip`. */
+  constructor(schema: z.ZodType, subject: string) {
+    this.#schema = schema
+    this.#subject = subject
+  }
+
+  /** Throws a `TypeError` if the value does not fit the schema, and a `RangeError` if it is too large. */
+  seal(value: unknown): Payload {
+    // The input is encoded instead of the output, so that the receiver can apply the schema's defaults and transforms.
+    this.#parse(value)
+    const encoded = encodeData(value, this.#subject)
+    if (encoded.length <= MAX_PAYLOAD_BYTES) return new Payload(encoded, () => this.open(encoded))
+    throw new RangeError(
+      `${this.#subject} has ${encoded.length} bytes, but the limit is ${MAX_PAYLOAD_BYTES}; split it into smaller parts`,
+    )
+  }
+
+  /** Returns a new copy of the value. Throws a `TypeError` if it was sealed with a schema that differs from this one. */
+  open(encoded: Bytes): unknown {
+    return this.#parse(decodeData(encoded))
+  }
+
+  encode(payload: Payload): Bytes {
+    return payload.bytes
+  }
+
+  /** Checks the value on arrival, so that the runtime drops a message which does not fit before the actor sees it. */
+  decode(input: unknown): Payload {
+    const encoded = payloadBytes.decode(input)
+    const value = this.open(encoded)
+    return new Payload(encoded, () => value)
+  }
+
+  #parse(value: unknown): unknown {
+    const parsed = this.#schema.safeParse(value)
+    if (parsed.success) return parsed.data
+    const [{ path, message } = { path: [], message: '' }] = parsed.error.issues
+    const place = path.length > 0 ? ` at ${path.join('.')}` : ''
+    throw new TypeError(`${this.#subject} does not fit its schema${place}: ${message}`)
+  }
+}
+
+export class Payload {
+  readonly bytes: Bytes
+  /** Returns the value for the one receiver of this payload, which may change it. */
+  readonly take: () => unknown
+
+  constructor(encoded: Bytes, take: () => unknown) {
+    this.bytes = encoded
+    this.take = take
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Lists the actors of a node that runs only a user's runtime actors, as `src/actors/tree.ts` does for a Plasma node.
+ * Real nodes (`src/node/standalone`) and simulated ones (`sim/runtime`) both run this list.
+ */
+
+import { type ActorDefinition, declareActor, shardOfKey } from '../../runtime/index.ts'
+import { defineFailureDetector } from '../failure-detector/actor.ts'
+import { resubscribeProtocol } from '../failure-detector/protocol.ts'
+import { defineSnapshotLimiter } from '../raft-peer/snapshot-limiter/actor.ts'
+import { definePlainActor } from './actor.ts'
+import { defineReplica } from './replicated/actor.ts'
+import type { ReplicaDeps } from './replicated/replica.ts'
+
+export function defineStandaloneActors(deps: ReplicaDeps): ActorDefinition[] {
+  const own = deps.wire.kinds.map((kind) =>
+    kind.definition.runtimeActor === 'plain'
+      ? definePlainActor(kind.definition, kind, deps)
+      : defineReplica(kind.definition, kind, deps),
+  )
+  return [...raftHelpers(deps), ...own]
+}
+
+/** Returns the built-in actors that Raft peers need, if the node has any. */
+function raftHelpers({ wire, node, workers }: ReplicaDeps): ActorDefinition[] {
+  const replicas = wire.kinds
+    .filter(({ definition }) => definition.runtimeActor === 'replicated')
+    .flatMap(({ definition: { kind, keys } }) =>
+      keys.map((key) => declareActor(kind, resubscribeProtocol).ref(node, key)),
+    )
+  if (replicas.length === 0) return []
+  const replicasOn = (shard: number) =>
+    replicas.filter(({ key }) => shardOfKey(key, workers) === shard)
+  return [defineFailureDetector(workers, replicasOn), defineSnapshotLimiter()]
+}

@@ -1,0 +1,26 @@
+/** Repeats a request from outside an actor. Real nodes and the clients of simulations share this code. */
+
+import type { Result } from '../../actors/standalone/protocol.ts'
+import { checkedDelayMs, DEFAULT_TIMEOUT_MS } from '../../actors/standalone/wire.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import type { AskOptions } from './types.ts'
+
+const PAUSE_MS = { first: 50, max: 1000 }
+
+/** A failure is undetermined if any of the attempts was. Rejects with a `RangeError` if an option is invalid. */
+export async function withAttempts(
+  { timeoutMs = DEFAULT_TIMEOUT_MS, attempts = 1 }: AskOptions,
+  attempt: (timeoutMs: number) => Promise<Result<unknown>>,
+  sleep: (ms: number) => Promise<void>,
+): Promise<Result<unknown>> {
+  if (!Number.isInteger(attempts) || attempts < 1)
+    throw new RangeError(`attempts must be a positive integer, not ${attempts}`)
+  let undetermined = false
+  for (let made = 1; ; made++) {
+    const result = await attempt(checkedDelayMs(timeoutMs, 'timeoutMs'))
+    if (result.ok) return result
+    undetermined ||= result.undetermined
+    if (made === attempts) return { ...result, undetermined }
+    await sleep(backoffMs(PAUSE_MS.first, PAUSE_MS.max, made - 1))
+  }
+}
