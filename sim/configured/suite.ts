@@ -37,7 +37,7 @@ import { SimulatedRequests } from './requests.ts'
 const STAGE_LIMIT_MS = 60_000
 const POLL_US = 250_000
 /** The nodes first serve some calls, so that sessions and caches exist at time 0. */
-const FIRST_CALLS_US = -3_000_000
+const FIRST_CALLS_US = -10_000_000
 
 /** Runs a schedule that has `cluster.config`, with a user's simulation or without one. Throws `ConfigError`. */
 export async function runConfigured<Shared>(
@@ -137,8 +137,8 @@ class ConfiguredSuite<Shared> implements Suite {
   }
 
   *setup(): Iterable<Phase> {
-    yield this.#until(FIRST_CALLS_US)
-    yield this.#serving('did not start')
+    yield this.#until(FIRST_CALLS_US * slownessOf(this.#sim.schedule.cluster))
+    yield this.#serving('did not start in time, so its links may be too slow for its timeouts', 0)
     if (this.#hasUserWorkload) yield this.#until(0)
     yield* this.#durable?.setup() ?? []
     yield this.#until(0)
@@ -174,7 +174,8 @@ class ConfiguredSuite<Shared> implements Suite {
 
   *recovery(): Iterable<Phase> {
     if (this.#sim.violations.length > 0) return
-    yield this.#serving('did not recover after the faults had ended')
+    const deadlineUs = this.#sim.world.scheduler.nowUs + this.#limitUs
+    yield this.#serving('did not recover after the faults had ended', deadlineUs)
     yield* this.#durable?.recovery() ?? []
   }
 
@@ -245,7 +246,7 @@ class ConfiguredSuite<Shared> implements Suite {
   }
 
   /** Returns a phase that lasts until the membership has settled, and every member has served every key. */
-  #serving(failure: string): Phase {
+  #serving(failure: string, deadlineUs: number): Phase {
     const { world } = this.#sim
     const tasks = this.#tasks
     let problem: string | undefined = 'a call has not returned'
@@ -258,7 +259,7 @@ class ConfiguredSuite<Shared> implements Suite {
       }
     })
     return {
-      deadlineUs: world.scheduler.nowUs + this.#limitUs,
+      deadlineUs,
       get done() {
         return tasks.unfinished.length === 0
       },

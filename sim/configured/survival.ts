@@ -2,7 +2,7 @@
 
 import { formatTable } from '../../src/cli/output.ts'
 import { describeVerdict, type RunReport } from '../engine/report.ts'
-import { lengthOf, type OwnMeasures } from '../engine/service.ts'
+import { lengthOf, NOTABLE_OUTAGE_US, type OwnMeasures } from '../engine/service.ts'
 import type { Requirement, Scenario } from './scenarios.ts'
 
 /** How one service fared in one scenario. */
@@ -41,7 +41,7 @@ export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 's
           ? 'partial'
           : 'survives',
       outageMs: Math.round(lengthOf(outage) / 1000),
-      cause: outage.cause?.kind === 'none' ? undefined : outage.cause?.text,
+      cause: lengthOf(outage) < NOTABLE_OUTAGE_US ? undefined : outage.cause?.text,
       writeMs: isDown ? {} : Object.fromEntries(latencies),
     }
   }

@@ -61,6 +61,8 @@ export interface ServiceMeasures {
 const WHOLE_RUN: Period = { fromUs: 0, toUs: END_OF_TIME_US }
 /** Failures that are this close belong to one outage, and a read that takes this long is waiting. */
 const OUTAGE_GAP_US = 1_000_000
+/** A shorter outage is only the latency of a write, so a report does not give its cause. */
+export const NOTABLE_OUTAGE_US = 250_000
 
 /** A call belongs to the window in which it starts. An outage counts with its part in the window. */
 export function measure(history: ServiceHistory, window = WHOLE_RUN): ServiceMeasures {
@@ -124,7 +126,7 @@ export function formatServices(
 ): string[] {
   const linesOf = (prefix: string, measures: ServiceMeasures): string[] => {
     const { cause } = measures.longestOutage
-    const isWorthTelling = cause !== undefined && cause.kind !== 'none'
+    const isWorthTelling = cause !== undefined && lengthOf(measures.longestOutage) >= NOTABLE_OUTAGE_US
     return [
       prefix + formatService(measures),
       ...(isWorthTelling ? [`  ${formatCause(cause)}`] : []),

@@ -47,7 +47,7 @@ export class Simulation {
   /** Called after events, if virtual time has advanced. */
   onAdvance: (() => void) | undefined
   /** No wait times out before this virtual time. A suite raises it to extend the current one. */
-  minDeadlineUs = 0
+  minDeadlineUs = Number.NEGATIVE_INFINITY
   readonly #suite: () => Suite
   readonly #marks = new Counters()
   readonly #faults = new Counters()

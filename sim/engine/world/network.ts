@@ -27,7 +27,7 @@ interface InFlightFrame {
 class Direction {
   blocked = false
   /** Virtual time at which this direction was last blocked, unblocked, paused or resumed. */
-  silentSinceUs = 0
+  silentSinceUs = Number.NEGATIVE_INFINITY
   /** The sender's identity from the handshake. */
   identity: PeerIdentity | undefined
   #lanes: Record<LinkLane, InFlightFrame[]> = { raft: [], bulk: [] }

@@ -557,7 +557,7 @@ export class SimNode {
     const { scheduler } = this.setup
     const shardPair = from * 16 + to
     const due = sentUs + this.#random.longTailed(10, 300)
-    const deliveryUs = Math.max(due, (running.lastDeliveryUs.get(shardPair) ?? 0) + 1)
+    const deliveryUs = Math.max(due, (running.lastDeliveryUs.get(shardPair) ?? sentUs) + 1)
     running.lastDeliveryUs.set(shardPair, deliveryUs)
     const label = { node: this.name, kind: 'post', digest: shardPair * 4096 + envelopes.length }
     scheduler.at(deliveryUs, label, () => {

@@ -52,7 +52,7 @@ export class SimulatedPlatform implements Platform {
   readonly #process: ProcessServices
   readonly #delays: RandomStream
   #turnScheduled = false
-  #busyUntilUs = 0
+  #busyUntilUs = Number.NEGATIVE_INFINITY
   #alarm: ScheduledEvent | undefined
   #alarmMs = Number.NaN
 
