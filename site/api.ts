@@ -16,6 +16,7 @@ const EXPORTS = [
   'client',
   'worker',
   'browser',
+  'runtime',
   'sim',
   'chainfire',
   'flare',

@@ -63,6 +63,8 @@ export class CallHistory {
   /** Chainfire's acknowledged puts, by key and value. */
   readonly #puts = new Map<string, Put>()
   readonly #ignored = new Set<string>()
+  /** The calls in flight share this object. See `onLoadStopped`. */
+  #load = { stoppedUs: Number.POSITIVE_INFINITY }
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -70,6 +72,15 @@ export class CallHistory {
 
   get keys(): string[] {
     return [...this.#registers.keys()]
+  }
+
+  /**
+   * A call that is in flight now and then fails counts towards an outage only until now. Once no further writes are made, a
+   * call that hangs on one node says nothing about the service.
+   */
+  onLoadStopped(): void {
+    this.#load.stoppedUs = this.#clock.nowUs
+    this.#load = { stoppedUs: Number.POSITIVE_INFINITY }
   }
 
   ignoreKey(key: string): void {
@@ -119,6 +130,7 @@ export class CallHistory {
   /** Rejects only with errors that do not come from the cluster. */
   async call<T>(write: boolean, send: () => Promise<T>, labels: Labels = {}): Promise<Outcome<T>> {
     const { nowUs: invokeUs, hasEnded } = this.#clock
+    const load = this.#load
     const result = await send().then(
       (value) => ({ ok: true, value }) as const,
       (error: Error) =>
@@ -126,7 +138,8 @@ export class CallHistory {
     )
     const endUs = this.#clock.nowUs
     if (!hasEnded) {
-      this.calls.push({ invokeUs, endUs, write, ok: result.ok, ...labels })
+      const measuredUs = result.ok ? endUs : Math.min(endUs, load.stoppedUs)
+      this.calls.push({ invokeUs, endUs: measuredUs, write, ok: result.ok, ...labels })
       if (!result.ok && result.indeterminate) this.indeterminate++
     }
     return { invokeUs, endUs, ...result }

@@ -3,8 +3,7 @@
  * expected one. Real runs use this class, and so do simulations of config files and of runtime actors.
  */
 
-import { stringifyJson } from '../../src/base/json.ts'
-import { mismatch, type Observation } from '../engine/faults/call-results.ts'
+import { mismatch, type Observation, showValue } from '../engine/faults/call-results.ts'
 import type { ScriptedCall, Step } from '../engine/faults/schedule.ts'
 import { describeStep } from '../engine/faults/step-results.ts'
 import type { Violation } from '../engine/violation.ts'
@@ -61,7 +60,7 @@ export class ScriptedClients {
 
   async #make(call: ScriptedCall, node: string): Promise<string | undefined> {
     const seen = await this.#deps.perform(call, node)
-    const result = seen.value === undefined ? seen.result : stringifyJson(seen.value)
+    const result = seen.value === undefined ? seen.result : showValue(seen.value)
     const reason = seen.reason === undefined ? '' : ` (${seen.reason})`
     this.#deps.print?.(`${call.request.kind} by ${call.client} at ${node}: ${result}${reason}`)
     return mismatch(call, seen)

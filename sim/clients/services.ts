@@ -76,7 +76,11 @@ export class ServiceClients {
       // A call that rejects stays in the set, so that its error is thrown below.
       call.then(() => open.delete(call)).catch(() => {})
     }
+    const onStopped = (): void => {
+      if (open.size > 0) for (const history of this.histories.values()) history.onLoadStopped()
+    }
     for (let round = 0; goesOn(); round++) {
+      if (isPaused()) onStopped()
       for (const service of isPaused() ? [] : services) {
         const nodes = nodesFor(service)
         track(this.put(service, nodes[round % nodes.length] as string, random.pick(keys)))
@@ -85,6 +89,7 @@ export class ServiceClients {
       }
       await sleep(Math.max(intervalUs, MIN_INTERVAL_US))
     }
+    onStopped()
     await Promise.all(open)
   }
 

@@ -15,9 +15,10 @@ import type { SimNode } from './world/node.ts'
 import { GROUP, type World } from './world/world.ts'
 
 /** From the most severe to the least. */
-const KINDS = ['no-quorum', 'no-leader', 'slow', 'minority', 'none'] as const
+const KINDS = ['no-quorum', 'no-leader', 'no-timestamps', 'slow', 'minority', 'none'] as const
 /** A condition is the cause only if it held for this share of the outage, so that a brief election does not hide the rest. */
 const MIN_SHARE = 0.2
+const SYSTEM_GROUP = 'the system group'
 
 interface Condition {
   readonly kind: (typeof KINDS)[number]
@@ -60,8 +61,11 @@ export class OutageCauses {
     const coreOf = (id: number) => (node: SimNode) =>
       peers.get(node)?.find(({ status }) => status.descriptor.id === id)?.raft.core
     this.#note('regions', [
-      this.#conditionOf('the system group', (node) => world.member(node, SYSTEM)?.raft.core),
-      ...[...ids].map((id) => this.#conditionOf(`region ${id}`, coreOf(id))),
+      this.#conditionOf(SYSTEM_GROUP, (node) => world.member(node, SYSTEM)?.raft.core),
+      ...[...ids].map(
+        (id) =>
+          this.#conditionOf(`region ${id}`, coreOf(id)) ?? this.#withoutOracle(`region ${id}`),
+      ),
     ])
   }
 
@@ -127,6 +131,17 @@ export class OutageCauses {
     if (voters.some((voter) => this.#reachesMajority(voter, voters))) return undefined
     const text = `${name} had no majority of its ${voters.length} nodes, as ${this.#troubles(voters, voters)}`
     return { kind: 'no-quorum', text }
+  }
+
+  /** A region's leader needs timestamps from the leader of the system group. */
+  #withoutOracle(region: string): Condition | undefined {
+    const [leader, oracle] = [region, SYSTEM_GROUP].map((name) => {
+      const { leaders = [], voters = [] } = this.#groups.get(name) ?? {}
+      return leaders.find((node) => this.#reachesMajority(node, voters))
+    })
+    if (!leader || !oracle || !this.#isCut(leader, oracle)) return undefined
+    const text = `${leader.name}, which led ${region}, was cut off from ${oracle.name}, which issued the timestamps`
+    return { kind: 'no-timestamps', text }
   }
 
   /** Describes a cluster in which every group can commit. */

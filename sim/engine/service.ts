@@ -126,7 +126,8 @@ export function formatServices(
 ): string[] {
   const linesOf = (prefix: string, measures: ServiceMeasures): string[] => {
     const { cause } = measures.longestOutage
-    const isWorthTelling = cause !== undefined && lengthOf(measures.longestOutage) >= NOTABLE_OUTAGE_US
+    const isWorthTelling =
+      cause !== undefined && lengthOf(measures.longestOutage) >= NOTABLE_OUTAGE_US
     return [
       prefix + formatService(measures),
       ...(isWorthTelling ? [`  ${formatCause(cause)}`] : []),

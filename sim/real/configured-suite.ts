@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { retryFor } from '../../src/cli/smoke/check.ts'
 import { leafPaths, valueAt } from '../../src/node/config/schema.ts'
 import { packageFile } from '../../src/package/own-files.ts'
@@ -98,10 +99,10 @@ function connect(schedule: Schedule, cluster: RealCluster, clock: Clock, keys: r
 }
 
 async function awaitPlacement({ members: [first] }: RealCluster): Promise<void> {
-  const layout = async (): Promise<string> => {
+  const layout = async () => {
     const regions = []
     for await (const region of first?.flare.admin.regions() ?? []) regions.push(region)
-    return JSON.stringify(regions.map(({ peers, leader }) => [peers, leader]))
+    return regions.map(({ peers, leader }) => inspect([peers, leader])).join()
   }
   await retryFor(SERVE_TIMEOUT_MS, async () => {
     const before = await layout()

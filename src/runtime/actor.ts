@@ -4,7 +4,7 @@
  * An actor is a synchronous state machine. It has no clock, randomness or I/O of its own and never
  * awaits. It starts slow work through its `Context`, and the runtime later calls a continuation.
  * Handlers and continuations of one actor never overlap; each such call is an *input*.
- * docs/reference/runtime.md states the rules.
+ * docs/internals/runtime.md states the rules.
  */
 
 import type { Bytes } from '../base/bytes.ts'

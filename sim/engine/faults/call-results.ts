@@ -1,7 +1,6 @@
 /** Compares the result of a scripted call with the one that its step expects. */
 
-import { isDeepStrictEqual } from 'node:util'
-import { stringifyJson } from '../../../src/base/json.ts'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import type { CallResult, ScriptedCall } from './schedule.ts'
 
 export interface Observation {
@@ -10,6 +9,11 @@ export interface Observation {
   /** Why the call was not served. */
   readonly reason?: string
 }
+
+export const showValue = (value: unknown): string =>
+  typeof value === 'string'
+    ? JSON.stringify(value)
+    : inspect(value, { breakLength: Infinity, depth: 5 })
 
 /** Describes how a result differs from the expected one, if it does. */
 export function mismatch(
@@ -20,10 +24,10 @@ export function mismatch(
   const expected = call.expect ?? (returns === undefined ? [result] : ['ok'])
   const subject = `the ${request.kind === 'actor' ? request.handler : request.kind} of ${client}`
   if (!expected.includes(result)) {
-    const detail = reason ?? (value === undefined ? undefined : stringifyJson(value))
+    const detail = reason ?? (value === undefined ? undefined : showValue(value))
     return `${subject} ended with ${result}${detail ? ` (${detail})` : ''}; expected ${expected.join(' or ')}`
   }
   if (result !== 'ok' || returns === undefined || isDeepStrictEqual(value, returns))
     return undefined
-  return `${subject} returned ${stringifyJson(value)}; expected ${JSON.stringify(returns)}`
+  return `${subject} returned ${showValue(value)}; expected ${showValue(returns)}`
 }

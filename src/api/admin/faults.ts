@@ -27,7 +27,10 @@ type Fault = (faults: Faults, params: Params) => Promise<void>
 const FAULTS: Readonly<Record<string, Fault>> = {
   'crash-shard': (faults, params) => faults.crashShard(numberParam(params, 'shard')),
   'throw-in-actor': (faults, params) =>
-    faults.throwInActor(stringParam(params, 'kind'), stringParam(params, 'key')),
+    faults.throwInActor(
+      stringParam(params, 'kind'),
+      params.key === '' ? '' : stringParam(params, 'key'),
+    ),
   'block-link': (faults, params) =>
     faults.blockLink(stringParam(params, 'peer'), params.blocked !== false),
   'stall-disk': (faults, params) => faults.stallDisk(numberParam(params, 'ms')),
