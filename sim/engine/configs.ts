@@ -21,7 +21,7 @@ export interface ConfiguredNode {
 }
 
 /** The keys and sections that have no effect on a simulation, by the reason. A test compares this with the schema. */
-export const NOT_MODELLED: Readonly<Record<string, readonly string[]>> = {
+const NOT_MODELLED: Readonly<Record<string, readonly string[]>> = {
   'the simulator replaces the network and the disks': ['data', 'client', 'http', 'links', 'unsafe'],
   'simulated clients and nodes are not authenticated': [
     ...['cluster.secret', 'tls', 'access', 'iam', 'users', 'audit'],

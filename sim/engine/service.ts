@@ -181,7 +181,7 @@ const formatTime = (us: number): string =>
 const formatPeriod = ({ fromUs, toUs }: Period): string =>
   `from ${formatTime(fromUs)}${toUs === END_OF_TIME_US ? ' on' : ` to ${formatTime(toUs)}`}`
 
-export function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures): string {
+function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures): string {
   if (successPpm === undefined) return 'no calls to measure'
   const lengthUs = lengthOf(longestOutage)
   const latencies = Object.entries(latencyUs ?? {}).map(([name, us]) => `${name} ${formatTime(us)}`)

@@ -11,6 +11,9 @@ export interface UnmetCondition {
   explain(): string
 }
 
+/** A function that only asserts returns undefined. Any other falsy result, such as 0 or null, means that it has failed. */
+export const isNegative = (result: unknown): boolean => !result && result !== undefined
+
 /** Returns the conditions that do not hold. */
 export function unmetConditions<Shared>(
   conditions: RuntimeConditions<Shared> | undefined,
@@ -20,8 +23,8 @@ export function unmetConditions<Shared>(
   for (const [name, condition] of Object.entries(conditions ?? {})) {
     try {
       const result = condition(context)
-      // A falsy result such as 0 or null must not pass for an assertion that has held.
-      if (!result && result !== undefined) unmet.push({ name, explain: () => `returned ${result}` })
+      if (result instanceof Promise) throw new TypeError('a condition must not return a promise')
+      if (isNegative(result)) unmet.push({ name, explain: () => `returned ${result}` })
     } catch (error) {
       unmet.push({ name, explain: () => withUserFrames(`threw ${describeThrown(error)}`, error) })
     }

@@ -53,14 +53,15 @@ export function outcomeOf(call: RuntimeCall, model?: SequentialModel): Operation
   return failure === undefined ? 'ok' : failure === 'refused' && attempts === 1 ? 'fail' : 'info'
 }
 
-/** Returns the violations, and the number of keys on which the search ran out of steps. */
+/** Returns the violations, the number of keys on which the search ran out of steps, and the number of replies that it compared. */
 export function checkModel(model: SequentialModel | undefined, history: readonly RuntimeCall[]) {
-  const found = { violations: [] as Violation[], undecided: 0 }
+  const found = { violations: [] as Violation[], undecided: 0, compared: 0 }
   if (model === undefined) return found
   try {
     const calls = history
       .filter(({ to, request }) => to.kind === model.actor.kind && request.kind in model.requests)
       .filter((call) => outcomeOf(call, model) !== 'fail')
+    found.compared = calls.filter((call) => outcomeOf(call, model) === 'ok').length
     const keyOf = (call: RuntimeCall) =>
       inspect([call.to.key, model.keyOf?.(requestOf(model, call))])
     for (const own of Map.groupBy(calls, keyOf).values()) {

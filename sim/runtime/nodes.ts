@@ -106,16 +106,27 @@ export class RuntimeNodes implements StandaloneProgram, UserCodeHooks {
 
   onReplicaState(replica: Address, index: number, state: object, cause: string): void {
     const { world } = this.#deps.sim
-    const encode = () => encodeData(state, `after ${cause}, the state`)
-    const own = { node: replica.node, hash: hashBytes(this.run(replica, 'the snapshot', encode)) }
+    const hash = this.#hashOf(replica, state, cause)
+    if (hash === undefined) return
+    const own = { node: replica.node, hash }
     const id = `${replica.kind}/${replica.key}/${index}`
     const first = this.#replicaStates.get(id) ?? own
     this.#replicaStates.set(id, first)
     if (first.hash === own.hash || world.hasViolation) return
     const problem = cause.startsWith('the query')
       ? 'has changed the state, which the other replicas never learn; move it to commands'
-      : `has left a state that differs from the one that ${first.node} had at log index ${index}; a command may use only its arguments, and no object may be in the state twice, because a snapshot makes two of it`
+      : `has left a state that differs from the one that ${first.node} had at log index ${index}; a command may use only its arguments, and must copy an object of its module before it puts that into the state`
     world.reportViolation('replicas-agree', `${cause} of ${describeActor(replica)} ${problem}`)
+  }
+
+  /** Returns undefined if the state cannot be encoded. `run` reports that, and the replica goes on as a real one would. */
+  #hashOf(replica: Address, state: object, cause: string): number | undefined {
+    const encode = () => encodeData(state, `after ${cause}, the state`)
+    try {
+      return hashBytes(this.run(replica, 'the snapshot', encode))
+    } catch {
+      return undefined
+    }
   }
 
   #countInput(name: string): void {

@@ -70,7 +70,11 @@ export function checkRuntimeOptions<Shared>(
   const actors = runtimeActorsOf(options.actors)
   if (model && !actors.some(({ kind }) => kind === model.actor.kind))
     throw invalidOptions(`the model is for ${model.actor.kind}, which is not listed in actors`)
-  if (!options.workload && !options.check && !invariants && !eventually)
+  if (
+    !options.workload &&
+    !options.check &&
+    Object.keys({ ...invariants, ...eventually }).length === 0
+  )
     throw invalidOptions('it checks nothing; add a workload, invariants, eventually or check')
   const defined = Object.entries(options).filter(([, value]) => value !== undefined)
   return { ...DEFAULTS, name: actors[0]?.kind ?? '', ...Object.fromEntries(defined), actors }

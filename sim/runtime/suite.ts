@@ -16,10 +16,10 @@ import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { workloadOf } from '../user/clients.ts'
 import { Tasks } from '../user/tasks.ts'
-import { runtimeTotals, sometimesTotals } from '../user/vacuity.ts'
+import { COMPARED, runtimeTotals, sometimesTotals } from '../user/vacuity.ts'
 import { timesOf } from './calls.ts'
 import { type Request, RuntimeClients } from './clients.ts'
-import { conditionContext, describeUnsettled, unmetConditions } from './conditions.ts'
+import { conditionContext, describeUnsettled, isNegative, unmetConditions } from './conditions.ts'
 import { START_US } from './generate.ts'
 import { checkModel } from './model.ts'
 import { RuntimeNodes } from './nodes.ts'
@@ -47,6 +47,7 @@ export class RuntimeSuite<Shared> implements Suite {
   readonly #endUs: number
   #isWatching = true
   #undecided = 0
+  #comparedReplies = 0
 
   constructor(sim: Simulation, options: CheckedOptions<Shared>, wire: Wire) {
     const { world, schedule } = sim
@@ -124,8 +125,8 @@ export class RuntimeSuite<Shared> implements Suite {
       if (check === undefined) return
       const step = { invariant: 'check', name: 'check' }
       this.#tasks.start(step, async () => {
-        if ((await check(this.#clients.create('check', -1))) === false)
-          this.#tasks.report(step, 'returned false')
+        const result = await check(this.#clients.create('check', -1))
+        if (isNegative(result)) this.#tasks.report(step, `returned ${result}`)
       })
       yield this.#until(() => this.#unreturned())
     } finally {
@@ -138,7 +139,8 @@ export class RuntimeSuite<Shared> implements Suite {
   checkHistory(): Violation[] {
     if (this.#sim.world.hasViolation) return []
     const check = () => checkModel(this.#options.model, this.#clients.history)
-    const { violations, undecided } = this.#tasks.guard('the model', check)
+    const { violations, undecided, compared } = this.#tasks.guard('the model', check)
+    this.#comparedReplies = compared
     this.#undecided = undecided
     return [...this.#sim.world.violations.slice(0, 1), ...violations, ...this.#scripted.violations]
   }
@@ -159,6 +161,7 @@ export class RuntimeSuite<Shared> implements Suite {
       totals: {
         nodes: this.#wire.nodes.length,
         ...(workload && runtimeTotals(results, sent)),
+        ...(model && { [COMPARED]: this.#comparedReplies }),
         ...sometimesTotals(Object.keys(sometimes), this.#reached),
         ...(this.#undecided > 0 && { [UNDECIDED]: this.#undecided }),
       },

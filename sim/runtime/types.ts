@@ -88,7 +88,8 @@ export interface RuntimeConditionContext<Shared> extends RuntimeView<Shared> {
 
 /** Synchronous functions by name. A condition does not hold if it returns `false` or throws. */
 export type RuntimeConditions<Shared> = Readonly<
-  Record<string, (context: RuntimeConditionContext<Shared>) => unknown>
+  // biome-ignore lint/suspicious/noConfusingVoidType: This rejects `find()`, whose undefined would pass for an assertion that has held.
+  Record<string, (context: RuntimeConditionContext<Shared>) => boolean | void>
 >
 
 /** Describes a simulation of runtime actors. It needs at least one thing to check, which may be an assertion in `workload`. */

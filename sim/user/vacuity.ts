@@ -7,6 +7,7 @@ import type { RecordedCall } from './client-state.ts'
 
 /** Keys in a report's totals. */
 const SUCCEEDED = 'workload calls that succeeded'
+export const COMPARED = 'replies compared with the model'
 const READS = 'reads that succeeded'
 const FAILED = 'that failed with '
 const ACCEPTED = 'accepted calls of '
@@ -71,6 +72,7 @@ export class Vacuity {
   #hasFailure = false
   #hasSuccess = false
   #hasReads = false
+  #isModelUnused = true
   #hasTimelyFaults = false
   readonly #codes = new Set<string>()
   /** For each handler that was called, how often that was no mistake. */
@@ -86,6 +88,7 @@ export class Vacuity {
     if (UNDECIDED in totals) this.undecided++
     this.#hasFailure ||= verdict !== 'pass'
     this.#hasSuccess ||= totals[SUCCEEDED] !== 0
+    this.#isModelUnused &&= totals[COMPARED] === 0
     this.#hasReads ||= READS in totals
     this.#hasTimelyFaults ||= !(LATE_FAULTS in totals)
     for (const [key, count] of Object.entries(totals)) {
@@ -108,18 +111,22 @@ export class Vacuity {
     if (this.#runs === 0 || this.#hasFailure) return undefined
     if (this.undecided > MAX_UNDECIDED_SHARE * this.#runs)
       return `the history of ${this.undecided} of ${this.#runs} runs was too complex to check; use fewer clients or operations, give the model a keyOf, or raise timeoutMs so that fewer calls stay undetermined`
-    if (!this.#hasSuccess) {
-      const isUnlucky = [...this.#codes].every((code) => FAULT_CODES.has(code))
-      if (this.#runs === 1 && this.#codes.size > 0 && isUnlucky) return undefined
-      const calls = this.#hasReads ? 'call of the workload that writes' : 'call of the workload'
-      return this.#codes.size === 0
-        ? 'the workload made no calls; await them in a loop: while (running()) { … }'
-        : `every ${calls} failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
-    }
+    if (!this.#hasSuccess) return this.#whyNoSuccess()
+    if (this.#isModelUnused && this.#runs > 1)
+      return 'the model has checked nothing, because none of its requests ever got a normal reply'
     const [wrong] = Object.entries(this.#accepted.counts()).find(([, count]) => count === 0) ?? []
     if (wrong !== undefined && this.#runs > 1)
       return `every call of ${wrong} was invalid or not found; rethrow their errors to see why, or set allow: ['invalid-calls']`
     if (this.#hasTimelyFaults) return undefined
     return 'a step in faults fires after the workloads have returned; move it, or raise operations'
+  }
+
+  #whyNoSuccess(): string | undefined {
+    const isUnlucky = [...this.#codes].every((code) => FAULT_CODES.has(code))
+    if (this.#runs === 1 && this.#codes.size > 0 && isUnlucky) return undefined
+    const calls = this.#hasReads ? 'call of the workload that writes' : 'call of the workload'
+    return this.#codes.size === 0
+      ? 'the workload made no calls; await them in a loop: while (running()) { … }'
+      : `every ${calls} failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
   }
 }

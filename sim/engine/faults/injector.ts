@@ -473,9 +473,10 @@ export class Injector {
    */
   #whyDiskIsNeeded(node: SimNode): string | undefined {
     const { nodes, initialMembers } = this.#world
+    // Only the author of a protocol knows how many disks it can lose.
+    if (this.#world.isStandalone) return undefined
     if (this.#diskLost || nodes.some(({ wipes }) => wipes > 0))
       return 'a run loses at most one disk'
-    if (this.#world.isStandalone) return undefined
     if (initialMembers.length < 3) return 'it needs three initial members'
     if (!initialMembers.includes(node.name)) return 'only initial members can rejoin'
     return undefined

@@ -56,7 +56,7 @@ function withDefaults(values: unknown, defaults: ScheduleDefaults | undefined): 
 }
 
 /** Reads the configs that a cluster names, if any. Its paths are relative to `directory`. Throws `ScheduleError`. */
-export function withConfigs(cluster: ClusterSpec, directory: string): ClusterSpec {
+function withConfigs(cluster: ClusterSpec, directory: string): ClusterSpec {
   if (cluster.config === undefined) return cluster
   const config = resolve(directory, cluster.config)
   const configured = readConfigs(relative('', config) || '.')

@@ -19,7 +19,12 @@ import type { Schedule } from '../../engine/faults/schedule.ts'
 import type { Violation } from '../../engine/report.ts'
 import { Randomness } from '../../engine/world/random.ts'
 import { type Request, RuntimeClients } from '../../runtime/clients.ts'
-import { conditionContext, describeUnsettled, unmetConditions } from '../../runtime/conditions.ts'
+import {
+  conditionContext,
+  describeUnsettled,
+  isNegative,
+  unmetConditions,
+} from '../../runtime/conditions.ts'
 import { checkModel } from '../../runtime/model.ts'
 import { leaderAmong } from '../../runtime/nodes.ts'
 import type { CheckedOptions } from '../../runtime/options.ts'
@@ -232,7 +237,7 @@ class Clients<Shared> implements RealClients {
       })
     this.#unfinished.add(name)
     void task()
-      .then((result) => result === false && report('returned false'))
+      .then((result) => isNegative(result) && report(`returned ${result}`))
       .catch((error) => report(withUserFrames(`threw ${describeThrown(error)}`, error)))
       .finally(() => this.#unfinished.delete(name))
   }

@@ -4,6 +4,7 @@
  * may change the original in the meantime.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { z } from 'zod'
 import type { Bytes } from '../../base/bytes.ts'
 import { bytes, type Schema } from '../../base/schema.ts'
@@ -12,6 +13,15 @@ import { decodeData, encodeData } from './plain-data.ts'
 export const MAX_PAYLOAD_BYTES = 1024 * 1024
 
 const payloadBytes = bytes(MAX_PAYLOAD_BYTES)
+
+/** Like `encodeData`, but throws a `RangeError` if the result is too large for a message. */
+export function encodePayload(value: unknown, subject: string): Bytes {
+  const encoded = encodeData(value, subject)
+  if (encoded.length <= MAX_PAYLOAD_BYTES) return encoded
+  throw new RangeError(
+    `${subject} has ${encoded.length} bytes, but the limit is ${MAX_PAYLOAD_BYTES}; split it into smaller parts`,
+  )
+}
 
 /** The schema of a payload, and the words by which errors name it. */
 export class PayloadType implements Schema<Payload> {
@@ -28,10 +38,21 @@ export class PayloadType implements Schema<Payload> {
   seal(value: unknown): Payload {
     // The input is encoded instead of the output, so that the receiver can apply the schema's defaults and transforms.
     this.#parse(value)
-    const encoded = encodeData(value, this.#subject)
-    if (encoded.length <= MAX_PAYLOAD_BYTES) return new Payload(encoded, () => this.open(encoded))
-    throw new RangeError(
-      `${this.#subject} has ${encoded.length} bytes, but the limit is ${MAX_PAYLOAD_BYTES}; split it into smaller parts`,
+    const encoded = encodePayload(value, this.#subject)
+    return new Payload(encoded, () => this.open(encoded))
+  }
+
+  /**
+   * Like `seal`, but encodes the value with its defaults, so that a generated default is the same at every `open`. It also
+   * throws if the schema changes its own output, because that would happen again at each read.
+   */
+  sealForStorage(value: unknown): Bytes {
+    const output = this.#parse(value)
+    const encoded = encodePayload(output, this.#subject)
+    const again = this.#schema.safeParse(output)
+    if (again.success && isDeepStrictEqual(again.data, output)) return encoded
+    throw new TypeError(
+      `${this.#subject} would change when it is read; remove the transform from its schema`,
     )
   }
 

@@ -61,7 +61,10 @@ export function openTable<Schema extends z.ZodType>(
     },
     set(key, value, options) {
       const row = rowKey(key)
-      write({ type: 'put', key: row, value: sealRecord(row, values.seal(value).bytes) }, options)
+      write(
+        { type: 'put', key: row, value: sealRecord(row, values.sealForStorage(value)) },
+        options,
+      )
     },
     delete: (key, options) => write({ type: 'delete', key: rowKey(key) }, options),
     scan({ prefix: wanted = '', after }, onPage) {

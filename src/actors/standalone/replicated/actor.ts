@@ -48,8 +48,7 @@ export function defineReplica(
         else if (identity.initialVoters) refuse(caller, 'no-leader')
         else refuse(caller, 'no-leader', 'a new replicated actor starts once all its nodes are up')
       }),
-      'raft-hello': (_, caller) =>
-        caller.reply({ peer: identity.peer, initialVoters: identity.initialVoters }),
+      'raft-hello': (_, caller) => caller.reply(identity.record),
     }
 
     const planInstall = () => rows.installPlan

@@ -11,20 +11,16 @@
  */
 
 import { backoffMs } from '../../../base/backoff.ts'
-import { nodeName, type PeerId, peerId, peerIdSchema } from '../../../base/ids.ts'
+import { nodeName, type PeerId, peerId } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { type Infer, list, struct, text } from '../../../base/schema.ts'
+import type { Infer } from '../../../base/schema.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { baseOp } from '../../../storage/raft-state.ts'
 import { openRecord, sealRecord } from '../../../storage/record.ts'
-import { initialVoters, MAX_REPLICAS, type ReplicaProtocol } from './protocol.ts'
+import { identityRecord, MAX_REPLICAS, type ReplicaProtocol } from './protocol.ts'
 
-const identityRecord = struct({
-  peer: peerIdSchema,
-  nodes: list(text(64), MAX_REPLICAS),
-  initialVoters,
-})
+type IdentityRecord = Infer<typeof identityRecord>
 
 const IDENTITY_SECTION = 'p'
 const HELLO = { timeoutMs: 2000, firstRetryMs: 5, maxRetryMs: 500 }
@@ -34,24 +30,37 @@ const ROUNDS_PER_WARNING = 20
 export class ReplicaIdentity {
   readonly #context: Context<ReplicaProtocol>
   readonly #keys: GroupKeys
-  #record: Infer<typeof identityRecord>
+  #record: IdentityRecord
 
   /** Reads the identity, or creates it. Stops the node if the data belongs to another list of nodes. */
   constructor(context: Context<ReplicaProtocol>, keys: GroupKeys, nodes: readonly string[]) {
     this.#context = context
     this.#keys = keys
     const row = keys.key(IDENTITY_SECTION)
-    const stored = context.read(row)
-    if (stored === undefined) {
+    const sealed = context.read(row)
+    const stored = sealed && identityRecord.decode(unpack(openRecord(row, sealed)))
+    if (stored !== undefined && this.#hasNodes(stored, nodes)) this.#record = stored
+    else {
       const id = (1 + context.random(2 ** 32)) * MAX_REPLICAS + nodes.indexOf(context.self.node)
       this.#record = { peer: peerId(id), nodes, initialVoters: undefined }
       this.#save()
-    } else this.#record = identityRecord.decode(unpack(openRecord(row, stored)))
-    if (this.#record.nodes.join() !== nodes.join()) {
-      context.fatal(
-        `the nodes of the replicated actor ${context.self.kind} cannot change; set cluster.nodes back to [${this.#record.nodes.join(', ')}]`,
-      )
     }
+  }
+
+  /**
+   * Whether a record was made for these nodes. If it was not, and its group exists, this stops the node: with another list,
+   * a peer ID would name another node, and the leader would replace a healthy voter.
+   */
+  #hasNodes(record: IdentityRecord, nodes: readonly string[]): boolean {
+    if (record.nodes.join() === nodes.join()) return true
+    if (record.initialVoters === undefined) return false
+    return this.#context.fatal(
+      `the nodes of the replicated actor ${this.#context.self.kind} cannot change; set cluster.nodes to [${record.nodes.join(', ')}]`,
+    )
+  }
+
+  get record(): IdentityRecord {
+    return this.#record
   }
 
   get peer(): PeerId {
@@ -91,14 +100,17 @@ export class ReplicaIdentity {
         return
       }
       if (round % ROUNDS_PER_WARNING === 0)
-        context.log.warn({ silent }, 'a new replicated actor starts once all its nodes are up')
+        context.log.warn(
+          { silent },
+          'a new replicated actor starts once all its nodes are up, and have the same cluster.nodes',
+        )
       const timer = context.createTimer(() => this.findGroup(onFound, round + 1))
       timer.start(backoffMs(HELLO.firstRetryMs, HELLO.maxRetryMs, round))
     }
     for (const other of this.others) {
       context.ask(other, { kind: 'raft-hello' }, HELLO, (result) => {
         if (this.initialVoters !== undefined) return
-        if (!result.ok) silent.push(other.node)
+        if (!result.ok || !this.#hasNodes(result.value, nodes)) silent.push(other.node)
         else if (result.value.initialVoters) return this.#adopt(result.value.initialVoters, onFound)
         else peers.push(result.value.peer)
         endRoundIfComplete()

@@ -1,7 +1,7 @@
 /** The messages between the replicas of a user's replicated actor, besides the user's own requests. */
 
 import { peerIdSchema as peer } from '../../../base/ids.ts'
-import { list, nothing, optional, struct } from '../../../base/schema.ts'
+import { list, nothing, optional, struct, text } from '../../../base/schema.ts'
 import { message, request } from '../../../runtime/index.ts'
 import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
@@ -9,7 +9,12 @@ import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
 /** A peer ID has room for this many nodes. See `identity.ts`. */
 export const MAX_REPLICAS = 16
 
-export const initialVoters = optional(list(peer, MAX_REPLICAS))
+/** What a replica stores about itself, and tells a replica that is looking for its group. */
+export const identityRecord = struct({
+  peer,
+  nodes: list(text(64), MAX_REPLICAS),
+  initialVoters: optional(list(peer, MAX_REPLICAS)),
+})
 
 export const replicaProtocol = {
   ...livenessProtocol,
@@ -17,7 +22,7 @@ export const replicaProtocol = {
   /** `founder` identifies the group, so that a replica with the data of another cluster is ignored. */
   raft: raftEnvelope({ founder: peer }),
   /** A replica that has no group yet asks another one for its peer ID, and for the group's initial voters. */
-  'raft-hello': request({}, { reply: struct({ peer, initialVoters }) }),
+  'raft-hello': request({}, { reply: identityRecord }),
   /** Asks the leader to make `peer` the voter of the sender's node, in the place of one whose disk was lost. */
   'raft-join': message({ founder: peer, peer }),
 }

@@ -92,7 +92,11 @@ export class Replica implements StateMachine {
       },
       'raft-join': ({ founder, peer }, from) => {
         if (founder === this.#founder) this.#admit(peer)
-        else context.log.error({ peer: from.node }, 'this peer has the data of another cluster')
+        else
+          context.log.error(
+            { peer: from.node },
+            'the peer and this node have the data of different clusters; empty the data directory of the one that is in the minority',
+          )
       },
     }
     raftPeer.start()

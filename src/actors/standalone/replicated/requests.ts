@@ -95,7 +95,14 @@ export class Requests {
       refuse(caller, 'overloaded', `the disk of ${context.self.node} is full or too slow`)
       return
     }
-    const outcome = raftPeer.raft.propose(encodeCommand(request, context.systemMs))
+    let command: Uint8Array
+    try {
+      command = encodeCommand(request, context.systemMs)
+    } catch (error) {
+      refuse(caller, 'failed', String(error))
+      return
+    }
+    const outcome = raftPeer.raft.propose(command)
     if (outcome.ok) this.#proposed.set(outcome.index, { term: outcome.term, caller })
     else refuse(caller, outcome.reason === 'overloaded' ? 'overloaded' : 'no-leader')
     raftPeer.scheduleFlush()

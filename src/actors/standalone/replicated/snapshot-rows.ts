@@ -5,7 +5,7 @@
 
 import { type Bytes, concatBytes, putUint32 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { count, int, struct } from '../../../base/schema.ts'
+import { count, struct } from '../../../base/schema.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from '../../../storage/record.ts'
@@ -15,12 +15,11 @@ import type { InstallPlan } from '../../raft-peer/state-machine.ts'
 export interface Snapshot {
   /** The last log entry that the state reflects. */
   readonly index: number
-  /** The date of the latest command. */
-  readonly wallMs: number
+
   readonly data: Bytes
 }
 
-const header = struct({ index: count, wallMs: int, parts: count })
+const header = struct({ index: count, parts: count })
 const SECTION = 's'
 
 export class SnapshotRows {
@@ -47,7 +46,7 @@ export class SnapshotRows {
       if (part === undefined) throw new CorruptRecord(`part ${i + 1} of the snapshot is missing`)
       return part
     })
-    return { index: stored.index, wallMs: stored.wallMs, data: concatBytes(...parts) }
+    return { index: stored.index, data: concatBytes(...parts) }
   }
 
   /** Replaces the stored snapshot atomically. The write need not be synced, because the log can still repeat it. */
@@ -58,11 +57,11 @@ export class SnapshotRows {
     this.#context.writeLazily(ops)
   }
 
-  putsOf({ index, wallMs, data }: Snapshot): StoreOp[] {
+  putsOf({ index, data }: Snapshot): StoreOp[] {
     const parts: Bytes[] = []
     for (let from = 0; from < data.length; from += this.#partBytes)
       parts.push(data.subarray(from, from + this.#partBytes))
-    const first = pack(header.encode({ index, wallMs, parts: parts.length }))
+    const first = pack(header.encode({ index, parts: parts.length }))
     return [first, ...parts].map((payload, row) => {
       const key = this.#keyOf(row)
       return { type: 'put', key, value: sealRecord(key, payload) }

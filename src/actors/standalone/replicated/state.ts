@@ -1,20 +1,23 @@
 /**
  * The state of one replica, and the user's commands and queries on it.
  *
- * The state lives in memory. It equals the latest snapshot plus the commands that have succeeded since, and this class
- * keeps both. That is how it undoes a command that has thrown halfway: it decodes the snapshot, and runs the successful
- * commands again. Commands that succeed thus pay nothing for being atomic. A command throws on every replica alike, so
- * the replicas stay equal, and one bad request cannot stop the group.
+ * The state lives in memory. It equals an encoded *base* plus the commands that have succeeded since, and this class keeps
+ * both. That way, one bad request cannot stop the group:
+ *
+ * - To undo a command that has thrown halfway, it decodes the base and runs the successful commands again. Commands that
+ *   succeed thus pay nothing for being atomic. A command throws on every replica alike, so the replicas stay equal.
+ * - A snapshot is a base and its commands. Normally the base is new and has none. But while the state contains something
+ *   that cannot be encoded, the old base stays, and the group goes on serving until a command repairs the state.
  */
 
 import { assert, must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { bytes, int, struct, text } from '../../../base/schema.ts'
+import { bytes, count, type Infer, int, list, struct, text } from '../../../base/schema.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { ReplicatedActor } from '../definition.ts'
-import { MAX_PAYLOAD_BYTES, type Payload } from '../payload.ts'
+import { encodePayload, MAX_PAYLOAD_BYTES, type Payload } from '../payload.ts'
 import { decodeData, encodeData } from '../plain-data.ts'
 import { type RunUserCode, type UserCodeHooks, userCodeOf } from '../user-code.ts'
 import { received, type WireKind, type WireMessage } from '../wire.ts'
@@ -22,9 +25,23 @@ import type { Snapshot } from './snapshot-rows.ts'
 
 const commandRecord = struct({ kind: text(64), fields: bytes(MAX_PAYLOAD_BYTES), wallMs: int })
 
-/** Returns the data of the log entry for a command. */
-export const encodeCommand = ({ kind, fields }: WireMessage, wallMs: number): Bytes =>
-  pack(commandRecord.encode({ kind, fields: fields.bytes, wallMs: Math.floor(wallMs) }))
+const loggedCommand = struct({ index: count, data: bytes(Infinity) })
+type LoggedCommand = Infer<typeof loggedCommand>
+const snapshotRecord = struct({
+  base: bytes(Infinity),
+  wallMs: int,
+  commands: list(loggedCommand, Infinity),
+})
+
+/**
+ * Returns the data of the log entry for a command. The entry has the fields with their defaults, so that neither a generated
+ * default nor a later change of the schema can make replicas differ. Throws if those fields cannot be encoded.
+ */
+export function encodeCommand(request: WireMessage, wallMs: number): Bytes {
+  const { kind } = request
+  const fields = encodePayload(request.fields.take(), `the command ${kind}`)
+  return pack(commandRecord.encode({ kind, fields, wallMs: Math.floor(wallMs) }))
+}
 
 /** The reply of a command or query, or the description of what it threw. */
 export type Outcome = { readonly reply: Payload } | { readonly thrown: string }
@@ -39,8 +56,8 @@ export class ReplicatedState {
   readonly #run: RunUserCode
   /** The date of the latest command that has succeeded. */
   #wallMs = 0
-  #snapshot: Snapshot
-  #sinceSnapshot: Entry[] = []
+  /** `wallMs` is the date of the latest command in the base. */
+  #recipe: { base: Bytes; wallMs: number; commands: LoggedCommand[] }
 
   constructor(context: Context, definition: ReplicatedActor, wire: WireKind, hooks: UserCodeHooks) {
     this.#context = context
@@ -49,9 +66,10 @@ export class ReplicatedState {
     this.#hooks = hooks
     this.#run = userCodeOf(hooks, context.self)
     this.value = this.#run('initialState', definition.initialState)
-    this.#snapshot = this.takeSnapshot()
+    this.#recipe = { base: this.#encode(), wallMs: 0, commands: [] }
     // The user may return the same object each time, so the replica works on a copy.
-    this.load(this.#snapshot, 'initialState')
+    this.#rebuild()
+    this.#publish('initialState')
   }
 
   isCommand(kind: string): boolean {
@@ -59,19 +77,16 @@ export class ReplicatedState {
   }
 
   takeSnapshot(): Snapshot {
-    const subject = `the state of ${this.#definition.kind}`
-    const data = this.#run('the snapshot', () => encodeData(this.value, subject))
-    this.#snapshot = { index: this.appliedIndex, wallMs: this.#wallMs, data }
-    this.#sinceSnapshot = []
-    return this.#snapshot
+    this.#renewBase()
+    return { index: this.appliedIndex, data: pack(snapshotRecord.encode(this.#recipe)) }
   }
 
-  load(snapshot: Snapshot, cause = 'loading a snapshot'): void {
-    this.#snapshot = snapshot
-    this.#sinceSnapshot = []
-    this.appliedIndex = snapshot.index
+  load({ index, data }: Snapshot): void {
+    const stored = snapshotRecord.decode(unpack(data))
+    this.#recipe = { ...stored, commands: [...stored.commands] }
+    this.appliedIndex = index
     this.#rebuild()
-    this.#publish(cause)
+    this.#publish('loading a snapshot')
   }
 
   /** Applies the next committed entry. Returns undefined if it is one of Raft's own. */
@@ -84,8 +99,12 @@ export class ReplicatedState {
     }
     const { label, run } = this.#commandIn(entry)
     const outcome = this.#attempt(label, run)
-    if ('reply' in outcome) this.#sinceSnapshot.push(entry)
-    else this.#rebuild()
+    if ('reply' in outcome) this.#recipe.commands.push({ index: entry.index, data: entry.data })
+    else {
+      this.#rebuild()
+      // Otherwise the next command that throws would run all the same commands again.
+      this.#renewBase()
+    }
     this.#publish(label)
     return outcome
   }
@@ -100,16 +119,32 @@ export class ReplicatedState {
     return outcome
   }
 
+  #encode(): Bytes {
+    return encodeData(this.value, `the state of ${this.#definition.kind}`)
+  }
+
+  #renewBase(): void {
+    if (this.#recipe.commands.length === 0) return
+    try {
+      this.#recipe = { base: this.#encode(), wallMs: this.#wallMs, commands: [] }
+    } catch (error) {
+      this.#context.log.error(
+        { reason: String(error) },
+        'the state cannot be saved, so all commands are kept until one of them repairs it',
+      )
+    }
+  }
+
   #rebuild(): void {
-    this.value = decodeData(this.#snapshot.data) as object
-    this.#wallMs = this.#snapshot.wallMs
-    for (const entry of this.#sinceSnapshot) {
+    this.value = decodeData(this.#recipe.base) as object
+    this.#wallMs = this.#recipe.wallMs
+    for (const entry of this.#recipe.commands) {
       const { label, run } = this.#commandIn(entry)
       this.#run(label, run)
     }
   }
 
-  #commandIn({ index, data }: Entry): { label: string; run(): Payload } {
+  #commandIn({ index, data }: LoggedCommand): { label: string; run(): Payload } {
     const { kind, fields, wallMs } = commandRecord.decode(unpack(data))
     const request = this.#requestOf(kind, fields)
     const run = (): Payload => {
@@ -121,16 +156,12 @@ export class ReplicatedState {
     return { label: `the command ${kind}`, run }
   }
 
-  /** Stops the node if its code does not accept a command, because skipping it would make this replica differ. */
+  /** Stops the node if its code lacks a command, because skipping it would make this replica differ. */
   #requestOf(kind: string, fields: Bytes): { kind: string } {
-    try {
-      if (!this.isCommand(kind)) throw new TypeError('there is no such command')
-      return { kind, ...(this.#wire.fieldsOf(kind).open(fields) as object) }
-    } catch (error) {
-      return this.#context.fatal(
-        `the log of ${this.#definition.kind} has a command ${kind} that this node's code cannot apply (${(error as Error).message}); start the node with code that accepts it`,
-      )
-    }
+    if (this.isCommand(kind)) return { kind, ...(decodeData(fields) as object) }
+    return this.#context.fatal(
+      `the log of ${this.#definition.kind} has the command ${kind}, which this node's code lacks; start the node with code that has it`,
+    )
   }
 
   #attempt(label: string, code: () => Payload): Outcome {

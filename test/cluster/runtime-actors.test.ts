@@ -1,0 +1,110 @@
+/** Runs runtime actors as real processes, with threads, links and disks. */
+
+// @covers src/actors/standalone/** src/node/standalone sim/real/runtime examples/runtime
+
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { startNode } from 'plasma-cluster/runtime'
+import { simulateRuntime } from 'plasma-cluster/sim'
+import gossip from '../../examples/runtime/gossip.sim.ts'
+import lock from '../../examples/runtime/lock.sim.ts'
+import { queue } from '../../examples/runtime/queue.ts'
+import ledger from '../sim/runtime/ledger.ts'
+import { scratchDirectory } from '../sim/runtime/support.ts'
+import { runProgram } from '../support/child.ts'
+import { freePorts } from '../support/ports.ts'
+
+const example = (file: string) => join(import.meta.dirname, '../../examples/runtime', file)
+/** A process can take long to restart on a busy machine. */
+const settleMs = 90_000
+
+it('gossips across a partition and a restart of the actor', async () => {
+  const faults = [
+    { at: '0s', for: '1s', partition: { from: 'n1', to: 'rest' } },
+    { at: '500ms', throw: { node: 'n2', actor: 'gossip' } },
+  ]
+  const result = await simulateRuntime({ ...gossip, settleMs, faults, real: example('gossip.ts') })
+  assert.deepEqual(result.faults, { partition: 1, throw: 1 })
+})
+
+it('fences the holder of a lock whose process was paused', async () => {
+  const faults = [{ at: '500ms', for: '600ms', pause: { node: 'n3' } }]
+  await simulateRuntime({ ...lock, settleMs, faults, real: example('lock.ts') })
+})
+
+it('keeps a replicated state through a lost disk and a crash', async () => {
+  const faults = [
+    { at: '4s', wipe: { node: 'n1', restart: '100ms' } },
+    { at: '5s', crash: { node: 'n2', restart: '100ms' } },
+  ]
+  const real = new URL('../sim/runtime/ledger.ts', import.meta.url)
+  // A real node cannot show a state that is not plain data. `check` still calls every node.
+  const result = await simulateRuntime({ ...ledger, eventually: {}, settleMs, faults, real })
+  assert.deepEqual(result.faults, { wipe: 1, crash: 1 })
+})
+
+it('stops an empty node whose list of nodes differs from that of its group', async (t) => {
+  const directory = scratchDirectory(t)
+  const ports = await freePorts(2)
+  function optionsOf(n: 1 | 2, nodes: string[], data = `data${n}`) {
+    const config = join(directory, `n${n}.yaml`)
+    const links = {
+      host: '127.0.0.1',
+      port: ports[n - 1],
+      bootstrap: ports.map((port) => `127.0.0.1:${port}`),
+    }
+    const cluster = { name: 'two', secret: 'only-for-this-test', nodes }
+    writeFileSync(
+      config,
+      JSON.stringify({ cluster, node: `n${n}`, data, links, shards: 0, log: { level: 'error' } }),
+    )
+    return { config, actors: example('queue.ts') }
+  }
+  const n1 = await startNode(optionsOf(1, ['n1', 'n2']))
+  const n2 = await startNode(optionsOf(2, ['n1', 'n2']))
+  try {
+    assert.ok((await n1.ask(queue.at('n1'), { kind: 'size' }, { attempts: 500 })).ok)
+    await n2.stop()
+    const options = JSON.stringify(optionsOf(2, ['n1', 'n10', 'n2'], 'empty'))
+    const main = join(directory, 'main.mjs')
+    writeFileSync(
+      main,
+      `import { startNode } from '${import.meta.resolve('plasma-cluster/runtime')}'; await startNode(${options})`,
+    )
+    const { code, stderr } = await runProgram(process.execPath, [
+      '--conditions=plasma-source',
+      main,
+    ])
+    assert.match(stderr, /set cluster.nodes to \[n1, n2\]/)
+    assert.equal(code, 70)
+  } finally {
+    await Promise.all([n1.stop(), n2.stop()])
+  }
+})
+
+it('starts a node from a config file, and keeps its data', async (t) => {
+  const config = join(scratchDirectory(t), 'n1.yaml')
+  const [port] = await freePorts(1)
+  const text = `cluster: { name: one, secret: only-for-this-test, nodes: [n1] }
+node: n1
+data: data
+links: { host: 127.0.0.1, port: ${port}, bootstrap: ['127.0.0.1:${port}'] }
+`
+  writeFileSync(config, text)
+  const actors = example('lock.ts')
+  const args = ['--conditions=plasma-source', example('node.ts'), actors, config]
+  const run = (input: string) => runProgram(process.execPath, args, { input })
+  assert.equal((await run('file write {"token": 1, "value": 7}\n')).code, 0)
+  assert.match((await run('file read {"token": 2}\n')).stdout, /"value":7/)
+
+  for (const [correct, wrong, error] of [
+    ['name: one', 'name: two', /belongs to another cluster/],
+    ['node: n1', 'node: n2', /n1.yaml:\d+.*n2/],
+    ['data:', 'date:', /n1.yaml:3.*date/],
+  ] as const) {
+    writeFileSync(config, text.replace(correct, wrong))
+    await assert.rejects(startNode({ config, actors }), error)
+  }
+})

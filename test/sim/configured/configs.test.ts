@@ -1,0 +1,68 @@
+/** Checks what the simulator takes from config files, and what it says about the rest. */
+
+import assert from 'node:assert/strict'
+import { readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { scenariosOf } from '../../../sim/configured/scenarios.ts'
+import { describeLimits, readConfigs, whyIgnored } from '../../../sim/engine/configs.ts'
+import { parseSchedule } from '../../../sim/engine/faults/parse.ts'
+import { leafPaths } from '../../../src/node/config/schema.ts'
+import { writeLayout } from './layouts.ts'
+
+const THREE = ['a1', 'b1', 'c1']
+const parse = (config: string, rest = '') =>
+  parseSchedule('s.yaml', `schedule: 1\nname: s\nseed: 1\ncluster: { config: ${config} }\n${rest}`)
+
+it('reads configs without their secret, certificates or data', (t) => {
+  const directory = writeLayout(t, ['a0-store', ...THREE], {
+    tls: { cert: 'no.crt', key: 'no.key' },
+  })
+  const nodes = readConfigs(directory)
+  assert.deepEqual(
+    nodes.map(({ role }) => role),
+    ['voter', 'voter', 'voter', 'store'],
+  )
+  assert.match(describeLimits(nodes).join('\n'), /not modelled: cluster.secret, tls \(/)
+  assert.equal(readdirSync(directory).length, 4)
+})
+
+it('lists every section of the config as modelled or not', () => {
+  const modelled = leafPaths().filter((path) => !whyIgnored(path.join('.')))
+  assert.deepEqual(
+    [...new Set(modelled.map(([section]) => section))].sort(),
+    [
+      'actors',
+      'cluster',
+      'debug',
+      'flare',
+      'join',
+      'limits',
+      'node',
+      'raft',
+      'shards',
+      'userThreads',
+    ],
+    'Simulate a new section, or add it to NOT_MODELLED.',
+  )
+})
+
+it('names the place of a mistake', (t) => {
+  assert.throws(
+    () => parse(writeLayout(t, THREE, { raft: { tickMs: 'x' } })),
+    /a1.yaml:\d+.*raft.tickMs/,
+  )
+  const directory = writeLayout(t, THREE)
+  const crash = 'timeline: [{ at: 1s, crash: { node: zone=d, restart: 1s } }]'
+  assert.throws(() => parse(directory, crash), /s.yaml:5.*zone=d/)
+  rmSync(join(directory, 'b1.yaml'))
+  assert.throws(() => parse(directory), /there is no config for b1/)
+})
+
+it('knows which losses can take the majority of some region', (t) => {
+  const layout = writeLayout(t, ['a1', 'a2', 'b1', 'b2', 'c1'], { flare: { replicas: 3 } })
+  const endangering = scenariosOf(parse(layout)).filter((each) => each.endangersRegions)
+  // Each region has one replica per zone, so these are the eight pairs of nodes in different zones.
+  assert.equal(endangering.length, 8)
+  for (const { name } of endangering) assert.match(name, /^lose-(.)\d-and-(?!\1)/)
+})

@@ -1,0 +1,63 @@
+/** Checks that the roles, labels and timeouts in config files decide what a simulated cluster survives. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { scenariosOf } from '../../../sim/configured/scenarios.ts'
+import { rowOf } from '../../../sim/configured/survival.ts'
+import { parseSchedule } from '../../../sim/engine/faults/parse.ts'
+import { runSchedule } from '../../../sim/suites.ts'
+import { must } from '../../../src/base/assert.ts'
+import { writeLayout } from './layouts.ts'
+
+const THREE = ['a1', 'b1', 'c1']
+
+async function cellsOf(config: string, name: string, network?: readonly object[]) {
+  const text = JSON.stringify({ schedule: 1, name, seed: 1, cluster: { config }, network })
+  const scenario = must(
+    scenariosOf(parseSchedule('s', text)).find((each) => each.name === name),
+    name,
+  )
+  const report = await runSchedule(scenario.schedule)
+  assert.deepEqual(report.violations, [])
+  return Object.values(rowOf(scenario, report).services)
+}
+
+const statusesOf = async (config: string, name: string) =>
+  (await cellsOf(config, name)).map(({ status }) => status).join()
+
+it('survives the loss of a zone only if that has a minority of the voters', async (t) => {
+  const layout = writeLayout(t, ['a1', 'a2', 'b1'])
+  assert.equal(await statusesOf(layout, 'lose-zone-b'), 'survives,survives,survives')
+  for (const { status, cause } of await cellsOf(layout, 'lose-zone-a'))
+    assert.match(
+      `${status}: ${cause}`,
+      /^down: .* had no majority of its 3 nodes, as a1 was down and a2 was down$/,
+    )
+})
+
+it('does not count stores and learners as voters', async (t) => {
+  const layout = writeLayout(t, [...THREE, 'c2-store', 'c3-learner'])
+  assert.equal(await statusesOf(layout, 'lose-zone-c'), 'survives,survives,survives')
+  assert.equal(await statusesOf(layout, 'lose-a1-and-b1'), 'down,down,down')
+})
+
+it('takes the timeouts and the zone of the leaders from the configs', async (t) => {
+  const settings = { cluster: { leaderZone: 'b' }, flare: { enabled: false } }
+  const layout = writeLayout(t, THREE, settings)
+  const [calm, ...others] = await cellsOf(layout, 'no-fault', [{ latency: '50ms' }])
+  assert.deepEqual(others, [])
+  const roundTrips = ['a', 'b', 'c'].map((zone) => Math.round((calm?.writeMs[zone] ?? 0) / 100))
+  assert.deepEqual(roundTrips, [2, 1, 2])
+  const [quick] = await cellsOf(layout, 'isolate-zone-b')
+  const [slow] = await cellsOf(
+    writeLayout(t, THREE, { ...settings, raft: { tickMs: 500 } }),
+    'isolate-zone-b',
+  )
+  assert.ok(quick && slow && slow.outageMs > 2 * quick.outageMs, JSON.stringify({ quick, slow }))
+})
+
+it('survives every partial partition if the leaders share a zone', async (t) => {
+  const layout = writeLayout(t, THREE, { cluster: { leaderZone: 'a' } })
+  for (const name of ['cut-a-from-b', 'cut-a-from-c', 'cut-b-from-c'])
+    assert.equal(await statusesOf(layout, name), 'survives,survives,survives', name)
+})
