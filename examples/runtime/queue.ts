@@ -11,7 +11,7 @@ interface Queue {
   latest: Map<number, { sequence: number; reply: string | null }>
 }
 
-/** Runs `change` unless it has already run for this request, or the client has gone on to a later one. */
+/** Runs `change` only for a new request. Nobody waits for a request older than the latest, so its reply does not matter. */
 function once(
   { latest }: Queue,
   { client, sequence }: { client: number; sequence: number },

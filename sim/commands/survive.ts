@@ -13,7 +13,7 @@ import {
 } from '../configured/scenarios.ts'
 import { importActors } from '../configured/suite.ts'
 import { formatSurvival, type Row, rowOf, shortfallOf } from '../configured/survival.ts'
-import { describeLimits } from '../engine/configs.ts'
+import { type ConfiguredNode, describeLimits } from '../engine/configs.ts'
 import { RunAborted } from '../engine/failure/shrink.ts'
 import { DURATION, suggest } from '../engine/faults/fields.ts'
 import { formatSchedule } from '../engine/faults/format.ts'
@@ -45,7 +45,7 @@ export async function runSurvive(path: string, flags: SurviveFlags): Promise<num
   const all = scenariosOf(base)
   const required = (flags.require ?? []).map((words) => parseRequirement(words, all))
   const maxOutageMs = parseMaxOutage(flags)
-  const scenarios = select(all, flags.only, required)
+  const scenarios = select(all, flags.only?.flatMap((names) => names.split(',')), required)
   // A broken file must be reported once, and not by every thread.
   await importActors(base.cluster)
   for (const line of describeLimits(base.cluster.configured ?? [])) output.message(line)
@@ -126,9 +126,10 @@ function parseRequirement(words: string, scenarios: readonly Scenario[]): Requir
   const requirement = REQUIREMENTS.find((each) => each === name)
   if (requirement === undefined)
     throw new UsageError(`unknown requirement ${words}; use one of ${REQUIREMENTS.join(', ')}`)
-  const unlabelled = scenarios[0]?.schedule.cluster.configured?.find(
-    ({ config }) => config.flare.labels.length === 0,
-  )
+  const nodes = scenarios[0]?.schedule.cluster.configured ?? []
+  // Without a label named zone, a node's first label counts as its zone. Beside real zones, that is a mistake.
+  const hasZone = ({ config }: ConfiguredNode) => config.flare.labels.some((label) => label.startsWith('zone='))
+  const unlabelled = nodes.find((node) => (nodes.some(hasZone) ? !hasZone(node) : node.config.flare.labels.length === 0))
   if (name.includes('zone') && unlabelled !== undefined)
     throw new UsageError(
       `${name} needs the zone of every node; set flare.labels for ${unlabelled.config.node}`,

@@ -52,6 +52,10 @@ export function scenariosOf(base: Schedule): Scenario[] {
   const nodes = nodeNames(cluster)
   const slowness = slownessOf(cluster)
   const placements = placementsOf(cluster)
+  const voters = nodes.slice(0, cluster.nodes)
+  const leaderZones = new Set(cluster.configured?.map(({ config }) => config.cluster.leaderZone))
+  const isPreferred = (node: string): boolean => leaderZones.has(zoneOfNode(cluster, node) ?? '')
+  const keepsLeadersTogether = leaderZones.size === 1 && [voters, ...placements].every((group) => group.some(isPreferred))
   const faultUs = slowness * FAULT_US
   // The fault outlasts the timeout of the last call, so that no call is answered by the healed cluster.
   const lastsUs = faultUs + CALL_TIMEOUT_MS * 1000 + SECOND
@@ -74,8 +78,14 @@ export function scenariosOf(base: Schedule): Scenario[] {
   }
   const cut = (name: string, from: readonly string[], to: readonly string[] | 'rest'): Scenario => {
     const fault = { kind: 'partition', from, to, oneWay: false } as const
-    const lost = to === 'rest' && 2 * from.length < nodes.length ? from : []
-    return scenario(['zone-partitions', name], faultUs, [{ atUs: 0, forUs: lastsUs, fault }], lost)
+    const steps = [{ atUs: 0, forUs: lastsUs, fault }]
+    const rest = nodes.filter((node) => !from.includes(node))
+    if (to !== 'rest' && to.length < rest.length) {
+      // The timestamps may come from one of the two zones, and the other then leads regions that cannot get any.
+      return { ...scenario(['zone-partitions', name], faultUs, steps), endangersRegions: !keepsLeadersTogether }
+    }
+    const hasMajority = 2 * voters.filter((node) => from.includes(node)).length > voters.length
+    return scenario(['zone-partitions', name], faultUs, steps, hasMajority ? rest : from)
   }
   const inTurn = (
     group: Requirement,
@@ -95,7 +105,7 @@ export function scenariosOf(base: Schedule): Scenario[] {
   const { syncUs, forUs } = SLOW_DISK
   return [
     scenario([undefined, 'no-fault'], faultUs / 2, []),
-    ...nodes.map((node) => lose('any-one-node', node, [node])),
+    ...nodes.map((node) => lose('any-one-node', /^(zone|node)-|-and-/.test(node) ? `node-${node}` : node, [node])),
     ...pairsOf(nodes).map((pair) => lose('any-two-nodes', pair.join('-and-'), pair)),
     ...zones.map((zone) => lose('any-one-zone', `zone-${zone.name}`, zone.nodes)),
     // With two zones, isolating either one is the same as cutting the link between them.

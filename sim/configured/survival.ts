@@ -24,15 +24,16 @@ export interface Row {
   readonly services: Readonly<Record<string, Cell>>
 }
 
-/** An outage that lasts until the end of the load counts as final if it has at least this share of the load's time. */
-const FINAL_SHARE = 0.25
+/** A service is down if at least this many writes have failed at the end of the load. That is longer than an election. */
+const FINAL_FAILURES = 30
 
 export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 'services'>): Row {
   const { name, group, schedule, endangersRegions } = scenario
-  const endUs = schedule.workload.durationUs ?? 0
-  const cellOf = (service: string, { longestOutage: outage, writeUsByZone }: OwnMeasures): Cell => {
-    const reachesEnd = outage.toUs >= endUs - 5 * schedule.workload.thinkTimeUs
-    const isDown = reachesEnd && lengthOf(outage) >= FINAL_SHARE * endUs
+  const cellOf = (service: string, measures: OwnMeasures): Cell => {
+    const { longestOutage: outage, unfinishedOutage: last, writeUsByZone } = measures
+    const staysDown = last !== undefined && lengthOf(last) >= FINAL_FAILURES * schedule.workload.thinkTimeUs
+    // One or two voters have no majority while one of them restarts, however brief that is in the scenario.
+    const isDown = staysDown || (group === 'rolling-restart' && schedule.cluster.nodes < 3)
     const latencies = Object.entries(writeUsByZone).map(([zone, us]) => [zone, us / 1000])
     return {
       status: isDown
@@ -62,7 +63,7 @@ export function shortfallOf(
     const reason = cause ? `: ${cause}` : ''
     if (status === 'down') return `${service} is down${reason}`
     if (status === 'partial')
-      return 'some regions can have a majority of their replicas on these nodes'
+      return `${service} would be down for some regions, once the data fills many`
     if (outageMs > maxOutageMs) return `${service} has an outage of ${outageMs} ms${reason}`
   }
   return undefined

@@ -59,7 +59,11 @@ export function readConfigs(directory: string): ConfiguredNode[] {
   }
   const nodes = files.map(readNode)
   // Differences in `access` and `iam` keep real nodes from linking. Addresses may be stand-ins, and so seem to collide.
-  const errors = checkTogether(nodes).errors.filter(({ path }) => !/^data$|\.port$/.test(path))
+  const found = checkTogether(nodes)
+  const errors = [
+    ...found.errors.filter(({ path }) => !/^data$|\.port$/.test(path)),
+    ...found.warnings.filter(({ path }) => path === 'cluster.leaderZone'),
+  ]
   if (errors.length > 0) throw new ConfigError(errors)
   const names = nodes.map(({ config }) => config.node)
   const initial = new Set(nodes.flatMap(({ config }) => config.cluster.nodes))
@@ -115,6 +119,9 @@ export function describeLimits(nodes: readonly ConfiguredNode[]): string[] {
   const guessed = nodes
     .filter(({ config }) => config.cluster.nodes.length === 0 && config.join.role === undefined)
     .map(({ config }) => config.node)
-  if (guessed.length === 0) return lines
-  return [...lines, `assumed to be voters: ${guessed.join(', ')} (set join.role in their configs)`]
+  if (guessed.length > 0) lines.push(`assumed to be voters: ${guessed.join(', ')} (set join.role in their configs)`)
+  const replaced = new Set(nodes.flatMap(({ config }) => config.cluster.nodes))
+  for (const { config } of nodes) replaced.delete(config.node)
+  if (replaced.size > 0) lines.push(`assumed to have been removed: ${[...replaced].join(', ')} (they have no configs)`)
+  return lines
 }

@@ -102,6 +102,8 @@ function longestOutageIn({ calls, causeOf }: ServiceHistory, window: Period): Ou
 export interface OwnMeasures extends ServiceMeasures {
   /** The median duration of the successful writes, by the zone of the node that was called. */
   readonly writeUsByZone: Readonly<Record<string, number>>
+  /** The outage after the last successful write, if there is one. The load has ended before it did. */
+  readonly unfinishedOutage: Outage | undefined
 }
 
 /** Returns undefined unless the calls name their services. */
@@ -114,7 +116,12 @@ export function measureEach(history: ServiceHistory): Record<string, OwnMeasures
       measure({ calls: own, leaderChangesUs: [] }).latencyUs?.p50,
     ])
     const writeUsByZone = Object.fromEntries(medians.sort())
-    return [service, { ...measure({ ...history, calls }), writeUsByZone }]
+    const own = { ...history, calls }
+    const fromUs = writes.reduce((us, { endUs }) => Math.max(us, endUs), 0)
+    const last = longestOutageIn(own, { fromUs, toUs: END_OF_TIME_US })
+    // The last few calls may merely have gone to nodes that are cut off.
+    const isOutage = last.cause ? last.cause.kind.startsWith('no-') : lengthOf(last) >= OUTAGE_GAP_US
+    return [service, { ...measure(own), writeUsByZone, unfinishedOutage: isOutage ? last : undefined }]
   })
   return services.length === 0 ? undefined : Object.fromEntries(services)
 }
@@ -194,13 +201,24 @@ function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures
 
 /** Returns a violation, with the measured and the expected value, for each limit that is not met. */
 export function checkLimits(expect: Expectations, history: ServiceHistory): Violation[] {
+  const whole = compare(expect, measure(history), '')
   return [
-    ...compare(expect, measure(history), ''),
+    ...(whole.length === 0 && expect.outageUs?.max !== undefined ? unfinishedOutages(history) : whole),
     ...expect.windows.flatMap((window) =>
       compare(window, measure(history, window), `${formatPeriod(window)}, `),
     ),
   ]
 }
+
+/** An outage that outlasts the load has an unknown length, so it cannot meet a limit. */
+const unfinishedOutages = (history: ServiceHistory): Violation[] =>
+  Object.entries(measureEach(history) ?? {})
+    .filter(([, { unfinishedOutage }]) => unfinishedOutage !== undefined)
+    .map(([service]) => ({
+      invariant: 'expect.outage',
+      message: `${service} was still down when the load ended; raise workload.duration to measure that outage`,
+      cause: `${service} unfinished`,
+    }))
 
 function compare(limits: ServiceLimits, measures: ServiceMeasures, prefix: string): Violation[] {
   const violations: Violation[] = []

@@ -54,6 +54,7 @@ export async function checkExisting(flags: CheckFlags, output: Output): Promise<
   })
   const readBack = () => Promise.all(endpoints.map((each) => clients.readBack(each)))
   const interrupted = shutdownSignal()
+  let unread: string | undefined
   try {
     const problem = (await readBack()).find(Boolean)
     if (problem !== undefined)
@@ -63,7 +64,8 @@ export async function checkExisting(flags: CheckFlags, output: Output): Promise<
       output.progress(`${formatSeconds(clock.nowUs)} of ${formatSeconds(flags.for)}`)
       return clock.nowUs < flags.for && !interrupted.aborted
     })
-    await readBack()
+    const problems = await readBack()
+    unread = problems.every(Boolean) ? problems[0] : undefined
   } finally {
     const deletions = [...clients.histories].flatMap(([service, history]) =>
       history.keys.map((key) =>
@@ -76,18 +78,20 @@ export async function checkExisting(flags: CheckFlags, output: Output): Promise<
       output.message(`some keys under ${prefix} could not be deleted`)
     for (const { client, flare } of connections) for (const each of [client, flare]) each.close()
   }
-  return report(clients, flags, output)
+  return report(clients, unread, flags, output)
 }
 
-function report(clients: ServiceClients, flags: CheckFlags, output: Output): number {
+/** `unread` says why the keys could not be read at the end. A lost write would then go unnoticed. */
+function report(clients: ServiceClients, unread: string | undefined, flags: CheckFlags, output: Output): number {
   const { calls, violations, undecided, histories } = findingsOf([...clients.histories])
   const verdict =
-    violations.length === 0 && undecided.length > 0 ? 'unknown' : verdictOf(violations)
+    violations.length === 0 && (undecided.length > 0 || unread) ? 'unknown' : verdictOf(violations)
   const history = { calls, leaderChangesUs: [] }
   const services = measureEach(history)
   const lines = [
     `${flags.endpoints}: ${describeVerdict(verdict)}, ${calls.length} calls`,
     ...formatServices(measure(history), services).map((line) => `  ${line}`),
+    ...(unread ? [`  no endpoint served the final reads: ${unread}`] : []),
     ...undecided.map((key) => `  the search for an order of the calls on ${key} gave up`),
     ...(violations.length > 0 ? [formatFailure({ violations })] : []),
   ]

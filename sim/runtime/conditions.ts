@@ -22,7 +22,7 @@ export function unmetConditions<Shared>(
   const unmet: UnmetCondition[] = []
   for (const [name, condition] of Object.entries(conditions ?? {})) {
     try {
-      const result = condition(context)
+      const result: unknown = condition(context)
       if (result instanceof Promise) throw new TypeError('a condition must not return a promise')
       if (isNegative(result)) unmet.push({ name, explain: () => `returned ${result}` })
     } catch (error) {

@@ -28,6 +28,8 @@ type Shape = Pick<
 export const START_US = 10_000
 /** Most bugs of protocols need one of these. */
 const FREQUENT: readonly RuntimeFault[] = ['degrade-network', 'partition', 'crash', 'pause']
+/** After the first ten seeds, those with these intensities get a storm instead of single faults. */
+const STORM_INTENSITIES = [2, 4, 6, 8]
 const MAX_THINK_US = 1_800_000_000
 
 export function scheduleDefaultsOf({ nodes, clients, operations, durationMs }: Shape) {
@@ -63,6 +65,10 @@ export function runtimeSchedulesOf(shape: Shape): (seed: number) => Schedule {
       skewMs: random.between(-2000, 2000),
       driftPpm: random.between(-500, 500),
     })
+    if (seed > 10 && STORM_INTENSITIES.includes(intensity) && kinds.includes('degrade-network')) {
+      const steps = generateStorm(randomness.stream('fault', 'storm'), cluster, shape)
+      return { ...schedule, timeline: steps.filter(({ fault }) => kinds.includes(fault.kind as RuntimeFault)), expect: NO_EXPECTATIONS }
+    }
     const timeline = kinds.flatMap((kind) => {
       const own = randomness.stream('fault', kind)
       const count = countOf(kind, intensity / kinds.length, own)
@@ -92,6 +98,24 @@ function countOf(kind: RuntimeFault, chance: number, random: RandomStream): numb
   const isFrequent = FREQUENT.includes(kind)
   if (!random.perMillion(1e6 * Math.min(0.8, chance * (isFrequent ? 2 : 0.6)))) return 0
   return kind === 'wipe' ? 1 : random.between(1, isFrequent ? 4 : 2)
+}
+
+/**
+ * Delays and reorders all messages throughout the run, while nodes keep restarting at once. On a healthy network a round
+ * of a protocol takes a millisecond, so that neither a fault nor a competing round is likely to fall into it.
+ */
+function generateStorm(random: RandomStream, cluster: ClusterSpec, shape: Shape): Step[] {
+  const durationUs = 1000 * shape.durationMs
+  // Most messages take less than a sixteenth of this.
+  const delayUs = Math.ceil(durationUs / 2 ** random.below(3))
+  const { fault } = generateStep('degrade-network', random, cluster, shape)
+  const delays = { ...fault, dropPpm: random.pick([0, 100_000, 200_000]), reorderPpm: 1_000_000, latencyUs: [1, delayUs] } as Fault
+  const restarts = Array.from({ length: random.pick([0, 10, 30]) }, (): Step => ({
+    atUs: START_US + 1000 * random.below(shape.durationMs),
+    forUs: 0,
+    fault: { kind: 'crash', node: random.pick(nodeNames(cluster)), point: 'now', restartUs: 1000 },
+  }))
+  return [{ atUs: START_US, forUs: durationUs, fault: delays }, ...restarts.sort((a, b) => a.atUs - b.atUs)]
 }
 
 function generateStep(

@@ -1,5 +1,5 @@
 /**
- * Tells what led to a failure of runtime actors, in the user's own terms and on one screen. Each event gets a rank by
+ * Tells what led to a failure of runtime actors, in the user's own terms. Each event gets a rank by
  * how much it usually explains. If there are too many, those of the worst rank are left out, the oldest first.
  */
 
@@ -13,10 +13,10 @@ import type { Trace, TraceEvent } from '../engine/trace/types.ts'
 import { describeRequest, describeResult, timesOf } from './calls.ts'
 import type { RuntimeCall } from './types.ts'
 
-const MAX_LINES = 22
+const MAX_LINES = 60
 const MAX_STATES = 9
 const MAX_WIDTH = 140
-const RANK = { fault: 0, call: 1, change: 2, message: 3 }
+const RANK = { fault: 0, call: 1, change: 1, loss: 2, message: 2 }
 
 interface Line {
   readonly atUs: number
@@ -47,9 +47,10 @@ export function withStory(
   const lines = all.filter((line) => kept.has(line))
   const skews = Object.entries(clocks).map(([node, { skewMs }]) => `${node} ${skewMs}ms`)
   const states = [...narrator.states].filter(([, state]) => state !== '').sort()
+  const excerpt = ` (${MAX_LINES} of ${all.length} events; the diagram has all)`
   const story = [
     ...(skews.length > 0 ? [`the wall clocks are off by: ${skews.join(', ')}`] : []),
-    `what happened${all.length > MAX_LINES ? ` (${MAX_LINES} of ${all.length} events)` : ''}:`,
+    ...(all.length > 0 ? [`what happened${all.length > MAX_LINES ? excerpt : ''}:`] : []),
     ...lines.map(({ atUs, text }) => `${formatTime(atUs).padStart(12)}  ${text}`),
     ...(states.length > 0 ? ['last states:'] : []),
     ...states.slice(0, MAX_STATES).map(([actor, state]) => `  ${actor}: ${state}`),
@@ -114,7 +115,7 @@ class Narrator {
     const lost = atUs === this.#trace.endUs ? [] : notes.map((note) => `${who}: ${note}`)
     return [
       ...lines,
-      ...lost.filter((text) => this.#isNew(text)).map((text) => line(RANK.change, text)),
+      ...lost.filter((text) => this.#isNew(text)).map((text) => line(RANK.loss, text)),
     ]
   }
 

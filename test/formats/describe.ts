@@ -1,5 +1,6 @@
 /** Describes schemas and encoded values in the terms of the dump. See README.md. */
 
+import type { Protocol } from '../../src/runtime/index.ts'
 import assert from 'node:assert/strict'
 import { pack } from '../../src/base/msgpack.ts'
 import type { Schema } from '../../src/base/schema.ts'
@@ -55,6 +56,24 @@ export function describe(schema: Schema<unknown>, path: string, isNested = false
     default:
       return shape.type
   }
+}
+
+/** Describes the messages and requests of one kind of actor, sorted by name. */
+export function describeMessages(kind: string, protocol: Protocol): Record<string, Tree> {
+  const messages: Record<string, Tree> = {}
+  for (const [name, definition] of Object.entries(protocol).sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const path = `${kind}.${name}`
+    const body = describe(definition.body, path)
+    messages[`(${definition.type} ${name})`] =
+      definition.type === 'message'
+        ? body
+        : {
+            '(body)': body,
+            '(reply)': describe(definition.reply, `${path}.reply`),
+            '(error)': describe(definition.error, `${path}.error`),
+          }
+  }
+  return messages
 }
 
 /** `used` are the schemas that took part in producing `encoded`. */

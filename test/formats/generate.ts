@@ -43,6 +43,8 @@ const EXEMPT = [
   'JSON.stringify(ready)',
   'JSON.stringify(copy)',
   'writeAtomically(file, Buffer.from(sealed)',
+  // The name of the cluster, as plain text.
+  'writeAtomically(file, cluster.name)',
   // Between a node and its own actor processes.
   'writeUInt16BE(MAGIC,',
   'writeUInt16BE(isBatch',

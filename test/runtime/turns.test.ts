@@ -40,7 +40,7 @@ test('a context cannot be used between inputs', () => {
     calls.push(() => context.write([put('k', 'v')]))
   })
   singleNode([actor]).world.settle()
-  assert.throws(calls[0] as () => void, /only in a handler or a continuation/)
+  assert.throws(calls[0] as () => void, /only in a handler, a callback or create/)
 })
 
 test('a turn serves the system lane, then consensus, then normal', () => {

@@ -65,7 +65,7 @@ it('measures the outage of a cluster that is down, and none without faults', asy
   const report = await run(light('12s'), ['at: 3s, crash: { node: all, restart: 5s }'], expect)
   assert.match(
     messages(report).join(),
-    /^the longest outage \(from 3.* was [567]\..*at most 200ms$/,
+    /^the longest outage \(from 3.* was [567]\..*at most 200ms\ncause: Chainfire had no majority/,
   )
   assert.match(formatSummary(report), /longest outage [567]\./)
   assert.equal(report.counts.leaderChanges, 1)

@@ -19,7 +19,7 @@ export const MAX_FAILURE_TEXT = 1024
 /** A replicated actor rejects a request with this value. */
 export type Rejection = Required<Omit<Failure, 'ok'>>
 
-const rejection = struct<Rejection>({
+export const rejection = struct<Rejection>({
   reason: oneOf('timeout', 'unreachable', 'overloaded', 'no-leader', 'failed'),
   undetermined: bool,
   message: optional(text(MAX_FAILURE_TEXT)),

@@ -34,7 +34,7 @@ import type { ActorDefinition } from '../../../src/runtime/actor.ts'
 import { Codec, type Envelope } from '../../../src/runtime/codec.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { declareActor, message, request } from '../../../src/runtime/protocol.ts'
-import { describe, type Tree } from '../describe.ts'
+import { describeMessages, type Tree } from '../describe.ts'
 import { Section } from '../section.ts'
 import { counting, key, secret, value } from './values.ts'
 
@@ -45,24 +45,7 @@ for (const actor of builtInActors()) {
   const { kind, protocol, placement, threads = 'system' } = actor as ActorDefinition
   wire.add(`(actor ${kind})`, () => {
     // The sender of a frame computes the receiver's shard.
-    const messages: Record<string, Tree> = placement
-      ? { '(placement)': `${placement} ${threads}` }
-      : {}
-    for (const [name, definition] of Object.entries(protocol).sort(([a], [b]) =>
-      a < b ? -1 : 1,
-    )) {
-      const path = `${kind}.${name}`
-      const body = describe(definition.body, path)
-      messages[`(${definition.type} ${name})`] =
-        definition.type === 'message'
-          ? body
-          : {
-              '(body)': body,
-              '(reply)': describe(definition.reply, `${path}.reply`),
-              '(error)': describe(definition.error, `${path}.error`),
-            }
-    }
-    return messages
+    return { ...(placement && { '(placement)': `${placement} ${threads}` }), ...describeMessages(kind, protocol) }
   })
 }
 

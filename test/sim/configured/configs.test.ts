@@ -59,9 +59,20 @@ it('names the place of a mistake', (t) => {
   assert.throws(() => parse(directory), /there is no config for b1/)
 })
 
+it('knows which partitions can leave some region without timestamps', (t) => {
+  const endangers = (...layout: [string[], object?]) =>
+    scenariosOf(parse(writeLayout(t, layout[0], { ...layout[1] }))).find(({ name }) => name === 'cut-a-from-b')?.endangersRegions
+  const twoZones = ['a1', 'a2', 'a3', 'b1', 'b2']
+  assert.equal(endangers(twoZones), false)
+  assert.equal(endangers(twoZones, { flare: { replicas: 3 } }), true)
+  assert.equal(endangers(THREE), true)
+  assert.equal(endangers(THREE, { cluster: { leaderZone: 'a' } }), false)
+  assert.throws(() => endangers(THREE, { cluster: { leaderZone: 'aa' } }), /no node is in zone aa/)
+})
+
 it('knows which losses can take the majority of some region', (t) => {
   const layout = writeLayout(t, ['a1', 'a2', 'b1', 'b2', 'c1'], { flare: { replicas: 3 } })
-  const endangering = scenariosOf(parse(layout)).filter((each) => each.endangersRegions)
+  const endangering = scenariosOf(parse(layout)).filter((each) => each.endangersRegions && !each.name.startsWith('cut'))
   // Each region has one replica per zone, so these are the eight pairs of nodes in different zones.
   assert.equal(endangering.length, 8)
   for (const { name } of endangering) assert.match(name, /^lose-(.)\d-and-(?!\1)/)

@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { scratchDirectory } from '../runtime/support.ts'
 
+const address = (port: number) => ({ host: '127.0.0.1', port })
+
 interface Settings {
   readonly cluster?: object
   readonly flare?: object
@@ -29,7 +31,8 @@ export function writeLayout(
     const config = {
       ...{ node, data: 'data', ...settings, join: role && { role } },
       cluster: { name: 'test', secret: `\${UNSET_SECRET}`, nodes, ...settings.cluster },
-      links: { bootstrap: ['127.0.0.1:1'] },
+      ...{ access: 'open', client: address(2), http: address(3) },
+ links: { ...address(1), bootstrap: ['127.0.0.1:1'] },
       flare: { labels: [`zone=${node[0]}`], ...settings.flare },
     }
     writeFileSync(join(directory, `${node}.yaml`), JSON.stringify(config, null, 1))

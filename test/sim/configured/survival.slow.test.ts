@@ -42,10 +42,10 @@ it('does not count stores and learners as voters', async (t) => {
 })
 
 it('takes the timeouts and the zone of the leaders from the configs', async (t) => {
-  const settings = { cluster: { leaderZone: 'b' }, flare: { enabled: false } }
+  const settings = { cluster: { leaderZone: 'b' } }
   const layout = writeLayout(t, THREE, settings)
-  const [calm, ...others] = await cellsOf(layout, 'no-fault', [{ latency: '50ms' }])
-  assert.deepEqual(others, [])
+  const [calm] = await cellsOf(layout, 'no-fault', [{ latency: '50ms' }])
+
   const roundTrips = ['a', 'b', 'c'].map((zone) => Math.round((calm?.writeMs[zone] ?? 0) / 100))
   assert.deepEqual(roundTrips, [2, 1, 2])
   const [quick] = await cellsOf(layout, 'isolate-zone-b')
@@ -54,6 +54,14 @@ it('takes the timeouts and the zone of the leaders from the configs', async (t) 
     'isolate-zone-b',
   )
   assert.ok(quick && slow && slow.outageMs > 2 * quick.outageMs, JSON.stringify({ quick, slow }))
+})
+
+it('does not pass an outage that outlasts the load', async (t) => {
+  const config = writeLayout(t, THREE, { flare: { enabled: false } })
+  const text = `{ schedule: 1, name: s, seed: 1, cluster: { config: ${config} }, workload: { duration: 2s },
+    timeline: [{ at: 1.5s, crash: { node: majority, restart: 30s } }], expect: { outage: { max: 1s } } }`
+  const { violations } = await runSchedule(parseSchedule('s', text))
+  assert.match(violations.map(({ message }) => message).join('\n'), /^chainfire was still down.*$/)
 })
 
 it('survives every partial partition if the leaders share a zone', async (t) => {
