@@ -45,7 +45,11 @@ export async function runSurvive(path: string, flags: SurviveFlags): Promise<num
   const all = scenariosOf(base)
   const required = (flags.require ?? []).map((words) => parseRequirement(words, all))
   const maxOutageMs = parseMaxOutage(flags)
-  const scenarios = select(all, flags.only?.flatMap((names) => names.split(',')), required)
+  const scenarios = select(
+    all,
+    flags.only?.flatMap((names) => names.split(',')),
+    required,
+  )
   // A broken file must be reported once, and not by every thread.
   await importActors(base.cluster)
   for (const line of describeLimits(base.cluster.configured ?? [])) output.message(line)
@@ -128,8 +132,11 @@ function parseRequirement(words: string, scenarios: readonly Scenario[]): Requir
     throw new UsageError(`unknown requirement ${words}; use one of ${REQUIREMENTS.join(', ')}`)
   const nodes = scenarios[0]?.schedule.cluster.configured ?? []
   // Without a label named zone, a node's first label counts as its zone. Beside real zones, that is a mistake.
-  const hasZone = ({ config }: ConfiguredNode) => config.flare.labels.some((label) => label.startsWith('zone='))
-  const unlabelled = nodes.find((node) => (nodes.some(hasZone) ? !hasZone(node) : node.config.flare.labels.length === 0))
+  const hasZone = ({ config }: ConfiguredNode) =>
+    config.flare.labels.some((label) => label.startsWith('zone='))
+  const unlabelled = nodes.find((node) =>
+    nodes.some(hasZone) ? !hasZone(node) : node.config.flare.labels.length === 0,
+  )
   if (name.includes('zone') && unlabelled !== undefined)
     throw new UsageError(
       `${name} needs the zone of every node; set flare.labels for ${unlabelled.config.node}`,

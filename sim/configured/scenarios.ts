@@ -55,7 +55,8 @@ export function scenariosOf(base: Schedule): Scenario[] {
   const voters = nodes.slice(0, cluster.nodes)
   const leaderZones = new Set(cluster.configured?.map(({ config }) => config.cluster.leaderZone))
   const isPreferred = (node: string): boolean => leaderZones.has(zoneOfNode(cluster, node) ?? '')
-  const keepsLeadersTogether = leaderZones.size === 1 && [voters, ...placements].every((group) => group.some(isPreferred))
+  const keepsLeadersTogether =
+    leaderZones.size === 1 && [voters, ...placements].every((group) => group.some(isPreferred))
   const faultUs = slowness * FAULT_US
   // The fault outlasts the timeout of the last call, so that no call is answered by the healed cluster.
   const lastsUs = faultUs + CALL_TIMEOUT_MS * 1000 + SECOND
@@ -82,7 +83,10 @@ export function scenariosOf(base: Schedule): Scenario[] {
     const rest = nodes.filter((node) => !from.includes(node))
     if (to !== 'rest' && to.length < rest.length) {
       // The timestamps may come from one of the two zones, and the other then leads regions that cannot get any.
-      return { ...scenario(['zone-partitions', name], faultUs, steps), endangersRegions: !keepsLeadersTogether }
+      return {
+        ...scenario(['zone-partitions', name], faultUs, steps),
+        endangersRegions: !keepsLeadersTogether,
+      }
     }
     const hasMajority = 2 * voters.filter((node) => from.includes(node)).length > voters.length
     return scenario(['zone-partitions', name], faultUs, steps, hasMajority ? rest : from)
@@ -105,7 +109,9 @@ export function scenariosOf(base: Schedule): Scenario[] {
   const { syncUs, forUs } = SLOW_DISK
   return [
     scenario([undefined, 'no-fault'], faultUs / 2, []),
-    ...nodes.map((node) => lose('any-one-node', /^(zone|node)-|-and-/.test(node) ? `node-${node}` : node, [node])),
+    ...nodes.map((node) =>
+      lose('any-one-node', /^(zone|node)-|-and-/.test(node) ? `node-${node}` : node, [node]),
+    ),
     ...pairsOf(nodes).map((pair) => lose('any-two-nodes', pair.join('-and-'), pair)),
     ...zones.map((zone) => lose('any-one-zone', `zone-${zone.name}`, zone.nodes)),
     // With two zones, isolating either one is the same as cutting the link between them.

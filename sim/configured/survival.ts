@@ -31,7 +31,8 @@ export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 's
   const { name, group, schedule, endangersRegions } = scenario
   const cellOf = (service: string, measures: OwnMeasures): Cell => {
     const { longestOutage: outage, unfinishedOutage: last, writeUsByZone } = measures
-    const staysDown = last !== undefined && lengthOf(last) >= FINAL_FAILURES * schedule.workload.thinkTimeUs
+    const staysDown =
+      last !== undefined && lengthOf(last) >= FINAL_FAILURES * schedule.workload.thinkTimeUs
     // One or two voters have no majority while one of them restarts, however brief that is in the scenario.
     const isDown = staysDown || (group === 'rolling-restart' && schedule.cluster.nodes < 3)
     const latencies = Object.entries(writeUsByZone).map(([zone, us]) => [zone, us / 1000])

@@ -3,6 +3,7 @@
  * secret. `src/node/actor-settings.ts` then derives the simulated node's settings, as it does for a real node.
  */
 
+import { parseLabel, zoneOf } from '../../src/core/membership/failure-domains.ts'
 import type { Role } from '../../src/core/membership/roster.ts'
 import { checkTogether } from '../../src/node/cluster/config-check.ts'
 import { readDocument, readTextFile } from '../../src/node/config/document.ts'
@@ -59,11 +60,7 @@ export function readConfigs(directory: string): ConfiguredNode[] {
   }
   const nodes = files.map(readNode)
   // Differences in `access` and `iam` keep real nodes from linking. Addresses may be stand-ins, and so seem to collide.
-  const found = checkTogether(nodes)
-  const errors = [
-    ...found.errors.filter(({ path }) => !/^data$|\.port$/.test(path)),
-    ...found.warnings.filter(({ path }) => path === 'cluster.leaderZone'),
-  ]
+  const errors = checkTogether(nodes).errors.filter(({ path }) => !/^data$|\.port$/.test(path))
   if (errors.length > 0) throw new ConfigError(errors)
   const names = nodes.map(({ config }) => config.node)
   const initial = new Set(nodes.flatMap(({ config }) => config.cluster.nodes))
@@ -74,6 +71,10 @@ export function readConfigs(directory: string): ConfiguredNode[] {
   }
   if (voters.length > 9 || nodes.length > MAX_NODES)
     throw invalid(`a simulation has at most 9 voters and ${MAX_NODES} nodes; see join.role`)
+  const zones = nodes.map(({ config }) => zoneOf({ labels: config.flare.labels.map(parseLabel) }))
+  for (const zone of nodes.flatMap(({ config }) => config.cluster.leaderZone ?? []))
+    if (!zones.includes(zone))
+      throw invalid(`no node is in zone ${zone}; correct cluster.leaderZone`)
   const rank = ({ role, config }: ConfiguredNode) => `${Number(role !== 'voter')} ${config.node}`
   return nodes.map(({ locate: _, ...node }) => node).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
 }
@@ -119,9 +120,11 @@ export function describeLimits(nodes: readonly ConfiguredNode[]): string[] {
   const guessed = nodes
     .filter(({ config }) => config.cluster.nodes.length === 0 && config.join.role === undefined)
     .map(({ config }) => config.node)
-  if (guessed.length > 0) lines.push(`assumed to be voters: ${guessed.join(', ')} (set join.role in their configs)`)
+  if (guessed.length > 0)
+    lines.push(`assumed to be voters: ${guessed.join(', ')} (set join.role in their configs)`)
   const replaced = new Set(nodes.flatMap(({ config }) => config.cluster.nodes))
   for (const { config } of nodes) replaced.delete(config.node)
-  if (replaced.size > 0) lines.push(`assumed to have been removed: ${[...replaced].join(', ')} (they have no configs)`)
+  if (replaced.size > 0)
+    lines.push(`assumed to have been removed: ${[...replaced].join(', ')} (they have no configs)`)
   return lines
 }

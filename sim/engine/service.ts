@@ -120,8 +120,13 @@ export function measureEach(history: ServiceHistory): Record<string, OwnMeasures
     const fromUs = writes.reduce((us, { endUs }) => Math.max(us, endUs), 0)
     const last = longestOutageIn(own, { fromUs, toUs: END_OF_TIME_US })
     // The last few calls may merely have gone to nodes that are cut off.
-    const isOutage = last.cause ? last.cause.kind.startsWith('no-') : lengthOf(last) >= OUTAGE_GAP_US
-    return [service, { ...measure(own), writeUsByZone, unfinishedOutage: isOutage ? last : undefined }]
+    const isOutage = last.cause
+      ? last.cause.kind.startsWith('no-')
+      : lengthOf(last) >= OUTAGE_GAP_US
+    return [
+      service,
+      { ...measure(own), writeUsByZone, unfinishedOutage: isOutage ? last : undefined },
+    ]
   })
   return services.length === 0 ? undefined : Object.fromEntries(services)
 }
@@ -203,7 +208,9 @@ function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures
 export function checkLimits(expect: Expectations, history: ServiceHistory): Violation[] {
   const whole = compare(expect, measure(history), '')
   return [
-    ...(whole.length === 0 && expect.outageUs?.max !== undefined ? unfinishedOutages(history) : whole),
+    ...(whole.length === 0 && expect.outageUs?.max !== undefined
+      ? unfinishedOutages(history)
+      : whole),
     ...expect.windows.flatMap((window) =>
       compare(window, measure(history, window), `${formatPeriod(window)}, `),
     ),

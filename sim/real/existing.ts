@@ -82,7 +82,12 @@ export async function checkExisting(flags: CheckFlags, output: Output): Promise<
 }
 
 /** `unread` says why the keys could not be read at the end. A lost write would then go unnoticed. */
-function report(clients: ServiceClients, unread: string | undefined, flags: CheckFlags, output: Output): number {
+function report(
+  clients: ServiceClients,
+  unread: string | undefined,
+  flags: CheckFlags,
+  output: Output,
+): number {
   const { calls, violations, undecided, histories } = findingsOf([...clients.histories])
   const verdict =
     violations.length === 0 && (undecided.length > 0 || unread) ? 'unknown' : verdictOf(violations)

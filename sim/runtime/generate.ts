@@ -67,7 +67,11 @@ export function runtimeSchedulesOf(shape: Shape): (seed: number) => Schedule {
     })
     if (seed > 10 && STORM_INTENSITIES.includes(intensity) && kinds.includes('degrade-network')) {
       const steps = generateStorm(randomness.stream('fault', 'storm'), cluster, shape)
-      return { ...schedule, timeline: steps.filter(({ fault }) => kinds.includes(fault.kind as RuntimeFault)), expect: NO_EXPECTATIONS }
+      return {
+        ...schedule,
+        timeline: steps.filter(({ fault }) => kinds.includes(fault.kind as RuntimeFault)),
+        expect: NO_EXPECTATIONS,
+      }
     }
     const timeline = kinds.flatMap((kind) => {
       const own = randomness.stream('fault', kind)
@@ -101,21 +105,31 @@ function countOf(kind: RuntimeFault, chance: number, random: RandomStream): numb
 }
 
 /**
- * Delays and reorders all messages throughout the run, while nodes keep restarting at once. On a healthy network a round
+ * Delays and reorders all messages throughout the run, while one node keeps restarting. On a healthy network a round
  * of a protocol takes a millisecond, so that neither a fault nor a competing round is likely to fall into it.
  */
 function generateStorm(random: RandomStream, cluster: ClusterSpec, shape: Shape): Step[] {
   const durationUs = 1000 * shape.durationMs
   // Most messages take less than a sixteenth of this.
-  const delayUs = Math.ceil(durationUs / 2 ** random.below(3))
-  const { fault } = generateStep('degrade-network', random, cluster, shape)
-  const delays = { ...fault, dropPpm: random.pick([0, 100_000, 200_000]), reorderPpm: 1_000_000, latencyUs: [1, delayUs] } as Fault
-  const restarts = Array.from({ length: random.pick([0, 10, 30]) }, (): Step => ({
-    atUs: START_US + 1000 * random.below(shape.durationMs),
-    forUs: 0,
-    fault: { kind: 'crash', node: random.pick(nodeNames(cluster)), point: 'now', restartUs: 1000 },
-  }))
-  return [{ atUs: START_US, forUs: durationUs, fault: delays }, ...restarts.sort((a, b) => a.atUs - b.atUs)]
+  const delayUs = Math.ceil(durationUs / random.pick([1, 2, 4, 4]))
+  const delays: Fault = {
+    kind: 'degrade-network',
+    dropPpm: random.pick([0, 100_000, 200_000]),
+    reorderPpm: 1_000_000,
+    latencyUs: [1, delayUs],
+  }
+  // The other nodes stay up, so that they can finish their rounds with what this one has forgotten.
+  const node = random.pick(nodeNames(cluster))
+  const length = random.pick([0, 30, 60, 60])
+  const restarts = Array.from(
+    { length },
+    (_, i): Step => ({
+      atUs: START_US + Math.floor((i * durationUs) / length),
+      forUs: 0,
+      fault: { kind: 'crash', node, point: 'now', restartUs: 1000 },
+    }),
+  )
+  return [{ atUs: START_US, forUs: durationUs, fault: delays }, ...restarts]
 }
 
 function generateStep(

@@ -51,6 +51,7 @@ export class RuntimeSuite<Shared> implements Suite {
 
   constructor(sim: Simulation, options: CheckedOptions<Shared>, wire: Wire) {
     const { world, schedule } = sim
+    world.network.delaysAcrossRestarts = true
     const tasks = new Tasks(world)
     const allowsExceptions = options.allow?.includes('exceptions') ?? false
     const onChange = (): void => this.#watch()

@@ -346,7 +346,10 @@ export class ActorContext implements Context<Protocol> {
   }
 
   #assertInInput(): void {
-    assert(this.#state === 'in-input', 'a context works only in a handler, a callback or create, and not in inspect')
+    assert(
+      this.#state === 'in-input',
+      'a context works only in a handler, a callback or create, and not in inspect',
+    )
   }
 }
 

@@ -1,9 +1,9 @@
 /** Describes schemas and encoded values in the terms of the dump. See README.md. */
 
-import type { Protocol } from '../../src/runtime/index.ts'
 import assert from 'node:assert/strict'
 import { pack } from '../../src/base/msgpack.ts'
 import type { Schema } from '../../src/base/schema.ts'
+import type { Protocol } from '../../src/runtime/index.ts'
 import { handWrittenSample } from './samples/hand-written-schemas.ts'
 import { listen } from './schema-spy.ts'
 

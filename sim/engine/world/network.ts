@@ -122,6 +122,11 @@ export const NORMAL_CONDITIONS: NetworkConditions = {
 export class Network {
   /** Number of times that any direction was blocked or unblocked. */
   blockChanges = 0
+  /**
+   * Lets a reordered frame arrive on a later connection. A real message can outlive the restart of an actor or a thread, so
+   * users' protocols must expect that. With this, every simulated crash tests it.
+   */
+  delaysAcrossRestarts = false
   readonly #scheduler: Scheduler
   readonly #links: Link[] = []
   readonly #nodes = new Map<NodeName, NodeState>()
@@ -246,7 +251,9 @@ export class Network {
     const delay = link.random.longTailed(low, high) + (frame.length >>> 7) + pathDelayUs(link)
     this.#scheduler.after(delay, { ...label, digest: hashBytes(frame) }, () => {
       inFlight.arrived = true
-      if (overtakes && !direction.blocked) this.#deliver(link, side, inFlight)
+      const current = this.delaysAcrossRestarts && link.connectionIds[other(side)]
+      const connectionId = current || inFlight.connectionId
+      if (overtakes && !direction.blocked) this.#deliver(link, side, { ...inFlight, connectionId })
       else this.#deliverArrived(link, side)
     })
   }

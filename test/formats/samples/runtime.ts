@@ -3,21 +3,23 @@
 import { z } from 'zod'
 import { queue } from '../../../examples/runtime/queue.ts'
 import type { ReplicatedActor } from '../../../src/actors/standalone/definition.ts'
+import { PayloadType } from '../../../src/actors/standalone/payload.ts'
 import { decodeData, encodeData } from '../../../src/actors/standalone/plain-data.ts'
 import { ReplicaIdentity } from '../../../src/actors/standalone/replicated/identity.ts'
-import { type ReplicaProtocol, replicaProtocol } from '../../../src/actors/standalone/replicated/protocol.ts'
+import {
+  type ReplicaProtocol,
+  replicaProtocol,
+} from '../../../src/actors/standalone/replicated/protocol.ts'
 import { SnapshotRows } from '../../../src/actors/standalone/replicated/snapshot-rows.ts'
 import { encodeCommand, ReplicatedState } from '../../../src/actors/standalone/replicated/state.ts'
 import { openTable } from '../../../src/actors/standalone/table.ts'
 import { NO_HOOKS } from '../../../src/actors/standalone/user-code.ts'
-import { rejection } from '../../../src/actors/standalone/wire.ts'
+import { rejection, WireKind } from '../../../src/actors/standalone/wire.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
 import { describe, describeMessages } from '../describe.ts'
 import { Section } from '../section.ts'
-import { WireKind } from '../../../src/actors/standalone/wire.ts'
-import { PayloadType } from '../../../src/actors/standalone/payload.ts'
 
 export const runtime = new Section()
 
@@ -27,7 +29,11 @@ const wire = new WireKind({ ...definition, protocol: {} })
 
 /** Returns what `use` writes to an empty disk. */
 function writesOf(use: (context: ScriptedContext<ReplicaProtocol>) => void) {
-  const context = new ScriptedContext<ReplicaProtocol>({ node: nodeName('n2'), kind: 'queue', key: 'a' })
+  const context = new ScriptedContext<ReplicaProtocol>({
+    node: nodeName('n2'),
+    kind: 'queue',
+    key: 'a',
+  })
   use(Object.assign(context, { random: () => 5 }))
   return context.written
 }
@@ -38,15 +44,29 @@ runtime.schema('rejection', rejection)
 const twice = { a: [1.5, -0, 2n, null, undefined, 'é', '\ud800', new Array(1)] }
 runtime.sample(
   'value',
-  [twice, twice, new Map([[true, new Set([new Date(3)])]]), Uint8Array.of(4), Buffer.of(5), Object.create(null)],
+  [
+    twice,
+    twice,
+    new Map([[true, new Set([new Date(3)])]]),
+    Uint8Array.of(4),
+    Buffer.of(5),
+    Object.create(null),
+  ],
   (value) => encodeData(value, 'it'),
   decodeData,
 )
-runtime.output('command', () => encodeCommand({ kind: 'push', fields: new PayloadType(z.unknown(), 'it').seal({ item: 'a' }) }, 6))
+runtime.output('command', () =>
+  encodeCommand(
+    { kind: 'push', fields: new PayloadType(z.unknown(), 'it').seal({ item: 'a' }) },
+    6,
+  ),
+)
 runtime.output('row of a table', () =>
   writesOf((context) => openTable(context, (_, code) => code(), 'table', z.int()).set('key', 7)),
 )
-runtime.output('identity of a replica', () => writesOf((context) => new ReplicaIdentity(context, keys, ['n1', 'n2'])))
+runtime.output('identity of a replica', () =>
+  writesOf((context) => new ReplicaIdentity(context, keys, ['n1', 'n2'])),
+)
 runtime.output('snapshot', () =>
   writesOf((context) => {
     const state = new ReplicatedState(context, definition, wire, NO_HOOKS)

@@ -45,7 +45,10 @@ for (const actor of builtInActors()) {
   const { kind, protocol, placement, threads = 'system' } = actor as ActorDefinition
   wire.add(`(actor ${kind})`, () => {
     // The sender of a frame computes the receiver's shard.
-    return { ...(placement && { '(placement)': `${placement} ${threads}` }), ...describeMessages(kind, protocol) }
+    return {
+      ...(placement && { '(placement)': `${placement} ${threads}` }),
+      ...describeMessages(kind, protocol),
+    }
   })
 }
 

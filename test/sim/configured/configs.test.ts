@@ -23,7 +23,7 @@ it('reads configs without their secret, certificates or data', (t) => {
     nodes.map(({ role }) => role),
     ['voter', 'voter', 'voter', 'store'],
   )
-  assert.match(describeLimits(nodes).join('\n'), /not modelled: cluster.secret, tls \(/)
+  assert.match(describeLimits(nodes).join('\n'), /not modelled: cluster.secret, tls, access \(/)
   assert.equal(readdirSync(directory).length, 4)
 })
 
@@ -61,7 +61,9 @@ it('names the place of a mistake', (t) => {
 
 it('knows which partitions can leave some region without timestamps', (t) => {
   const endangers = (...layout: [string[], object?]) =>
-    scenariosOf(parse(writeLayout(t, layout[0], { ...layout[1] }))).find(({ name }) => name === 'cut-a-from-b')?.endangersRegions
+    scenariosOf(parse(writeLayout(t, layout[0], { ...layout[1] }))).find(
+      ({ name }) => name === 'cut-a-from-b',
+    )?.endangersRegions
   const twoZones = ['a1', 'a2', 'a3', 'b1', 'b2']
   assert.equal(endangers(twoZones), false)
   assert.equal(endangers(twoZones, { flare: { replicas: 3 } }), true)
@@ -72,7 +74,9 @@ it('knows which partitions can leave some region without timestamps', (t) => {
 
 it('knows which losses can take the majority of some region', (t) => {
   const layout = writeLayout(t, ['a1', 'a2', 'b1', 'b2', 'c1'], { flare: { replicas: 3 } })
-  const endangering = scenariosOf(parse(layout)).filter((each) => each.endangersRegions && !each.name.startsWith('cut'))
+  const endangering = scenariosOf(parse(layout)).filter(
+    (each) => each.endangersRegions && !each.name.startsWith('cut'),
+  )
   // Each region has one replica per zone, so these are the eight pairs of nodes in different zones.
   assert.equal(endangering.length, 8)
   for (const { name } of endangering) assert.match(name, /^lose-(.)\d-and-(?!\1)/)

@@ -32,7 +32,7 @@ export function writeLayout(
       ...{ node, data: 'data', ...settings, join: role && { role } },
       cluster: { name: 'test', secret: `\${UNSET_SECRET}`, nodes, ...settings.cluster },
       ...{ access: 'open', client: address(2), http: address(3) },
- links: { ...address(1), bootstrap: ['127.0.0.1:1'] },
+      links: { ...address(1), bootstrap: ['127.0.0.1:1'] },
       flare: { labels: [`zone=${node[0]}`], ...settings.flare },
     }
     writeFileSync(join(directory, `${node}.yaml`), JSON.stringify(config, null, 1))
