@@ -22,7 +22,7 @@ it('finds that a zone with a majority is fatal, in the simulator and on real pro
 
   const drawn = await sim(cwd, 'run sim-survival/lose-zone-a.yaml --html run.html --history seen')
   assert.equal(drawn.code, 0, drawn.stderr)
-  assert.match(readFileSync(join(cwd, 'run.html'), 'utf8'), /lose-zone-a/)
+  assert.match(readFileSync(join(cwd, 'run.html'), 'utf8'), /Plasma simulator/)
   assert.deepEqual(readdirSync(join(cwd, 'seen')), ['actors', 'chainfire', 'flaredb'])
 
   const real = await sim(cwd, 'survive configs --only lose-zone-a --real')
@@ -55,9 +55,9 @@ it("runs a user's workload beside the services", async (t) => {
 it('checks a running cluster, and leaves its keys as they were', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.after(() => cluster.stop())
-  const kv = (...args: string[]) =>
-    cluster.run(['kv', ...args, '--endpoints', cluster.endpoints.join()])
-  await kv('put', 'plasma-check/mine', 'kept')
+  const flare = (...args: string[]) =>
+    cluster.run(['flare', ...args, '--endpoints', cluster.endpoints.join()])
+  await flare('put', 'plasma-check/mine', 'kept')
   const { code, stdout, stderr } = await sim(
     cluster.directory,
     `check --endpoints ${cluster.endpoints} --for 2s --history seen`,
@@ -65,7 +65,7 @@ it('checks a running cluster, and leaves its keys as they were', async (t) => {
   assert.equal(code, 0, stderr)
   assert.ok(JSON.parse(stdout).calls > 10)
   assert.deepEqual(readdirSync(join(cluster.directory, 'seen')), ['chainfire', 'flaredb'])
-  assert.deepEqual((await kv('get', 'plasma-check/', '--prefix')).match(/plasma-check\/\w+/g), [
+  assert.deepEqual((await flare('scan', '--prefix', 'plasma-check/')).match(/plasma-check\/\w+/g), [
     'plasma-check/mine',
   ])
 })

@@ -40,8 +40,14 @@ it('keeps a replicated state through a lost disk and a crash', async () => {
     { at: '5s', crash: { node: 'n2', restart: '100ms' } },
   ]
   const real = new URL('../sim/runtime/ledger.ts', import.meta.url)
-  // A real node cannot show a state that is not plain data. `check` still calls every node.
-  const result = await simulateRuntime({ ...ledger, eventually: {}, settleMs, faults, real })
+  // A real node cannot show a state that is not plain data.
+  const result = await simulateRuntime({
+    ...ledger,
+    setup: () => ({ isPlain: true }),
+    settleMs,
+    faults,
+    real,
+  })
   assert.deepEqual(result.faults, { wipe: 1, crash: 1 })
 })
 

@@ -16,24 +16,23 @@ import { openTable } from '../../../src/actors/standalone/table.ts'
 import { NO_HOOKS } from '../../../src/actors/standalone/user-code.ts'
 import { rejection, WireKind } from '../../../src/actors/standalone/wire.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
+import { declareActor } from '../../../src/runtime/index.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
 import { ScriptedContext } from '../../support/scripted-context.ts'
-import { describe, describeMessages } from '../describe.ts'
+import { describeMessages } from '../describe.ts'
 import { Section } from '../section.ts'
 
 export const runtime = new Section()
 
 const keys = new GroupKeys(groupId('queue/a'))
-const definition = queue as ReplicatedActor
+const definition = queue as object as ReplicatedActor
 const wire = new WireKind({ ...definition, protocol: {} })
 
 /** Returns what `use` writes to an empty disk. */
 function writesOf(use: (context: ScriptedContext<ReplicaProtocol>) => void) {
-  const context = new ScriptedContext<ReplicaProtocol>({
-    node: nodeName('n2'),
-    kind: 'queue',
-    key: 'a',
-  })
+  const context = new ScriptedContext(
+    declareActor('queue', replicaProtocol).ref(nodeName('n2'), 'a'),
+  )
   use(Object.assign(context, { random: () => 5 }))
   return context.written
 }

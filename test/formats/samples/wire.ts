@@ -34,7 +34,7 @@ import type { ActorDefinition } from '../../../src/runtime/actor.ts'
 import { Codec, type Envelope } from '../../../src/runtime/codec.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { declareActor, message, request } from '../../../src/runtime/protocol.ts'
-import { describeMessages, type Tree } from '../describe.ts'
+import { describeMessages } from '../describe.ts'
 import { Section } from '../section.ts'
 import { counting, key, secret, value } from './values.ts'
 

@@ -37,11 +37,13 @@ export default defineRuntimeSimulation({
   actors: [ledger],
   operations: 60,
   allow: ['exceptions'],
-  async workload({ ask, nodes, random, running }) {
+  setup: () => ({ isPlain: false }),
+  async workload({ ask, nodes, random, running, shared }) {
     while (running()) {
       const to = ledger.at(random.pick(nodes), random.pick(KEYS))
       if (random.below(3) === 0) await ask(to, { kind: 'total' })
-      else await ask(to, { kind: 'add', amount: random.below(1000) - 200 })
+      else
+        await ask(to, { kind: 'add', amount: (shared.isPlain ? 2 : 1) * random.below(1000) - 200 })
     }
   },
   invariants: {

@@ -186,15 +186,10 @@ describe('a mistake in a handler', () => {
     [() => 'x'.repeat(2 ** 20), /the limit is 1048576/],
     [(context) => context.table('t', z.int()).set('k', 0.5), /table t does not fit its schema/],
     [
-      // @ts-expect-error The message is invalid on purpose.
       (context) => context.send({ ...context.self, node: 'n9' }, { kind: 'run' }),
       /there is no node n9/,
     ],
-    [
-      // @ts-expect-error The message is invalid on purpose.
-      (context) => context.send(context.self, { kind: 'run' }),
-      /is a request, so use ask/,
-    ],
+    [(context) => context.send(context.self, { kind: 'run' }), /is a request, so use ask/],
   ]
   for (const [code, report] of CASES) {
     it(`is reported with ${report}`, async (t) => {
