@@ -65,7 +65,7 @@ it('checks a running cluster, and leaves its keys as they were', async (t) => {
   assert.equal(code, 0, stderr)
   assert.ok(JSON.parse(stdout).calls > 10)
   assert.deepEqual(readdirSync(join(cluster.directory, 'seen')), ['chainfire', 'flaredb'])
-  assert.deepEqual((await flare('scan', '--prefix', 'plasma-check/')).match(/plasma-check\/\w+/g), [
+  assert.deepEqual((await flare('scan', 'plasma-check/')).match(/plasma-check\/\w+/g), [
     'plasma-check/mine',
   ])
 })

@@ -1,5 +1,7 @@
 /** Reads exported histories back as another checker would, and checks that those of correct runs are valid. */
 
+// @covers sim/engine/jepsen.ts sim/*/histories.ts
+
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,7 @@
 /** The report of an outage says why it began, and shrinking keeps that cause. */
 
+// @covers sim/engine/outage-causes.ts sim/engine/failure
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { shrink } from '../../sim/engine/failure/shrink.ts'

@@ -4,13 +4,14 @@
  * may change the original in the meantime.
  */
 
-import { isDeepStrictEqual } from 'node:util'
 import type { z } from 'zod'
-import type { Bytes } from '../../base/bytes.ts'
+import { type Bytes, equalBytes } from '../../base/bytes.ts'
 import { bytes, type Schema } from '../../base/schema.ts'
 import { decodeData, encodeData } from './plain-data.ts'
 
 export const MAX_PAYLOAD_BYTES = 1024 * 1024
+
+const MAX_NESTED_DEFAULTS = 3
 
 const payloadBytes = bytes(MAX_PAYLOAD_BYTES)
 
@@ -47,10 +48,15 @@ export class PayloadType implements Schema<Payload> {
    * throws if the schema changes its own output, because that would happen again at each read.
    */
   sealForStorage(value: unknown): Bytes {
-    const output = this.#parse(value)
-    const encoded = encodePayload(output, this.#subject)
-    const again = this.#schema.safeParse(output)
-    if (again.success && isDeepStrictEqual(again.data, output)) return encoded
+    // zod does not parse a default, so the defaults within one are filled in only by the next round.
+    let output = this.#parse(value)
+    for (let round = 0; round < MAX_NESTED_DEFAULTS; round++) {
+      const encoded = encodePayload(output, this.#subject)
+      const again = this.#schema.safeParse(output)
+      if (!again.success) break
+      if (equalBytes(encodeData(again.data, this.#subject), encoded)) return encoded
+      output = again.data
+    }
     throw new TypeError(
       `${this.#subject} would change when it is read; remove the transform from its schema`,
     )

@@ -1,5 +1,7 @@
 /** Checks that the roles, labels and timeouts in config files decide what a simulated cluster survives. */
 
+// @covers sim/configured sim/clients sim/engine/configs.ts
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { scenariosOf } from '../../../sim/configured/scenarios.ts'
