@@ -14,6 +14,8 @@ import { describeRequest, describeResult, timesOf } from './calls.ts'
 import type { RuntimeCall } from './types.ts'
 
 const MAX_LINES = 60
+/** The events just before the failure are told whatever their rank. */
+const LAST_LINES = 15
 const MAX_STATES = 9
 const MAX_WIDTH = 140
 const RANK = { fault: 0, call: 1, change: 1, loss: 2, message: 2 }
@@ -38,12 +40,11 @@ export function withStory(
     ...trace.events.flatMap((event) => narrator.linesOf(event)),
     ...history.flatMap((call) => callLines(call, trace)),
   ].sort((a, b) => a.atUs - b.atUs)
-  const kept = new Set(
-    all
-      .toReversed()
-      .sort((a, b) => a.rank - b.rank)
-      .slice(0, MAX_LINES),
-  )
+  const earlier = all
+    .slice(0, -LAST_LINES)
+    .reverse()
+    .sort((a, b) => a.rank - b.rank)
+  const kept = new Set([...all.slice(-LAST_LINES), ...earlier].slice(0, MAX_LINES))
   const lines = all.filter((line) => kept.has(line))
   const skews = Object.entries(clocks).map(([node, { skewMs }]) => `${node} ${skewMs}ms`)
   const states = [...narrator.states].filter(([, state]) => state !== '').sort()
