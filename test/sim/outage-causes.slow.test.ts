@@ -23,9 +23,9 @@ it('blames an election if a majority is left', async () => {
   assert.match(report.violations[0]?.message ?? '', /waiting for a new leader, as n\d was paused/)
 })
 
-it('does not shrink a lost quorum to a client that stays with the minority', async () => {
+it('does not shrink a lost quorum to an election, or to a client that stays with the minority', async () => {
   const failing = await runWith(
-    '4s',
+    '1s',
     '{ at: 1s, for: 1s, slow-disk: { node: n5, sync: 20ms } }',
     '{ at: 2s, for: 12s, partition: { from: [n1, n2], to: rest } }',
     '{ at: 3s, crash: { node: n3, restart: 8s } }',
