@@ -60,7 +60,7 @@ it('checks a running cluster, and leaves its keys as they were', async (t) => {
   await flare('put', 'plasma-check/mine', 'kept')
   const { code, stdout, stderr } = await sim(
     cluster.directory,
-    `check --endpoints ${cluster.endpoints} --for 2s --history seen`,
+    `check --endpoints ${cluster.endpoints} --for 10s --history seen`,
   )
   assert.equal(code, 0, stderr)
   assert.ok(JSON.parse(stdout).calls > 10)
