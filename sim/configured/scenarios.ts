@@ -43,6 +43,11 @@ const SECOND = 1_000_000
 const FAULT_US = 12 * SECOND
 /** Each service gets one write per interval, which is also the resolution of the outages. */
 const INTERVAL_US = 100_000
+/**
+ * If two zones both reach a third, real nodes relay their links through it. Behind a real firewall, that took 4.2 to
+ * 4.6 s. The fault `partition` also blocks relayed links, so the scenario ends it after this time.
+ */
+const UNTIL_RELAYED_US = 4.5 * SECOND
 const RESTART = { downUs: 2 * SECOND, everyUs: 7 * SECOND }
 const SLOW_DISK = { syncUs: [200_000, 200_000], forUs: 3 * SECOND } as const
 
@@ -53,10 +58,6 @@ export function scenariosOf(base: Schedule): Scenario[] {
   const slowness = slownessOf(cluster)
   const placements = placementsOf(cluster)
   const voters = nodes.slice(0, cluster.nodes)
-  const leaderZones = new Set(cluster.configured?.map(({ config }) => config.cluster.leaderZone))
-  const isPreferred = (node: string): boolean => leaderZones.has(zoneOfNode(cluster, node) ?? '')
-  const keepsLeadersTogether =
-    leaderZones.size === 1 && [voters, ...placements].every((group) => group.some(isPreferred))
   const faultUs = slowness * FAULT_US
   // The fault outlasts the timeout of the last call, so that no call is answered by the healed cluster.
   const lastsUs = faultUs + CALL_TIMEOUT_MS * 1000 + SECOND
@@ -79,15 +80,10 @@ export function scenariosOf(base: Schedule): Scenario[] {
   }
   const cut = (name: string, from: readonly string[], to: readonly string[] | 'rest'): Scenario => {
     const fault = { kind: 'partition', from, to, oneWay: false } as const
-    const steps = [{ atUs: 0, forUs: lastsUs, fault }]
     const rest = nodes.filter((node) => !from.includes(node))
-    if (to !== 'rest' && to.length < rest.length) {
-      // The timestamps may come from one of the two zones, and the other then leads regions that cannot get any.
-      return {
-        ...scenario(['zone-partitions', name], faultUs, steps),
-        endangersRegions: !keepsLeadersTogether,
-      }
-    }
+    const hasRelay = to !== 'rest' && to.length < rest.length
+    const steps = [{ atUs: 0, forUs: hasRelay ? UNTIL_RELAYED_US : lastsUs, fault }]
+    if (hasRelay) return scenario(['zone-partitions', name], faultUs, steps)
     const hasMajority = 2 * voters.filter((node) => from.includes(node)).length > voters.length
     return scenario(['zone-partitions', name], faultUs, steps, hasMajority ? rest : from)
   }

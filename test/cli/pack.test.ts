@@ -321,6 +321,7 @@ import { decide } from 'plasma-cluster/iam'
 import { findProgram } from 'plasma-cluster/cli'
 import 'plasma-cluster/apps/k8shost'
 import 'plasma-cluster/apps/vmc'
+import 'plasma-cluster/runtime'
 import { z } from 'plasma-cluster/actors'
 import { defineWorkflow } from 'plasma-cluster/workflows'
 const clock = defineWorkflow({ kind: 'clock', input: z.void(), *run(_, flow) { return yield* flow.now() } })

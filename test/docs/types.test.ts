@@ -19,7 +19,11 @@ test('the files of every page compile', async (t) => {
     }
   }
   const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false }
-  const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['**/*.ts'] }
+  const config = {
+    extends: join(ROOT, 'tsconfig.json'),
+    compilerOptions,
+    include: ['**/*.ts', join(ROOT, 'src/**/*.d.ts')],
+  }
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(config))
   const tsc = join(ROOT, 'node_modules/.bin/tsc')
   const { code, stdout } = await runProgram(tsc, [], { cwd: project, timeoutMs: 240_000 })

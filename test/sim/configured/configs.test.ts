@@ -67,16 +67,13 @@ it('knows which partitions can leave some region without timestamps', (t) => {
   const twoZones = ['a1', 'a2', 'a3', 'b1', 'b2']
   assert.equal(endangers(twoZones), false)
   assert.equal(endangers(twoZones, { flare: { replicas: 3 } }), true)
-  assert.equal(endangers(THREE), true)
-  assert.equal(endangers(THREE, { cluster: { leaderZone: 'a' } }), false)
+  assert.equal(endangers(THREE), false)
   assert.throws(() => endangers(THREE, { cluster: { leaderZone: 'aa' } }), /no node is in zone aa/)
 })
 
 it('knows which losses can take the majority of some region', (t) => {
   const layout = writeLayout(t, ['a1', 'a2', 'b1', 'b2', 'c1'], { flare: { replicas: 3 } })
-  const endangering = scenariosOf(parse(layout)).filter(
-    (each) => each.endangersRegions && !each.name.startsWith('cut'),
-  )
+  const endangering = scenariosOf(parse(layout)).filter((each) => each.endangersRegions)
   // Each region has one replica per zone, so these are the eight pairs of nodes in different zones.
   assert.equal(endangering.length, 8)
   for (const { name } of endangering) assert.match(name, /^lose-(.)\d-and-(?!\1)/)

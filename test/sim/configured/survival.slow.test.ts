@@ -66,8 +66,8 @@ it('does not pass an outage that outlasts the load', async (t) => {
   assert.match(violations.map(({ message }) => message).join('\n'), /^chainfire was still down.*$/)
 })
 
-it('survives every partial partition if the leaders share a zone', async (t) => {
+it('has no outage in a partial partition if the leaders share a zone', async (t) => {
   const layout = writeLayout(t, THREE, { cluster: { leaderZone: 'a' } })
   for (const name of ['cut-a-from-b', 'cut-a-from-c', 'cut-b-from-c'])
-    assert.equal(await statusesOf(layout, name), 'survives,survives,survives', name)
+    for (const { outageMs } of await cellsOf(layout, name)) assert.ok(outageMs < 1000, name)
 })
