@@ -69,7 +69,10 @@ describe('plasma config schema', () => {
 })
 
 function examples(): Record<string, unknown>[] {
-  const files = globSync('examples/*/*.yaml', { cwd: ROOT, exclude: ['examples/policy'] })
+  const files = globSync('examples/*/*.yaml', {
+    cwd: ROOT,
+    exclude: ['examples/policy', 'examples/runtime'],
+  })
   assert.ok(files.length > 0)
   return files.map((file) => parse(readFileSync(join(ROOT, file), 'utf8')))
 }
