@@ -82,7 +82,7 @@ class ConfiguredSuite<Shared> implements Suite {
   readonly boundsWork = false
   readonly #sim: Simulation
   readonly #tasks: Tasks
-  /** It is undefined if the configs disable FlareDB. */
+  /** The suite that runs the durable actors, or undefined if the configs disable FlareDB. */
   readonly #durable: UserSuite<Shared> | undefined
   readonly #hasUserWorkload: boolean
   readonly #requests: SimulatedRequests

@@ -15,7 +15,7 @@ export interface Operation {
   /** The name of the function, such as `read`. For `txn`, the values are lists of Elle's micro-operations. */
   readonly f: string
   readonly invokeUs: number
-  /** It is undefined if the call has not returned. */
+  /** The time at which the call returned, or undefined if it never did. */
   readonly returnUs: number | undefined
   readonly outcome: 'ok' | 'fail' | 'info'
   /** The `:value` of the invocation. */

@@ -69,7 +69,7 @@ function callLines(call: RuntimeCall, { events, endUs }: Trace): Line[] {
   const retries = attempts > 1 ? `, after ${attempts} attempts` : ''
   const line = (atUs: number, type: string, text: string): Line => ({
     ...{ atUs, text, rank: RANK.call },
-    // It is a getter because only the few lines that are kept need this search.
+    // `id` is a getter because only the few lines that are kept need this search.
     get id() {
       return events.find(
         (each) => each.atUs === atUs && each.process === client && each.type === type,

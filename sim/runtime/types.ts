@@ -115,7 +115,7 @@ export interface RuntimeSimulationOptions<Shared = undefined> {
   readonly settleMs?: number
   /** An exception in an actor fails the run. With `['exceptions']`, the runtime handles it as it does in production. */
   readonly allow?: readonly 'exceptions'[]
-  /** Returns `shared`, in which the other functions can keep notes. It is called anew for each run. */
+  /** Returns `shared`, in which the other functions can keep notes. It is called once for each run. */
   setup?(): Shared
   /** The program of one client. It fails the run by throwing. */
   workload?(context: RuntimeWorkloadContext<NoInfer<Shared>>): Promise<unknown>

@@ -62,7 +62,7 @@ export interface Trace {
   readonly endUs: number
   /** Of a user's simulation, whose `nodes` are its actors and effects: the explanation as text. */
   readonly story?: readonly string[]
-  /** Of a simulation of runtime actors: the explanation as text. */
+  /** The explanation as lines of text. Only a simulation of runtime actors has one. */
   readonly narrative?: readonly string[]
   /** The same run in terms of Plasma's own actors, if it had nodes. */
   readonly internals?: Trace

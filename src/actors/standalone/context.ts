@@ -77,7 +77,7 @@ export interface Context {
 
 /** A timer that fires once for each `start`. To repeat it, call `start` again from its callback. */
 export interface Timer {
-  /** It is true from `start` until the callback runs or the timer is cancelled. */
+  /** Whether the timer is running, which it is from `start` until the callback runs or the timer is cancelled. */
   readonly pending: boolean
   /** Runs the callback after at least `afterMs` milliseconds. It replaces the deadline of an earlier `start`. */
   start(afterMs: number): void
