@@ -16,6 +16,7 @@ import { deployDbos } from './peers/dbos.ts'
 import { type Deployment, isPeer } from './peers/peer.ts'
 import { deployRestate } from './peers/restate.ts'
 import { deployWorkerd } from './peers/workerd.ts'
+import { setsOf } from './systems.ts'
 
 const PLASMA = join(PACKAGE_ROOT, 'bin/plasma.js')
 const POLL_MS = 20
@@ -79,7 +80,7 @@ export class Cluster {
     this.#usesIam = usesIam
   }
 
-  /** `system` is a peer, or Plasma's `shards=N`. The files go in a new directory under `parent`. */
+  /** `system` is a peer, or a variant of Plasma from `systems.ts`. The files go in a new directory under `parent`. */
   static async create(system: string, parent: string, options: ClusterOptions, row: RowSettings) {
     const local = await LocalCluster.create({ name: 'bench', nodes: row.nodes ?? 3, parent })
     const issuer = row.hasEndUsers ? await startIssuer() : undefined
@@ -228,7 +229,7 @@ async function deploy(
   if (system === 'dbos') return deployDbos(local)
   const isEtcd = system === 'etcd'
   const sets = [
-    system,
+    ...setsOf(system),
     `access=${usesIam ? 'iam' : 'open'}`,
     `actors=${JSON.stringify(actors)}`,
     ...options.sets,

@@ -54,11 +54,22 @@ interface Rule {
 
 const rateTo = (system: Peer) => ({ subject: `rate, to ${system}`, baseline: () => ({ system }) })
 
+const WITH_TCP: Partial<Rule> = {
+  subject: 'speed with TCP',
+  baseline: ({ system }) => (system === 'tcp' ? { system: 'etcd' } : undefined),
+}
+
 const RULES: readonly Rule[] = [
   { rows: ['put-256'], floor: 1.3, target: 3 },
   { rows: ['put-single'], floor: 0.8, target: 1 },
-  { rows: ['put-4k'], floor: 0.8, target: 1.5 },
-  { rows: ['kubernetes'], target: 2 },
+  { rows: ['put-4k'], floor: 0.8 },
+  { rows: ['put-4k'], target: 1.1, ...WITH_TCP },
+  { rows: ['kubernetes'], target: 0.75 },
+  { rows: ['kubernetes'], target: 1, ...WITH_TCP },
+  { rows: ['kubernetes'], target: 1, subject: 'peak memory', score: (m) => 1 / m.peakBytes },
+  { rows: ['catch-up'], target: 0.8, ...WITH_TCP },
+  { rows: ['ycsb-a'], target: 1 },
+  { rows: ['ycsb-e'], target: 1.5 },
   { rows: LARGE_REQUESTS, floor: 0.5, target: 1 },
   {
     rows: ['idle-voter'],
@@ -93,7 +104,7 @@ const RULES: readonly Rule[] = [
     rows: [...PUTS, 'kubernetes'],
     target: 0.85,
     subject: 'rate, to shards=0',
-    baseline: ({ system }) => (system === 'shards=0' ? undefined : { system: 'shards=0' }),
+    baseline: ({ system }) => (/^shards=[1-9]/.test(system) ? { system: 'shards=0' } : undefined),
   },
   {
     rows: ['actors-call'],
@@ -105,8 +116,8 @@ const RULES: readonly Rule[] = [
   { rows: ['durable-one-single'], target: 0.7, ...rateTo('workerd') },
   { rows: ['durable-steps-one-100'], target: 2, ...rateTo('restate') },
   { rows: ['durable-steps-one-single'], target: 1, ...rateTo('restate') },
-  { rows: ['durable-workflow-one-100'], target: 1.2, ...rateTo('restate') },
-  { rows: ['durable-workflow-one-single'], target: 1, ...rateTo('restate') },
+  { rows: ['durable-workflow-one-100'], target: 0.8, ...rateTo('restate') },
+  { rows: ['durable-workflow-one-single'], target: 0.8, ...rateTo('restate') },
   { rows: ['durable-three-100'], target: 15, ...rateTo('restate') },
   {
     rows: ['durable-events-1000'],

@@ -24,7 +24,8 @@ import { OVERLOAD_ROWS } from './rows/overload.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
 import { type Row, runsOn } from './rows/row.ts'
 import { SUBSCRIBER_ROWS } from './rows/subscribers.ts'
-import { YCSB_ROWS } from './rows/ycsb.ts'
+import { LARGE_YCSB_ROWS, YCSB_ROWS } from './rows/ycsb.ts'
+import { isPlasma } from './systems.ts'
 
 /** In running order. */
 export const DEFAULT_ROWS: readonly Row[] = [
@@ -35,6 +36,7 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...LARGE_ROWS,
   ...YCSB_ROWS,
   ...CONTENTION_ROWS,
+  ...LARGE_YCSB_ROWS,
   ...GROWTH_ROWS,
   ...COUNTER_ROWS,
   ...CHAIN_ROWS,
@@ -61,7 +63,7 @@ export const OPTIONAL_ROWS: readonly Row[] = [
 export interface Options extends ClusterOptions {
   /** Exact row names. */
   readonly rows: readonly string[]
-  /** A peer, or `shards=N` for Plasma. */
+  /** Peers, and the variants of Plasma in `systems.ts`. */
   readonly systems: readonly string[]
   /** Multiplies the size of all data and the length of all rounds. */
   readonly scale: number
@@ -71,7 +73,7 @@ export interface Options extends ClusterOptions {
 
 const DEFAULT_NAMES = [...new Set(DEFAULT_ROWS.map(({ name }) => name))]
 const OPTIONAL_NAMES = [...new Set(OPTIONAL_ROWS.map(({ name }) => name))]
-const DEFAULT_SYSTEMS = `${PEERS},shards=0,shards=2`
+const DEFAULT_SYSTEMS = `${PEERS},default,tcp`
 
 export const USAGE = `Usage: plasma bench [ROW...] [options]
 
@@ -79,7 +81,8 @@ Compares Plasma with etcd 3.5, and its durable actors with Restate, workerd and 
 from npm into ~/.cache/plasma-bench if a row needs them. A terminal gets tables, and a pipe JSON.
 
   --rows LIST      rows to run, like ROW; the first word of a name, such as ycsb, selects all that share it
-  --systems LIST   peers, and shards=N for Plasma (default: ${DEFAULT_SYSTEMS})
+  --systems LIST   peers, and for Plasma: default, tcp (with links.tcp) or shards=N
+                   (default: ${DEFAULT_SYSTEMS})
   --scale FACTOR   multiplies the size of all data and the length of all rounds (default: 1)
   --etcd FILE      the etcd executable (default: etcd on PATH)
   --set KEY=VALUE  overrides a config key of Plasma; may be repeated
@@ -109,7 +112,7 @@ export function parseOptions(args: readonly string[]): Options | undefined {
     throw new Error(`--scale must be a positive number, not "${values.scale}"`)
   }
   const given = [...new Set(values.systems.split(','))]
-  const unknown = given.find((system) => !isPeer(system) && !/^shards=\d+$/.test(system))
+  const unknown = given.find((system) => !isPeer(system) && !isPlasma(system))
   if (unknown !== undefined) throw new Error(`unknown system "${unknown}"`)
   const words = [...positionals, ...(values.rows?.split(',') ?? [])]
   const rows = words.length > 0 ? words.flatMap(matchingRows) : DEFAULT_NAMES

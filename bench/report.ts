@@ -5,6 +5,7 @@ import type { Environment } from './environment.ts'
 import { evaluateGoals, type Goal, ratioToPeers } from './goals.ts'
 import { isPeer, PEERS } from './peers/peer.ts'
 import { type Measurement, type Result, rateOf } from './rows/row.ts'
+import { isPlasma } from './systems.ts'
 
 export interface Report {
   readonly environment: Environment
@@ -130,14 +131,12 @@ function summaryTable(report: Report): Table {
     ...systems.map((system) => {
       const result = results.find((other) => other.system === system)
       if (result === undefined) return NONE
-      return (
-        headline(result) + (result.ratio === undefined ? '' : ` (${formatRatio(result.ratio)})`)
-      )
+      const ratio = result.ratio === undefined ? '' : ` (${formatRatio(result.ratio)})`
+      const peakBytes = result.metric === 'memory' ? undefined : result.measurement?.peakBytes
+      return `${headline(result)}${ratio}${peakBytes ? `, ${format(peakBytes / MB)} MB` : ''}`
     }),
   ])
-  const names = systems.map((system) =>
-    system.startsWith('shards=') ? `Plasma, ${system}` : system,
-  )
+  const names = systems.map((system) => (isPlasma(system) ? `Plasma, ${system}` : system))
   return { title: 'Summary', rows: [['Workload', ...names], ...rows] }
 }
 
@@ -222,7 +221,7 @@ function goalTable({ goals }: Report): Table {
     return [level, row, subject, formatRatio(minimum), ...cells]
   })
   const header = ['Goal', 'Row', 'Compares', 'At least', ...systems]
-  return { title: 'GcWatermarks and targets', rows: [header, ...rows] }
+  return { title: 'Floors and targets', rows: [header, ...rows] }
 }
 
 function growthCurves({ results }: Report) {

@@ -9,7 +9,11 @@ import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from '.
 /** The key prefix, and FlareDB's namespace. */
 export const TABLE = 'ycsb'
 const RECORDS = 50_000
+/** This is about twice what the scan caches of three nodes hold together. */
+const MANY_RECORDS = 500_000
 export const RECORD_BYTES = 1000
+/** The cluster counts the inserted records under this name, so that a later row does not overwrite them. */
+const INSERTED = 'ycsb inserts'
 const MAX_SCAN_RECORDS = 100
 const ZIPFIAN_EXPONENT = 0.99
 const CONNECTIONS = 12
@@ -97,29 +101,67 @@ export function zipfian(count: number): (uniform: number) => number {
   }
 }
 
-/** With `scans`, reads are short scans and writes insert new records. */
-function ycsbRow(letter: string, description: string, writeShare: number, scans = false): Row {
+interface Mix {
+  readonly letter: string
+  readonly description: string
+  readonly writeShare: number
+  /** Reads are short scans, and writes insert new records. */
+  readonly scans?: boolean
+}
+
+const A: Mix = { letter: 'A', description: '50 % reads, 50 % updates', writeShare: 0.5 }
+const B: Mix = { letter: 'B', description: '95 % reads, 5 % updates', writeShare: 0.05 }
+const C: Mix = { letter: 'C', description: 'reads only', writeShare: 0 }
+const E: Mix = {
+  letter: 'E',
+  description: '95 % scans, 5 % inserts',
+  writeShare: 0.05,
+  scans: true,
+}
+
+/** YCSB's default is `skewed`, with a zipfian distribution of keys. The other variants choose keys uniformly. */
+const VARIANTS = {
+  skewed: { prefix: 'ycsb', note: '', records: RECORDS, cluster: 'flaredb' },
+  uniform: { prefix: 'ycsb-uniform', note: ', uniform keys', records: RECORDS, cluster: 'flaredb' },
+  large: {
+    prefix: 'ycsb-large',
+    note: ', uniform keys in 500 MB',
+    records: MANY_RECORDS,
+    cluster: 'flaredb-large',
+  },
+}
+
+function ycsbRow(
+  { letter, description, writeShare, scans }: Mix,
+  variant: keyof typeof VARIANTS,
+): Row {
+  const { prefix, note, records, cluster } = VARIANTS[variant]
   return {
-    name: `ycsb-${letter.toLowerCase()}`,
-    title: `YCSB ${letter}: ${description}`,
+    name: `${prefix}-${letter.toLowerCase()}`,
+    title: `YCSB ${letter}${note || `: ${description}`}`,
     metric: 'rate',
-    cluster: 'flaredb',
+    cluster,
     inRounds: true,
     async prepare(cluster, scale) {
       const store = cluster.isPlasma ? FLAREDB_STORE : ETCD_STORE
-      const count = scaled(RECORDS, scale)
+      const count = scaled(records, scale)
       await store.load(cluster, count)
       const keys = Array.from({ length: count }, (_, i) => keyAt(TABLE, i))
       const sorted = [...keys.toSorted(Buffer.compare), Buffer.from(`${TABLE}0`)]
       const positions = new Map(sorted.map((key, position) => [key, position]))
       const findRoutes = routerOf(cluster, cluster.lightClients(CONNECTIONS))
-      const sample = zipfian(count)
-      let inserted = 0
+      const sample =
+        variant === 'skewed' ? zipfian(count) : (uniform: number) => Math.floor(uniform * count)
+      const newKey = (): Buffer => {
+        const inserted = cluster.loaded.get(INSERTED) ?? 0
+        cluster.loaded.set(INSERTED, inserted + 1)
+        return keyAt(TABLE, count + inserted)
+      }
 
       const operate = async (route: Route, worker: number): Promise<void> => {
         const key = cycle(keys, sample(Math.random()))
         if (Math.random() < writeShare) {
-          const target = scans ? keyAt(TABLE, count + inserted++) : key
+          const target = scans ? newKey() : key
           await store.put(route(worker, target), target, randomValue(RECORD_BYTES))
         } else if (scans) {
           // The range has a near end, because etcd counts all its keys whatever the limit.
@@ -151,8 +193,12 @@ function ycsbRow(letter: string, description: string, writeShare: number, scans 
 }
 
 export const YCSB_ROWS: readonly Row[] = [
-  ycsbRow('A', '50 % reads, 50 % updates', 0.5),
-  ycsbRow('B', '95 % reads, 5 % updates', 0.05),
-  ycsbRow('C', 'reads only', 0),
-  ycsbRow('E', '95 % scans, 5 % inserts', 0.05, true),
+  ycsbRow(A, 'skewed'),
+  ycsbRow(A, 'uniform'),
+  ycsbRow(B, 'skewed'),
+  ycsbRow(C, 'skewed'),
+  ycsbRow(E, 'skewed'),
+  ycsbRow(E, 'uniform'),
 ]
+
+export const LARGE_YCSB_ROWS: readonly Row[] = [ycsbRow(A, 'large'), ycsbRow(E, 'large')]

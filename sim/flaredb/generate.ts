@@ -9,6 +9,7 @@ import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
   type Fault,
   type FlareSpec,
+  PERSIST_POINTS,
   REGION_ACTIONS,
   type Schedule,
   type Step,
@@ -52,6 +53,7 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
     ({ fault }) => fault.kind !== 'wipe',
   )
   const flareSteps = [
+    ...(hasHotKey(seed) ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
     ...generateRegionActions(randomness),
     ...generateSlowReads(randomness, FAULT_WINDOW_US).flatMap((step) => [
       step,
@@ -90,8 +92,36 @@ function generateSpec(random: RandomStream, seed: number): FlareSpec {
     merge: random.below(4) === 0,
     tombstonesMs: 0,
     modeChanges: false,
-    subscribers: 0,
+    subscribers: hasHotKey(seed) ? 1 : 0,
+    ...(hasHotKey(seed) && seed % 2 === 0 && { uncommittedBytes: 1024 }),
   }
+}
+
+const hasHotKey = (seed: number): boolean => seed % 7 < 2
+
+/** Sends bursts of writes to one key, and splits regions, moves leaders and crashes nodes while those writes are pipelined. */
+function generateHotKey(random: RandomStream): Step[] {
+  const bursts = Array.from(
+    { length: 4 },
+    (): Step => ({
+      atUs: random.below(FAULT_WINDOW_US),
+      forUs: SECOND / 4,
+      fault: { kind: 'probe', node: 'all', calls: 'hot-key', intervalUs: SECOND / 10 },
+    }),
+  )
+  const interruptions: readonly Fault[] = [
+    { kind: 'region', action: 'split', tries: 1 },
+    { kind: 'region', action: 'transfer', tries: 1 },
+    { kind: 'crash', node: 'trigger', point: random.pick(PERSIST_POINTS), restartUs: SECOND },
+    { kind: 'partition', from: 'trigger', to: 'rest', oneWay: false },
+  ]
+  const interrupt = (fault: Fault): Step => ({
+    on: { mark: 'region.write-pipelined', occurrence: random.between(1, 60) },
+    atUs: 0,
+    forUs: fault.kind === 'partition' ? 3 * SECOND : 0,
+    fault,
+  })
+  return [...bursts, ...interruptions.map(interrupt)]
 }
 
 /**

@@ -146,6 +146,9 @@ export interface GroupLimits {
   /** The maximum number of pending client requests of each kind in one group. */
   readonly maxWaiting: number
   readonly valueCacheBytes: number
+  /** The size of the cache for values of a few kilobytes, and of its pages. See `PagedCache`. */
+  readonly largeValueCacheBytes: number
+  readonly largeValuePageBytes: number
   /** The work of one slice of a command or a read, in the units of core/chainfire/kv/slices.ts. */
   readonly sliceWork: number
   /** The size of one page of a response, and of the largest revision that is pushed to watchers. */
@@ -190,6 +193,8 @@ export const GROUP_LIMITS: GroupLimits = {
   requestTimeoutMs: 7000,
   maxWaiting: 20_000,
   valueCacheBytes: 16 * 1024 * 1024,
+  largeValueCacheBytes: 64 * 1024 * 1024,
+  largeValuePageBytes: 1024,
   sliceWork: 16_384,
   pagePairs: 1000,
   pageBytes: 1024 * 1024,

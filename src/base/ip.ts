@@ -57,3 +57,6 @@ function parseIpv6(text: string): IpAddress | undefined {
   const address = ipaddr.IPv6.parse(hex)
   return address.isIPv4MappedAddress() ? address.toIPv4Address() : address
 }
+
+/** Returns whether a host in its shortest form stands for all addresses of the machine. */
+export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'

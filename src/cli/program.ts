@@ -128,6 +128,7 @@ async function addNodeCommands(program: Command): Promise<void> {
     )
     .option('--zones <names>', 'the zone of each node, comma-separated')
     .option('--dht <nodes>', "for machines behind NAT: a DHT's bootstrap nodes, or public")
+    .option('--tcp', 'link the nodes over TCP where possible; IPv6 addresses need it')
     .option('--name <name>', 'cluster name', 'plasma')
     .option(
       '--host <host>',

@@ -63,9 +63,11 @@ export interface LinkPeer {
   readonly droppedFrames: number
   /** Set while connected. A link is `punched` if neither end accepts unsolicited packets from the other. */
   readonly path?: 'direct' | 'punched' | 'relayed'
+  /** Set while connected. */
+  readonly transport?: 'udp' | 'tcp'
   /** The member that relays the link. */
   readonly relay?: NodeName
-  /** The smoothed round-trip time between the two ends, while connected. */
+  /** The round-trip time between the two ends, while connected. Where only TCP works, it is that of the link's handshake. */
   readonly rttMs?: number
   /** The `host:port` at which the peer was last seen. */
   readonly address?: string

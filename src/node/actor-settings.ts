@@ -44,14 +44,21 @@ export function flareOptions({
   if (!flare.enabled) return undefined
   const labels = flare.labels.map(parseLabel)
   const { leaderZone } = cluster
-  const { replicas, deadSeconds, regionBytes: splitBytes } = flare
+  const { replicas, deadSeconds, regionBytes: splitBytes, scanCacheBytes } = flare
   const scale = splitBytes / FLARE_OPTIONS.region.splitBytes
   const { region, placement: defaults } = FLARE_OPTIONS
   const merge = { ...defaults.merge, enabled: flare.merge, bytes: defaults.merge.bytes * scale }
   const deadMs = deadSeconds * 1000
   const silentMs = Math.min(defaults.silentMs, deadMs / 2)
   const versionCacheBytes = SIZING.scale(region.versionCacheBytes)
-  const scaled = { ...region, splitBytes, maxBytes: region.maxBytes * scale, versionCacheBytes }
+
+  const scaled = {
+    ...region,
+    splitBytes,
+    maxBytes: region.maxBytes * scale,
+    versionCacheBytes,
+    scanCacheBytes,
+  }
   // A store still accepts writes after it has received the largest region.
   const minFreeBytes = limits.minFreeBytes + scaled.maxBytes
   const placement = { ...defaults, replicas, leaderZone, deadMs, silentMs, merge, minFreeBytes }

@@ -73,7 +73,7 @@ export interface RunningNode {
 /** Throws `NodeError` or `ConfigError` for problems that the operator can fix. */
 export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
   createPrivateFiles()
-  const maxConnections = connectionLimits(openFileLimit(), layoutOf(file))
+  const maxConnections = connectionLimits(openFileLimit(), layoutOf(file), file.links.tcp)
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
   logSizing(file, log)

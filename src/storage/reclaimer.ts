@@ -95,7 +95,9 @@ export class Reclaimer {
       const half = group.length >>> 1
       if (error !== undefined) done(error)
       else if (size <= bytes * MAX_REWRITE_FACTOR)
-        this.#store.compact(range, (error) => (error === undefined ? next([]) : done(error)))
+        this.#store.compact(range, (error) => (error === undefined ? next([]) : done(error)), {
+          mayDefer: true,
+        })
       else if (half === 0) next(group)
       else next([], group.slice(half), group.slice(0, half))
     })

@@ -53,6 +53,8 @@ interface ShardStoreOptions {
   /** The keys whose large values are in files. Only the shard that writes those keys has it. */
   readonly valueRange?: KeyRange | undefined
   readonly limits: StoreLimits
+  /** The free space below which the node rejects writes. */
+  readonly minFreeBytes?: number
   readonly log: Log
   /** Records a coverage mark. */
   mark?(name: Mark): void
@@ -121,8 +123,12 @@ export class ShardStore implements Store {
     this.#rows.compact(range, done)
   }
 
+  /** Admission control calls this for every write, also one that it rejects, so this is where a full disk is noticed. */
   stats(): StoreStats {
-    return this.#rows.stats()
+    const stats = this.#rows.stats()
+    if (this.#reclaims)
+      this.#values?.collectIfShort(stats.freeBytes, (error) => this.#batches.fail(error))
+    return stats
   }
 
   /** From now on, frees the space of deleted rows in the background. Call it before the first commit. */

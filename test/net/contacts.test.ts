@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Contact, Contacts } from '../../src/net/swarm/contacts.ts'
 
-const UNLINKED = { connected: () => false, detoured: () => false }
+const UNLINKED = { connected: () => false, canImprove: () => false }
 
 test('a removed contact is not dialed until it is added again', async () => {
   const dialed: string[] = []

@@ -134,7 +134,7 @@ it('limits the rate of requests, with a reserve for known hosts', async (t) => {
   let asked = 0
   const extra = 20
   const exhausted = Promise.withResolvers<void>()
-  port.isKnownHost = () => {
+  port.budget.isKnownHost = () => {
     if (++asked === extra) exhausted.resolve()
     return asked > extra
   }

@@ -32,14 +32,15 @@ linksContract('loopback', async (): Promise<LinksUnderTest> => {
   }
 })
 
-linksContract('swarm', async (): Promise<LinksUnderTest> => {
-  const [a, b] = (await openCluster(2)) as [SwarmNode, SwarmNode]
-  const links = (end: LinkEnd) => (end === a ? a : b).links
-  return {
-    a,
-    b,
-    block: (from, to) => links(from).faults.block(to.name, 'out'),
-    unblock: (from, to) => links(from).faults.unblock(to.name),
-    close: async () => void (await Promise.all([a.links.close(), b.links.close()])),
-  }
-})
+for (const tcp of [false, true])
+  linksContract(tcp ? 'swarm with TCP' : 'swarm', async (): Promise<LinksUnderTest> => {
+    const [a, b] = (await openCluster(2, { tcp })) as [SwarmNode, SwarmNode]
+    const links = (end: LinkEnd) => (end === a ? a : b).links
+    return {
+      a,
+      b,
+      block: (from, to) => links(from).faults.block(to.name, 'out'),
+      unblock: (from, to) => links(from).faults.unblock(to.name),
+      close: async () => void (await Promise.all([a.links.close(), b.links.close()])),
+    }
+  })

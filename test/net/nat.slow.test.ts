@@ -17,6 +17,11 @@ async function openLab(t: TestContext): Promise<Lab> {
 const detects = (node: LabNode, nat: NatType): Promise<void> =>
   node.until(`NAT type ${nat}`, ({ network }) => network.nat === nat)
 
+async function uses(a: LabNode, b: LabNode, transport: string): Promise<void> {
+  await a.until(`a link over ${transport}`, () => a.linkTo(b)?.transport === transport)
+  await linked(a, b, 'direct')
+}
+
 describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
   it('punches through NATs and firewalls, and then needs no helper', async (t) => {
     const kinds = ['public', 'port-changing', 'port-preserving', 'firewall'] as const
@@ -30,6 +35,30 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await server.child.stop('SIGKILL')
     await a.until('a failure', () => a.linkTo(server)?.failure?.cause === 'no-answer')
     await linked(a, b, 'punched')
+  })
+
+  it('punches and relays through a node whose own links use TCP', async (t) => {
+    const kinds = ['public', 'port-preserving', 'port-changing', 'symmetric'] as const
+    const [server, a, b, c] = await startLabNodes(await openLab(t), kinds, { tcp: true })
+    await Promise.all([a, b, c].map((node) => uses(node, server, 'tcp')))
+    await Promise.all([linked(a, b, 'punched'), linked(b, c, 'relayed', server)])
+  })
+
+  it('falls back to UDP while TCP is blocked, and stays on TCP while UDP is', async (t) => {
+    const [a, b] = await startLabNodes(await openLab(t), ['public', 'public'], { tcp: true })
+    await uses(a, b, 'tcp')
+    await a.host.blockTcp(true)
+    await uses(a, b, 'udp')
+    await a.host.blockTcp(false)
+    await uses(a, b, 'tcp')
+    await detects(a, 'none')
+    const downs = a.state?.downs
+    await a.host.blockUdp(true)
+    // The signal lane closes, and returns once UDP works again.
+    await detects(a, 'unknown')
+    await a.host.blockUdp(false)
+    await detects(a, 'none')
+    assert.equal(a.state?.downs, downs)
   })
 
   it('connects nodes behind the same NAT at their inside addresses', async (t) => {

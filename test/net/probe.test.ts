@@ -25,7 +25,7 @@ describe('a probe', () => {
     const greeting = new Uint8Array(100_000).fill(7)
     const node = await open({ greeting: () => greeting, admit: () => assert.fail('admitted') })
     const ping = await prober.ping(node.address, [])
-    assert.equal(ping.type === 'pong' && ping.observed.host, HOST)
+    assert.equal(ping.type === 'pong' && ping.observed?.host, HOST)
     const reply = await prober.probe(node.address, ['an older secret', SECRET])
     assert.deepEqual(reply?.details, { cluster: 'test', greeting, clockOffsetMs: 0 })
     assert.deepEqual([node.links.peers(), node.rejections], [[], []])

@@ -122,11 +122,37 @@ describe('large values on a simulated disk', () => {
   it('are freed by deletions alone, also if a few in every file stay', () => {
     const machine = new Machine(2)
     for (const key of KEYS) machine.commit(put(key, key.padEnd(95)))
-    machine.commit(...KEYS.filter((_, i) => i % 3 > 0).map((key) => remove(key, 100)))
+    machine.commit(...KEYS.filter((_, i) => i % 6 > 0).map((key) => remove(key, 100)))
     machine.run()
-    assert.equal(machine.disk.files('values').bytes, 1000)
-    assert.equal(stateOf(machine).filter(Boolean).length, 10)
+    assert.equal(machine.disk.files('values').bytes, 500)
+    assert.equal(stateOf(machine).filter(Boolean).length, 5)
   })
+
+  const fillDisk = (machine: Machine): void => {
+    machine.disk.freeBytes = 4000
+    machine.store.stats()
+  }
+  const reasons: Record<string, (machine: Machine) => void> = {
+    'a defragmentation': (machine) => machine.store.compact(VALUE_RANGE, assert.ifError),
+    'the disk fills up': fillDisk,
+    'the disk fills up after a restart'(machine) {
+      machine.crash()
+      fillDisk(machine)
+    },
+  }
+  for (const [name, happen] of Object.entries(reasons)) {
+    it(`stay in a file that is half live, until ${name}`, () => {
+      const machine = new Machine(2)
+      machine.commit(...KEYS.map((key) => put(key, key.padEnd(95))))
+      machine.commit(...KEYS.filter((_, i) => i % 2 > 0).map((key) => remove(key, 100)))
+      machine.store.stats()
+      machine.run()
+      assert.equal(machine.disk.files('values').bytes, 3000)
+      happen(machine)
+      machine.run()
+      assert.equal(machine.disk.files('values').bytes, 1500)
+    })
+  }
 
   it('need little free space for a collection', () => {
     const machine = new Machine(5)

@@ -65,7 +65,7 @@ describe('segment files', () => {
   })
 
   it('open few files for many reads, which a later removal does not affect', async (t) => {
-    const opens = t.mock.method(fs, 'openSync').mock
+    const opens = t.mock.method(fs, 'open').mock
     const { files } = openFiles(t)
     const segments = Array.from({ length: 3 * MAX_READ_FILES }, (_, i) => i)
     for (const segment of segments) fs.writeFileSync(files.pathOf(segment), RECORD)
@@ -74,6 +74,32 @@ describe('segment files', () => {
     assert.equal(opens.callCount(), MAX_READ_FILES)
     await promisify(files.remove.bind(files))(segments.length - 1)
     for (const read of reads) assert.deepEqual(await read, RECORD)
+  })
+
+  it('stay open between reads until they are removed, and never block the thread for a read', async (t) => {
+    const { files } = openFiles(t)
+    fs.writeFileSync(files.pathOf(1), RECORD)
+    const names = ['open', 'close', 'openSync', 'readSync', 'closeSync'] as const
+    const mocks = names.map((name) => t.mock.method(fs, name).mock)
+    syncBuiltinESMExports()
+    for (let i = 0; i < 10; i++) await promisify(files.fetch.bind(files))(1, i, 1)
+    assert.deepEqual(
+      mocks.map((mock) => mock.callCount()),
+      [1, 0, 0, 0, 0],
+    )
+    await promisify(files.remove.bind(files))(1)
+    assert.deepEqual(
+      mocks.map((mock) => mock.callCount()),
+      [1, 1, 0, 0, 0],
+    )
+  })
+
+  it('are opened again after a failure', async (t) => {
+    const { files } = openFiles(t)
+    const read = () => promisify(files.fetch.bind(files))(1, 0, 10)
+    await assert.rejects(read(), /is missing/)
+    fs.writeFileSync(files.pathOf(1), RECORD)
+    assert.deepEqual(await read(), RECORD)
   })
 
   const skip = process.platform === 'win32'

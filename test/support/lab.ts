@@ -117,6 +117,11 @@ export class LabHost {
     return this.#edge === this.#inside ? this.publicAddress : `192.168.${this.#number}.2`
   }
 
+  /** The host's address after `Lab.switchToIpv6`. */
+  get ipv6Address(): string {
+    return `fd00:${this.#number}::2`
+  }
+
   /** Starts a program on this host. `Lab.close` kills it. */
   spawn(program: string, args: readonly string[], options?: ChildOptions): Child {
     const child = new Child('nsenter', this.#inside.enter(program, args), options)
@@ -155,9 +160,18 @@ export class LabHost {
 
   /** Drops all UDP packets to and from other hosts, or stops doing so. */
   blockUdp(blocked: boolean): Promise<void> {
-    const drop = chain('input', 'iifname != lo meta l4proto udp drop')
-    const dropOutput = chain('output', 'oifname != lo meta l4proto udp drop')
-    return this.#inside.setTable('blocked', blocked ? `${drop}\n${dropOutput}` : '')
+    return this.#block('udp', blocked)
+  }
+
+  /** Like `blockUdp`, for TCP. */
+  blockTcp(blocked: boolean): Promise<void> {
+    return this.#block('tcp', blocked)
+  }
+
+  #block(protocol: string, blocked: boolean): Promise<void> {
+    const drop = chain('input', `iifname != lo meta l4proto ${protocol} drop`)
+    const dropOutput = chain('output', `oifname != lo meta l4proto ${protocol} drop`)
+    return this.#inside.setTable(`blocked_${protocol}`, blocked ? `${drop}\n${dropOutput}` : '')
   }
 
   async close(): Promise<void> {
@@ -218,6 +232,21 @@ export class Lab {
        ip route replace default via 11.0.${n}.1 dev wan onlink`,
     ])
     if (code !== 0) throw new Error(`cannot assign ${address}: ${stderr}`)
+  }
+
+  /** Gives a public host an IPv6 address, and takes all its IPv4 addresses away, even 127.0.0.1. */
+  async switchToIpv6(host: LabHost): Promise<void> {
+    const n = this.#hosts.indexOf(host) + 1
+    await this.#internet.sh(`echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
+      ip address add fd00:${n}::1/64 dev host${n} nodad`)
+    const { code, stderr } = await host.run('sh', [
+      '-ec',
+      `ip -4 address flush dev wan
+       ip -4 address flush dev lo
+       ip address add ${host.ipv6Address}/64 dev wan nodad
+       ip -6 route add default via fd00:${n}::1`,
+    ])
+    if (code !== 0) throw new Error(`cannot switch to IPv6: ${stderr}`)
   }
 
   /** Replaces the current shape. Call it after adding the hosts. */

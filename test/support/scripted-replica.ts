@@ -9,6 +9,7 @@ import { createScanSlots } from '../../src/actors/flaredb/region/scan-slots.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
 import { nodeName, peerId } from '../../src/base/ids.ts'
 import { VersionCacheBudget } from '../../src/core/flaredb/region/evaluate/version-cache.ts'
+import { ScanCacheBudget } from '../../src/core/flaredb/region/read/scan-cache-budget.ts'
 import type { RegionReplica } from '../../src/core/flaredb/region/replica.ts'
 import { RaftLogReader } from '../../src/storage/raft-log.ts'
 import { ScriptedContext } from './scripted-context.ts'
@@ -61,7 +62,10 @@ export class ScriptedReplica extends Replica {
       snapshots: UNUSED_SNAPSHOTS,
       leases: undefined,
       diskStats: unused,
-      cacheBudget: new VersionCacheBudget(0),
+      cacheBudgets: {
+        versions: new VersionCacheBudget(0),
+        scans: new ScanCacheBudget(1024 * 1024),
+      },
       scanSlots: createScanSlots(),
     })
     this.raft.step({ type: 'campaign' })

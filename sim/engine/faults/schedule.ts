@@ -121,6 +121,8 @@ export interface FlareSpec {
   readonly keepVersionsMs: number
   /** How far ahead the oracle reserves timestamps. */
   readonly windowMs: number
+  /** Raft rejects proposals while this many bytes are not committed. */
+  readonly uncommittedBytes?: number
   /** If false, each node uses its own wall clock. Safety must not depend on cluster time. */
   readonly clusterTime: boolean
   /** Whether small adjacent regions merge automatically. */
@@ -426,7 +428,7 @@ export type Fault =
   | {
       readonly kind: 'probe'
       readonly node: Target
-      readonly calls: 'reads' | 'races'
+      readonly calls: 'reads' | 'races' | 'hot-key'
       readonly intervalUs: number
     }
   /** Pauses the workload, so that groups become quiescent. */

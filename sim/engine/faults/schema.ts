@@ -74,6 +74,11 @@ const flare = mapping<FlareSpec>({
     'How far ahead the timestamp oracle reserves timestamps',
     '3s',
   ),
+  uncommittedBytes: optional(
+    'uncommitted-bytes',
+    integer(1, 2 ** 30),
+    'Makes Raft reject proposals while this many bytes are not committed',
+  ),
   clusterTime: optional(
     'cluster-time',
     flag,

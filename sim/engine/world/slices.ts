@@ -11,7 +11,13 @@ import type { Work } from './work.ts'
 const SLICE = { rows: 16, bytes: 4096 } as const
 
 export const SHARD_SLICES = { page: SLICE } as const
-export const REGION_SLICES = { pageRows: SLICE.rows, versionCacheBytes: SLICE.bytes } as const
+export const REGION_SLICES = {
+  pageRows: SLICE.rows,
+  versionCacheBytes: SLICE.bytes,
+  // The cache holds about half of the usual workload's rows, so that it evicts.
+  scanCacheBytes: 8 * SLICE.bytes,
+  verifiesScanCache: true,
+} as const
 export const RAFT_SLICES = {
   maxApplyBytes: SLICE.bytes / 4,
   maxAppendBytes: SLICE.bytes / 2,

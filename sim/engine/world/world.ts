@@ -83,6 +83,8 @@ const SMALL_LIMITS: Partial<GroupLimits> = {
   snapshotChunkBytes: 512,
   sliceRecords: 2,
   valueCacheBytes: 4096,
+  largeValueCacheBytes: 128,
+  largeValuePageBytes: 2,
   compactionBatchLimit: 20,
   watchSliceItems: 4,
   watchSliceBytes: 105,
@@ -433,6 +435,7 @@ export class World {
       ...GROUP_LIMITS,
       ...SMALL_LIMITS,
       ...slices,
+      maxUncommittedBytes: cluster.flare?.uncommittedBytes ?? GROUP_LIMITS.maxUncommittedBytes,
       compactEntries,
       keepEntries,
       ...(workload.maintenance && {

@@ -51,7 +51,7 @@ export interface ReadCall extends BaseCall {
 export interface TxnCall extends BaseCall {
   readonly type: 'txn'
   startTs: bigint
-  readonly workload: 'append' | 'transfer'
+  readonly workload: 'append' | 'transfer' | 'overwrite'
   readonly reads: ObservedRow[]
   /** All keys that were read, including missing ones. */
   readonly readKeys: string[]

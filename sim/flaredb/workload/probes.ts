@@ -4,16 +4,24 @@
  */
 
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import {
+  type IdempotencyKey,
+  type Timestamp,
+  timestamp,
+} from '../../../src/core/flaredb/region/types.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
 import type { FaultOf } from '../../engine/faults/schedule.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
-import { toObservedRow } from './client-context.ts'
+import { toObservedRow, toTimestamp } from './client-context.ts'
 import type { FlareCall, ReadCall, TimestampsCall, WriteCall } from './history.ts'
 import type { KeySpace } from './keys.ts'
+import { mutationsOf, newTxnCall } from './transactions.ts'
 
 const TIMEOUT_MS = 1000
+/** A router batches only the writes that have a few seconds left. */
+const BURST_TIMEOUT_MS = 5000
 
 interface Target {
   readonly node: string
@@ -26,6 +34,7 @@ export class Probes {
   readonly #keys: KeySpace
   /** A router keeps its routes, so it still reaches a leader that is cut off from the placement driver. */
   readonly #routers = new WeakMap<Shard, FlareRouter>()
+  #bursts = 0
 
   constructor(scheduler: Scheduler, keys: KeySpace) {
     this.#scheduler = scheduler
@@ -40,7 +49,56 @@ export class Probes {
       FlareRouter.create(shard.external, { node, timeoutMs: TIMEOUT_MS })
     this.#routers.set(shard, router)
     if (calls === 'reads') this.#readEverywhere({ node, router })
-    else this.#race({ node, router })
+    else if (calls === 'races') this.#race({ node, router })
+    else
+      this.#burst({
+        node,
+        router: FlareRouter.create(shard.external, { node, timeoutMs: BURST_TIMEOUT_MS }),
+      })
+  }
+
+  /**
+   * Sends puts of one key that follow each other into the log. Among them are the commands that must wait instead: a retry
+   * whose first attempt is still in flight, a compare-and-swap, and a transaction.
+   */
+  #burst(target: Target): void {
+    const [key = '', ...others] = this.#keys.registers
+    target.router.getTimestamps(2, (range) => {
+      if (!range.ok) return
+      const session = range.value.first
+      this.#put(target, key)
+      this.#putTwice(target, key, { session, sequence: 1, ackedBelow: 1 })
+      this.#put(target, key, () => this.#get(target, [key]))
+      this.#put(target, key, ({ outcome }) => {
+        if (outcome && 'version' in outcome)
+          this.#write(target, this.#newWrite(target, key, outcome.version))
+      })
+      this.#put(target, key)
+      // A transaction in every burst would keep the key locked most of the time.
+      if (++this.#bursts % 4 === 0)
+        this.#overwrite(target, [key, ...others.slice(-1)], timestamp(session + 1n))
+    })
+  }
+
+  /** Either attempt may be the one that is applied, so the call has an outcome only if one of them reports a version. */
+  #putTwice(target: Target, key: string, idempotencyKey: IdempotencyKey): void {
+    const call = this.#newWrite(target, key)
+    for (const attempt of [{ ...call }, { ...call }]) {
+      this.#write(target, attempt, idempotencyKey, ({ outcome, returnUs }) => {
+        if (outcome && 'version' in outcome) Object.assign(call, { outcome, returnUs })
+      })
+    }
+  }
+
+  #overwrite({ node, router }: Target, keys: readonly string[], startTs: Timestamp): void {
+    const call = { ...newTxnCall('overwrite', this.#newCall(node)), startTs }
+    call.writes.push(...keys.map((key) => ({ key, value: this.#uniqueValue() })))
+    this.calls.push(call)
+    router.commitRetry(undefined, startTs, mutationsOf(call), (result) => {
+      call.returnUs = this.#scheduler.nowUs
+      if (!result.ok) call.outcome = result.problem
+      else call.outcome = result.value.type === 'committed' ? result.value : { type: 'aborted' }
+    })
   }
 
   /** Reads from the oracle and from most regions. */
@@ -78,24 +136,44 @@ export class Probes {
     })
   }
 
-  #put({ node, router }: Target, key: string, onReturn: () => void): void {
+  #put(target: Target, key: string, onReturn?: (call: WriteCall) => void): void {
+    this.#write(target, this.#newWrite(target, key), undefined, onReturn)
+  }
+
+  #newWrite({ node }: Target, key: string, expect?: bigint): WriteCall {
+    const value = this.#uniqueValue()
     const call: WriteCall = {
       type: 'write',
       key,
-      value: key,
-      expect: undefined,
+      value,
+      expect,
       outcome: undefined,
       ...this.#newCall(node),
     }
     this.calls.push(call)
-    const bytes = bytesOf(key)
-    const op = { key: bytes, action: 'put', value: bytes, ttlMs: 0, expect: undefined } as const
-    router.write('', op, undefined, (result) => {
+    return call
+  }
+
+  #write(
+    { router }: Target,
+    call: WriteCall,
+    idempotencyKey?: IdempotencyKey,
+    onReturn?: (call: WriteCall) => void,
+  ): void {
+    const [key, value] = [bytesOf(call.key), bytesOf(call.value ?? '')]
+    const op = { key, action: 'put', value, ttlMs: 0, expect: toTimestamp(call.expect) } as const
+    router.write('', op, idempotencyKey, (result) => {
       call.returnUs = this.#scheduler.nowUs
       if (!result.ok) call.outcome = result.problem
       else if (result.value.type === 'written') call.outcome = result.value
-      onReturn()
+      else if (result.value.type === 'mismatch')
+        call.outcome = { type: 'mismatch', found: result.value.versions[0] ?? 0n }
+      onReturn?.(call)
     })
+  }
+
+  #uniqueValue(): string {
+    return `probe.${this.calls.length}`
   }
 
   #getTimestamp({ node, router }: Target): void {

@@ -49,6 +49,10 @@ export interface RegionOptions {
   readonly tailBytes: number
   /** The size of the version caches of all leaders on a thread. */
   readonly versionCacheBytes: number
+  /** The size of the scan caches of all leaders on a thread. */
+  readonly scanCacheBytes: number
+  /** Repeats every scan that has used the cache on disk, and throws if the results differ. The simulator sets it. */
+  readonly verifiesScanCache: boolean
   /** Idle ticks after which a region becomes quiescent. */
   readonly quiesceTicks: number
   /** The minimum lifetime of a tombstone in an eventual namespace. */
@@ -74,6 +78,8 @@ export const FLARE_OPTIONS: FlareOptions = {
     keepEntries: 500,
     tailBytes: MIB / 4,
     versionCacheBytes: 32 * MIB,
+    scanCacheBytes: 128 * MIB,
+    verifiesScanCache: false,
     quiesceTicks: 5,
     tombstoneMs: 24 * 60 * 60 * 1000,
   },

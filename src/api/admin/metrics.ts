@@ -57,6 +57,7 @@ export interface LinkStats {
   /** These are absent while the link is down. */
   readonly path?: string | undefined
   readonly relay?: string | undefined
+  readonly transport?: string | undefined
   readonly rttMs?: number | undefined
 }
 
@@ -204,10 +205,17 @@ function linkGauges({ node, links }: NodeStats): Sample[] {
   ])
 }
 
-function pathGauges({ name, connected, path, relay = '', rttMs = 0 }: LinkStats): Sample[] {
+function pathGauges({
+  name,
+  connected,
+  path,
+  relay = '',
+  transport = 'udp',
+  rttMs = 0,
+}: LinkStats): Sample[] {
   if (!connected) return []
   return [
-    [`plasma_link_info{To="${name}",path="${path}",relay="${relay}"}`, 1],
+    [`plasma_link_info{To="${name}",path="${path}",relay="${relay}",transport="${transport}"}`, 1],
     [`plasma_link_round_trip_seconds{To="${name}"}`, rttMs / 1000],
   ]
 }
@@ -304,6 +312,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_actor_subscriptions_total: "Subscriptions to actors' events opened on this node.",
   plasma_region_stamp_seconds: 'Time that a region waits for the timestamps of a batch of writes.',
   plasma_region_commit_seconds: 'Time from proposing a region entry to applying it.',
+  plasma_region_scan_pages_total:
+    'Pages of rows that scans have read, by their source: cache or disk.',
   plasma_region_lock_waits_total: 'Waits for locks, by how they ended: woken, timeout or full.',
   plasma_region_lock_wait_seconds:
     'Time from when a command begins to wait for locks to its reply.',

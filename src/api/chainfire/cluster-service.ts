@@ -117,7 +117,7 @@ function statusOf({ code, message }: MembershipError, roster: Roster | undefined
 const MAX_PEER_URLS = 4
 const MAX_URL_LENGTH = 256
 /** etcd's schemes, and that of links. A URL needs a port and has no path. */
-const PEER_URL = /^(?:https?|unixs?|udp):\/\/(?:\[[\da-f:.]+\]|[\w.-]+):\d{1,5}$/i
+const PEER_URL = /^(?:https?|unixs?|udp|tcp):\/\/(?:\[[\da-f:.]+\]|[\w.-]+):\d{1,5}$/i
 
 /** Returns the URLs in order, or undefined if they are invalid. */
 function parsePeerUrls(given: readonly string[]): readonly string[] | undefined {

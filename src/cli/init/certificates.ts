@@ -20,8 +20,8 @@ import {
   NameConstraints,
   RelativeDistinguishedNames,
 } from 'pkijs'
-import { parseIp } from '../../base/ip.ts'
-import { isWildcard, machineAddresses, withoutZone } from '../../node/config/addresses.ts'
+import { isWildcard, parseIp } from '../../base/ip.ts'
+import { machineAddresses, withoutZone } from '../../node/config/addresses.ts'
 
 /** A certificate and its private key, both PEM-encoded. The key is in PKCS #8 format. */
 export interface CertificateWithKey {

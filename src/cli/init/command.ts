@@ -113,7 +113,7 @@ http: { host: "${host}", port: ${ports.http}${advertised} }
 links:
   host: "${linksHost}"
   port: ${ports.links}
-  bootstrap: ${quotedList(bootstrap)}${dhtText}
+  bootstrap: ${quotedList(bootstrap)}${dhtText}${options.tcp ? '\n  tcp: true' : ''}
 access: ${access}
 shards: auto
 ${zoneText}${tls ? tlsText(name) : ''}`

@@ -1,9 +1,10 @@
 /** Turns the flags of `plasma init` into the addresses, ports and folders of the new nodes. */
 
+import { isWildcard } from '../../base/ip.ts'
 import { type NodePorts, parseFirstPort, portsOf } from '../../local/ports.ts'
 import {
   canonicalHost,
-  isWildcard,
+  hostPort,
   localAddress,
   parseAdvertised,
 } from '../../node/config/addresses.ts'
@@ -23,6 +24,7 @@ export interface LayoutOptions {
   /** Client port of the first node on a machine. */
   readonly port: string
   readonly access: 'open' | 'iam'
+  readonly tcp?: boolean
 }
 
 export interface NewNode {
@@ -51,6 +53,10 @@ interface Entry {
 
 const ANY_HOST = '0.0.0.0'
 
+/** Returns the wildcard on which the nodes can be reached at their addresses. */
+const wildcardFor = (entries: readonly Entry[]): string =>
+  entries.some(({ address }) => address?.includes(':')) ? '::' : ANY_HOST
+
 export const splitList = (text: string): string[] => text.split(',').map((each) => each.trim())
 
 /** Throws `NodeError`. */
@@ -59,7 +65,7 @@ export function layoutOf(options: LayoutOptions): Layout {
   const isSpread = options.dht !== undefined || entries.some(({ address }) => address !== undefined)
   // A node refuses to offer open access to other machines.
   const host = canonicalHost(
-    options.host ?? (isSpread && options.access === 'iam' ? ANY_HOST : '127.0.0.1'),
+    options.host ?? (isSpread && options.access === 'iam' ? wildcardFor(entries) : '127.0.0.1'),
   )
   if (host === undefined)
     throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
@@ -101,9 +107,10 @@ function onThisMachine(
   const advertise = parseDialable('--advertise', options.advertise)
   // A single node with the default host has nobody to dial, and others will join it.
   const awaitsJoiners = options.host === undefined && entries.length === 1
-  // Links use IPv4 only. The nodes share one host, so loopback connects them.
-  const ipv4Host = host.includes(':') ? '127.0.0.1' : host
-  const linksHost = awaitsJoiners || isWildcard(host) ? ANY_HOST : ipv4Host
+  // Links over UDP use IPv4 only. The nodes share one host, so loopback connects them.
+  const ipv4Host = isWildcard(host) ? ANY_HOST : '127.0.0.1'
+  const usableHost = host.includes(':') && !options.tcp ? ipv4Host : host
+  const linksHost = awaitsJoiners ? ANY_HOST : usableHost
   const nodes = entries.map(({ name, zone }, i) => ({
     name,
     zone,
@@ -139,7 +146,10 @@ function onSeveralMachines(
     }
   })
   const bootstrap = nodes.flatMap(({ address, ports }) =>
-    address ? `${address}:${ports.links}` : [],
+    address ? hostPort(address, ports.links) : [],
   )
-  return { nodes, linksHost: ANY_HOST, bootstrap }
+  const linksHost = wildcardFor(entries)
+  if (linksHost !== ANY_HOST && !options.tcp)
+    throw new NodeError('--nodes has an IPv6 address, but links over UDP use IPv4 only; add --tcp')
+  return { nodes, linksHost, bootstrap }
 }

@@ -2,13 +2,9 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { isWildcard } from '../../base/ip.ts'
 import type { NodePorts } from '../../local/ports.ts'
-import {
-  isLoopback,
-  isWildcard,
-  parseAdvertised,
-  withoutZone,
-} from '../../node/config/addresses.ts'
+import { isLoopback, parseAdvertised, withoutZone } from '../../node/config/addresses.ts'
 import { checkConfig, formatConfig } from '../../node/config/load.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
@@ -46,7 +42,7 @@ export function draftConfig(local: LocalSettings, name: string): NodeConfig {
     data: `./data/${name}`,
     client: listener(ports.client),
     http: listener(ports.http),
-    links: { host: linksHostOf(host) ?? ANY_HOST, port: ports.links },
+    links: { host: linksHostOf(host, false) ?? ANY_HOST, port: ports.links },
     ...(hasTls && {
       tls: { ca: 'unknown', ...(certificate ?? { cert: 'unknown', key: 'unknown' }) },
     }),
@@ -55,9 +51,9 @@ export function draftConfig(local: LocalSettings, name: string): NodeConfig {
   return checkConfig({ file: configPath(directory, name), text, environment: {}, sets })
 }
 
-/** Links use IPv4 only. */
-const linksHostOf = (host: string | undefined): string | undefined =>
-  host?.includes(':') ? ANY_HOST : host
+/** Links can use IPv6 only over TCP. */
+const linksHostOf = (host: string | undefined, allowsIpv6: boolean): string | undefined =>
+  host?.includes(':') && !allowsIpv6 ? ANY_HOST : host
 
 export interface JoinedNode extends Redeemed {
   readonly name: string
@@ -69,8 +65,10 @@ export interface JoinedNode extends Redeemed {
 export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
   const { directory, ports, host, sets } = local
   const { name, welcome, address, addresses, observedHost } = node
+  const usesIpv6 = observedHost.includes(':')
+  const [anyHost, loopback] = usesIpv6 ? ['::', '::1'] : [ANY_HOST, '127.0.0.1']
   const listener = (port: number, exposed: boolean) => ({
-    host: host ?? (exposed ? ANY_HOST : '127.0.0.1'),
+    host: host ?? (exposed ? anyHost : loopback),
     port,
   })
   const tls = await tlsOf(local, node)
@@ -81,7 +79,7 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
     client: listener(ports.client, welcome.exposed.client),
     http: listener(ports.http, welcome.exposed.http),
     links: {
-      host: linksHostOf(host) ?? (isLoopback(observedHost) ? observedHost : ANY_HOST),
+      host: linksHostOf(host, usesIpv6) ?? (isLoopback(observedHost) ? observedHost : anyHost),
       port: ports.links,
       bootstrap: [...new Set([address ?? [], addresses].flat())],
     },

@@ -71,7 +71,7 @@ export function printTicket(out: Output, created: CreatedInvite, json: object = 
     '',
     `This ticket (invite ${invite.id}) admits one ${invite.role} until ${timeOf(invite.expiresMs)}. Keep it secret.`,
     'On the new machine, run: plasma join TICKET',
-    `The new machine needs UDP access to one of these addresses: ${addresses.join(', ')}. You can add an address with --address.`,
+    `The new machine needs UDP access, or TCP access if the cluster has links.tcp, to one of these addresses: ${addresses.join(', ')}. You can add an address with --address.`,
     `If all members are behind NAT, see docs/guides/networking.md.`,
   ]
   console.error(lines.join('\n'))

@@ -22,7 +22,7 @@ import {
   type NodeStart,
 } from './identity.ts'
 import { withJoiningMembers } from './new-cluster.ts'
-import { initialRoster, MAX_MEMBERS, nodesOf, type Roster, votersOf } from './roster.ts'
+import { initialRoster, MAX_MEMBERS, nodesOf, peerUrlOf, type Roster, votersOf } from './roster.ts'
 import {
   cacheAtStart,
   confirmedOf,
@@ -513,7 +513,7 @@ export class PeerAdmission {
     const members = [self, ...others].map(({ name, key, address }) => ({
       name,
       key,
-      peerUrls: address === '' ? [] : [`udp://${address}`],
+      peerUrls: address === '' ? [] : [peerUrlOf(address)],
     }))
     // A restore has already written the formats of this release.
     const limits = restored ? [] : others.map(({ maxVersion }) => maxVersion)

@@ -49,7 +49,7 @@ export const member = struct({
   incarnation,
   role,
   state: memberState,
-  /** Where its links can be reached, as `udp://host:port` or as given to etcd's API. May be empty. */
+  /** Where its links can be reached, as `peerUrlOf` writes it or as given to etcd's API. May be empty. */
   peerUrls,
   /** The ID of a member that leaves once this one has joined. */
   replaces: optional(memberId),
@@ -165,3 +165,7 @@ export function withoutMember(roster: Roster, { id, name, key, state }: Member):
   const removed = [...roster.removed, { id, name, key }].slice(-MAX_REMOVED)
   return { ...next, removed, secretAdmits: false }
 }
+
+/** Returns the URL of a link port that is given as `host:port`. An IPv6 address can be reached only over TCP. */
+export const peerUrlOf = (address: string): string =>
+  `${address.startsWith('[') ? 'tcp' : 'udp'}://${address}`

@@ -1,10 +1,10 @@
 /**
- * Resolves `links.bootstrap` to IPv4 addresses, periodically and in the background. hyperdht cannot
+ * Resolves `links.bootstrap` to IP addresses, periodically and in the background. hyperdht cannot
  * be given host names: it throws on one in some places, and in others resolves it for every query.
  */
 
 import { lookup } from 'node:dns/promises'
-import { isIPv4 } from 'node:net'
+import { isIP, isIPv4 } from 'node:net'
 import type { Log } from '../../base/ports.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
@@ -26,6 +26,7 @@ export class BootstrapAddresses {
   readonly #entries: readonly Endpoint[]
   readonly #log: Log
   readonly #lookup: Lookup
+  readonly #allowsIpv6: boolean
   /** The last good answer for each name. It stays in use while lookups fail. */
   readonly #resolved = new Map<string, readonly string[]>()
   /** The error of each name's last lookup, if it failed. */
@@ -35,7 +36,13 @@ export class BootstrapAddresses {
   #slowQueue: Promise<unknown> = Promise.resolve()
   #closed = false
 
-  constructor(entries: readonly Endpoint[], log: Log, lookup: Lookup = systemLookup) {
+  constructor(
+    entries: readonly Endpoint[],
+    log: Log,
+    lookup: Lookup = systemLookup,
+    allowsIpv6 = false,
+  ) {
+    this.#allowsIpv6 = allowsIpv6
     this.#entries = entries
     this.#log = log
     this.#lookup = lookup
@@ -43,7 +50,9 @@ export class BootstrapAddresses {
 
   /** Resolves when every name was looked up once, or after a second. Never rejects. */
   async start(): Promise<void> {
-    const names = new Set(this.#entries.map(({ host }) => host).filter((host) => !isIPv4(host)))
+    const names = new Set(
+      this.#entries.map(({ host }) => host).filter((host) => !this.#isUsable(host)),
+    )
     let timer: NodeJS.Timeout | undefined
     await Promise.race([
       Promise.all([...names].map((name) => this.#refresh(name, 0))),
@@ -59,13 +68,17 @@ export class BootstrapAddresses {
 
   /** The current addresses of one entry; none while its name has never resolved. */
   addressesOf({ host, port }: Endpoint): readonly Endpoint[] {
-    const addresses = isIPv4(host) ? [host] : (this.#resolved.get(host) ?? [])
+    const addresses = this.#isUsable(host) ? [host] : (this.#resolved.get(host) ?? [])
     return addresses.map((address) => ({ host: address, port }))
   }
 
   close(): void {
     this.#closed = true
     for (const timer of this.#timers.values()) clearTimeout(timer)
+  }
+
+  #isUsable(host: string): boolean {
+    return this.#allowsIpv6 ? isIP(host) !== 0 : isIPv4(host)
   }
 
   async #refresh(name: string, round: number): Promise<void> {
@@ -93,9 +106,13 @@ export class BootstrapAddresses {
       this.#fail(name, (error as NodeJS.ErrnoException).code ?? String(error))
       return
     }
-    const addresses = [...new Set(results.filter(isIPv4))].sort().slice(0, MAX_ADDRESSES)
+    // A host with both kinds of address is dialed over IPv4, so that its link can fall back to UDP.
+    const usable = results.some(isIPv4)
+      ? results.filter(isIPv4)
+      : results.filter((host) => this.#isUsable(host))
+    const addresses = [...new Set(usable)].sort().slice(0, MAX_ADDRESSES)
     if (addresses.length === 0) {
-      this.#fail(name, 'it has only IPv6 addresses, and links need IPv4')
+      this.#fail(name, 'it has only IPv6 addresses, and links need IPv4 unless links.tcp is true')
       return
     }
     const changed = String(this.#resolved.get(name)) !== String(addresses)

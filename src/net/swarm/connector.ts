@@ -1,6 +1,7 @@
 /**
  * Takes a new inbound or outbound lane through handshake and admission. A raft lane creates a session, a bulk lane
- * joins one, and a rendezvous lane only identifies the peer. No method rejects.
+ * joins one, and a rendezvous lane only identifies the peer. A rendezvous lane that has a session's ticket stays open as
+ * that session's signal lane. No method rejects.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -73,9 +74,10 @@ export class Connector {
     const auth = await this.#authenticate(lane, undefined)
     if (!auth.ok) return
     const { remote } = auth
+    const { ticket } = remote.introduction
     if (remote.purpose !== expected) lane.close('wrong purpose for this endpoint')
     else if (expected === 'raft') await this.#createSession(lane, remote)
-    else if (expected === 'bulk') await this.#joinSession(lane, remote, remote.introduction.ticket)
+    else if (expected === 'bulk' || ticket !== '') await this.#joinSession(lane, remote, ticket)
     else setTimeout(() => lane.close('rendezvous finished'), HANDSHAKE_TIMEOUT_MS).unref()
   }
 
@@ -90,6 +92,12 @@ export class Connector {
   /** Handles the outbound bulk lane of a session. */
   async connectBulk(lane: Lane, { ticket }: Session): Promise<void> {
     const auth = await this.#authenticate(lane, 'bulk', ticket)
+    if (auth.ok) await this.#joinSession(lane, auth.remote, ticket)
+  }
+
+  /** Handles the outbound signal lane of a session. */
+  async connectSignalLane(lane: Lane, { ticket }: Session): Promise<void> {
+    const auth = await this.#authenticate(lane, 'rendezvous', ticket)
     if (auth.ok) await this.#joinSession(lane, auth.remote, ticket)
   }
 
@@ -156,7 +164,7 @@ export class Connector {
     const decision = await exchangeDecisions(lane, decides, async () => {
       localDecision = this.#admission(peer)
       if (localDecision.status !== 'accepted' || !decides) return localDecision
-      localDecision = sessions.decide(peer, bootId, lane.initiator)
+      localDecision = sessions.decide(peer, bootId, lane)
       if (localDecision.status === 'accepted' && !lane.closed) this.#install(lane, peer, bootId)
       return localDecision
     })
@@ -176,7 +184,9 @@ export class Connector {
       const isSameNode = session.peer.publicKey === publicKey
       return isSameNode ? ACCEPTED : decline('identity', 'the bulk lane belongs to another node')
     })
-    const joined = decision.status === 'accepted' && session?.attachBulk(lane) === true
+    const joined =
+      decision.status === 'accepted' &&
+      (remote.purpose === 'bulk' ? session?.attachBulk(lane) : session?.attachSignalLane(lane))
     if (!joined) lane.closeGracefully(decision.reason)
   }
 
@@ -208,7 +218,10 @@ export class Connector {
     byPeer: boolean,
     peer?: PeerIdentity,
   ): void {
-    const { initiator: outbound, remoteAddress: address, remoteKey } = lane
+    const { initiator: outbound, remoteHost: host, remoteKey } = lane
+    // An inbound TCP connection comes from a new port each time, so only its host tells the sender.
+    const address =
+      lane.remoteAddress ?? (lane.route.type === 'tcp' && host ? { host, port: 0 } : undefined)
     this.#deps.onRejected({
       cause,
       reason,

@@ -1,6 +1,6 @@
 /**
  * The known peers and their redial schedule. A disconnected peer is redialed indefinitely with jittered backoff.
- * A peer whose link takes a detour is redialed too, but rarely, in case a better route has opened.
+ * A peer whose link could be better, for example because it is relayed, is redialed too, but rarely, in case a better route has opened.
  */
 
 import type { NodeName } from '../../base/ids.ts'
@@ -24,13 +24,13 @@ export interface ContactsDeps {
   /** Never rejects. */
   dial(contact: Contact): Promise<DialOutcome>
   connected(publicKey: string): boolean
-  /** Whether the peer's link goes through a relay or the outside DHT. */
-  detoured(publicKey: string): boolean
+  /** Whether the peer has a link that another dial might improve. */
+  canImprove(publicKey: string): boolean
 }
 
 const BACKOFF_MS = [150, 300, 600, 900]
 /** The last value is below the 30 s for which a NAT keeps a mapping, so the two ends need not dial together. */
-const DETOUR_RETRY_MS = [1_000, 2_000, 5_000, 15_000]
+const IMPROVE_RETRY_MS = [1_000, 2_000, 5_000, 15_000]
 const MAX_ADDRESSES = 3
 const JITTER_MS = 100
 /** A key that has never completed a handshake is dropped after this many failures. Discovery may add it again. */
@@ -42,7 +42,7 @@ export const REJECTION_BACKOFF_MS = 5_000
 interface Entry {
   contact: Contact
   failures: number
-  /** Attempts to replace the current detour. */
+  /** Attempts to improve the current link. */
   retries: number
   dialing: boolean
   timer: NodeJS.Timeout | undefined
@@ -147,17 +147,17 @@ export class Contacts {
   async #attempt(entry: Entry): Promise<void> {
     entry.timer = undefined
     const { publicKey } = entry.contact
-    const { connected, detoured } = this.#deps
-    if (this.#closed || (connected(publicKey) && !detoured(publicKey))) return
+    const { connected, canImprove } = this.#deps
+    if (this.#closed || (connected(publicKey) && !canImprove(publicKey))) return
     entry.dialing = true
     const { contact, suggested } = entry
     const addresses = distinctEndpoints([...contact.addresses, ...(suggested ? [suggested] : [])])
     const outcome = await this.#deps.dial({ ...contact, addresses })
     entry.dialing = false
     if (this.#entries.get(publicKey) !== entry) return
-    if (detoured(publicKey)) {
-      const round = Math.min(entry.retries++, DETOUR_RETRY_MS.length - 1)
-      this.#scheduleDial(entry, DETOUR_RETRY_MS[round] as number)
+    if (canImprove(publicKey)) {
+      const round = Math.min(entry.retries++, IMPROVE_RETRY_MS.length - 1)
+      this.#scheduleDial(entry, IMPROVE_RETRY_MS[round] as number)
     }
     if (connected(publicKey)) return
     if (entry.contact.name === undefined && entry.failures >= MAX_ANONYMOUS_FAILURES) {

@@ -13,7 +13,7 @@ import type { OutsideDht } from './outside-dht.ts'
 export interface DiscoveryDeps {
   /** This node's bound address, which is not probed. */
   readonly self: Endpoint
-  /** The current IPv4 addresses of a bootstrap entry. */
+  /** The current IP addresses of a bootstrap entry. */
   resolve(entry: Endpoint): readonly Endpoint[]
   /** Handshakes with the rendezvous endpoint at this address, and returns the failure if any. Never rejects. */
   probe(address: Endpoint): Promise<LinkFailure | undefined>

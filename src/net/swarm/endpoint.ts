@@ -4,9 +4,9 @@
  */
 
 import { createSocket } from 'node:dgram'
-import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
 import Hyperswarm from 'hyperswarm'
+import { parseIp } from '../../base/ip.ts'
 import { GuardedDht, GuardedUdx } from './guarded-dht.ts'
 import type { Purpose } from './handshake.ts'
 import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
@@ -20,30 +20,9 @@ export interface OpenEndpoint {
   readonly address: Endpoint
 }
 
-/**
- * Binds exactly the given port. Rejects with a message for the operator if the port is in use or the host is not
- * local.
- */
+/** Binds exactly this port of an IPv4 address, or a free one for port 0. Rejects with the system's error. */
 export async function openEndpoint(host: string, port: number): Promise<OpenEndpoint> {
-  try {
-    const ip = (await lookup(host, { family: 4 })).address
-    return await openDht({ host: ip, port: await probePort(ip, port) })
-  } catch (error) {
-    throw new Error(describeBindError(error, host, port), { cause: error })
-  }
-}
-
-/** Returns the message with which `openEndpoint` would reject, if any. The port is held only for a moment. */
-export async function checkEndpoint(host: string, port: number): Promise<string | undefined> {
-  try {
-    await probePort((await lookup(host, { family: 4 })).address, port)
-    return undefined
-  } catch (error) {
-    return describeBindError(error, host, port)
-  }
-}
-
-async function openDht(address: Endpoint): Promise<OpenEndpoint> {
+  const address = { host, port: await probePort(host, port) }
   const udx = new GuardedUdx(() => false)
   const dht = new GuardedDht({
     ...address,
@@ -62,26 +41,11 @@ async function openDht(address: Endpoint): Promise<OpenEndpoint> {
   throw Object.assign(new Error(`port ${address.port} is in use`), { code: 'EADDRINUSE' })
 }
 
-function describeBindError(error: unknown, host: string, port: number): string {
-  const code = (error as { code?: string }).code ?? String(error)
-  if (code === 'EADDRINUSE') {
-    return `UDP port ${host}:${port} is in use by another process; stop it, or set another links.port`
-  }
-  if (code === 'EADDRNOTAVAIL') {
-    return `${host} is not an address of this machine; set links.host to one that is, or to 0.0.0.0 if the address changes`
-  }
-  if (code === 'ENOTFOUND' || code.startsWith('EAI_')) {
-    return `cannot resolve links.host ${host} to an IPv4 address (${code}); check DNS, or set an IPv4 address of this machine`
-  }
-  if (isIPv6(host)) return `links.host ${host} is an IPv6 address; links need IPv4`
-  return `cannot listen on UDP ${host}:${port} (${code})`
-}
-
 /**
  * Checks that the port is free and returns it, or picks one for port 0. Done before hyperdht binds, because a DHT
  * node that fails to bind keeps the process alive.
  */
-function probePort(host: string, port: number): Promise<number> {
+export function probePort(host: string, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket = createSocket('udp4')
     socket.once('error', reject)
@@ -92,16 +56,18 @@ function probePort(host: string, port: number): Promise<number> {
   })
 }
 
-/** Parses `host:port`. */
+/** Parses `host:port`, in which an IPv6 address has brackets. */
 export function parseEndpoint(text: string): Endpoint {
   const colon = text.lastIndexOf(':')
-  return { host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }
+  const host = text.slice(0, colon).replace(/^\[(.*)\]$/, '$1')
+  return { host: parseIp(host)?.toString() ?? host, port: Number(text.slice(colon + 1)) }
 }
 
 export const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && a.host === b.host
 
-export const formatEndpoint = ({ host, port }: Endpoint): string => `${host}:${port}`
+export const formatEndpoint = ({ host, port }: Endpoint): string =>
+  `${isIPv6(host) ? `[${host}]` : host}:${port}`
 
 /** Removes duplicates and keeps the order. */
 export const distinctEndpoints = (endpoints: readonly Endpoint[]): Endpoint[] => [
@@ -127,8 +93,8 @@ export function openLane(
   })
 }
 
-const DIAL_TIMEOUT_MS = 1_500
-const KEY_BYTES = 32
+export const DIAL_TIMEOUT_MS = 1_500
+export const KEY_BYTES = 32
 
 /** Opens outbound lanes. */
 export class Dialer {

@@ -60,7 +60,7 @@ const introduction = struct({
   bulkKey: hexText(32),
   /** Signature of this connection's handshake hash, made with `publicKey`. */
   keyProof: bytes(64),
-  /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
+  /** On a bulk or signal lane, the handshake hash of the raft lane it belongs to. */
   ticket: hexText(64),
   /** See `SwarmOptions.greeting`. */
   greeting: bytes(MAX_GREETING_BYTES),

@@ -27,21 +27,26 @@ export interface Udx {
 
 /** See `ReceiveLimits`. */
 interface StreamLimits {
-  markAuthenticated(stream: RawStream): void
-  remove(stream: RawStream): void
+  markAuthenticated(stream: Carrier): void
+  remove(stream: Carrier): void
+}
+
+/** What carries an encrypted stream: a UDX stream, or a `TcpStream`. */
+export interface Carrier {
+  readonly remoteHost: string
+  readonly remotePort: number
+  /** The round-trip time in milliseconds. */
+  readonly rtt: number
+  userData: StreamLimits | null
+  on(event: 'data', listener: (chunk: Buffer) => void): this
 }
 
 /** A UDX stream: reliable and congestion-controlled, but not encrypted. */
-export interface RawStream {
+export interface RawStream extends Carrier {
   readonly id: number
   readonly connected: boolean
-  readonly remoteHost: string
-  readonly remotePort: number
-  /** The smoothed round-trip time in milliseconds. */
-  readonly rtt: number
   /** Counts all packets with their headers, in order or not. */
   readonly bytesReceived: number
-  userData: StreamLimits | null
   connect(socket: UdxSocket, remoteId: number, port: number, host: string): void
   /** Forwards this stream's packets to the remote end of `destination`. */
   relayTo(destination: RawStream): void
@@ -55,7 +60,7 @@ export interface SecretStream {
   readonly remotePublicKey: Buffer
   /** Set after `open`. The same 64 bytes at both ends, unique to the connection. */
   readonly handshakeHash: Buffer | null
-  readonly rawStream: RawStream | null
+  readonly rawStream: Carrier | null
   /** Returns false above the high-water mark; wait for `drain`. */
   write(message: Uint8Array): boolean
   /** Sends an encrypted datagram, which may be lost, reordered or replayed. */
@@ -71,8 +76,12 @@ export interface SecretStream {
 
 export type SecretStreamClass = new (
   isInitiator: boolean,
-  rawStream: RawStream,
-  options: { readonly keyPair: KeyPair },
+  rawStream: Carrier,
+  options: {
+    readonly keyPair: KeyPair
+    readonly pattern?: 'IK'
+    readonly remotePublicKey?: Buffer
+  },
 ) => SecretStream
 
 export interface DhtOptions {

@@ -18,9 +18,9 @@ const LINGER_MS = 500
 /** A message is slow while this many bytes keep arriving, and none is complete for this long. */
 const SLOW_MESSAGE = { bytes: 16 * 1024, ms: 250 }
 
-/** How a lane's packets travel: from link port to link port, through a relay, or between the outside DHT's ports. */
+/** How a lane's packets travel: over UDP from link port to link port, through a relay or between the outside DHT's ports, or else over TCP. */
 export type Route =
-  | { readonly type: 'port' | 'dht' }
+  | { readonly type: 'port' | 'dht' | 'tcp' }
   | { readonly type: 'relay'; readonly name: NodeName }
 
 export const BETWEEN_PORTS: Route = { type: 'port' }
@@ -72,10 +72,11 @@ export class Lane {
     return this.#stream.handshakeHash ?? new Uint8Array(0)
   }
 
-  /** The peer's link port, as seen from here. Undefined on other routes. */
+  /** The peer's link port, as seen from here. Undefined if the lane's other end is at another port. */
   get remoteAddress(): Endpoint | undefined {
     const raw = this.#stream.rawStream
-    return raw && this.route.type === 'port'
+    const { type } = this.route
+    return raw && (type === 'port' || (type === 'tcp' && this.initiator))
       ? { host: raw.remoteHost, port: raw.remotePort }
       : undefined
   }
@@ -85,7 +86,7 @@ export class Lane {
     return this.route.type === 'relay' ? undefined : this.#stream.rawStream?.remoteHost
   }
 
-  /** The smoothed round-trip time between the two ends. */
+  /** The round-trip time between the two ends. */
   get rttMs(): number {
     return this.#stream.rawStream?.rtt ?? 0
   }

@@ -5,7 +5,7 @@ import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { GuardedUdx } from './guarded-dht.ts'
 import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
-import { classifyDatagram, RequestBudget } from './port-filter.ts'
+import { classifyDatagram, HandshakeBudget } from './port-filter.ts'
 
 export const WILDCARD_HOST = '0.0.0.0'
 export const MAX_LOCAL_ADDRESSES = 3
@@ -16,15 +16,12 @@ const PROBE = 0x50
 export class LinkPort {
   /** Called for each probe that arrives, from any sender. */
   onProbe: (nonce: Bytes) => void = () => {}
-  /** Known hosts have a budget of their own, so that a flood from elsewhere does not lock them out. */
-  isKnownHost: (host: string) => boolean = () => false
+  readonly budget = new HandshakeBudget()
   readonly #udx: GuardedUdx
   readonly #address: Endpoint
   readonly #socket: UdxSocket
   readonly #probeSocket: UdxSocket
   readonly #streams = new Set<RawStream>()
-  readonly #anyHost = new RequestBudget()
-  readonly #knownHosts = new RequestBudget()
 
   /** Installs the filter. Call it as soon as hyperdht has bound its two sockets. */
   constructor(udx: GuardedUdx, address: Endpoint) {
@@ -80,10 +77,6 @@ export class LinkPort {
 
   #admits(datagram: Bytes, { host }: Endpoint): boolean {
     const kind = classifyDatagram(datagram)
-    if (kind !== 'request') return kind === 'reply'
-    const nowMs = performance.now()
-    return (
-      this.#anyHost.take(nowMs, host) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
-    )
+    return kind === 'request' ? this.budget.admits(host) : kind === 'reply'
   }
 }

@@ -98,10 +98,10 @@ export class Neighbors {
     return [...this.#byKey.values()]
   }
 
-  /** Makes an admitted peer a neighbor until the lane closes. Ignores a lane that does not use the link ports. */
+  /** Makes an admitted peer a neighbor until the lane closes. Ignores a lane that does not use the link ports over UDP. */
   add(name: NodeName, publicKey: string, lane: Lane): void {
     const address = lane.remoteAddress
-    if (address === undefined || lane.closed) return
+    if (address === undefined || lane.route.type !== 'port' || lane.closed) return
     let [sent, received] = [0, 0]
     const send = (signal: Signal): void => {
       const datagram = pack(datagramSchema.encode([++sent, signal]))

@@ -4,7 +4,7 @@
  */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { isIPv4 } from 'node:net'
+import { isIP } from 'node:net'
 import { tryUpdateFile } from '../../base/best-effort.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { type Log, NOOP_LOG } from '../../base/ports.ts'
@@ -47,7 +47,7 @@ function isPeer(value: Partial<Record<keyof CachedPeer, unknown>> | null): value
     typeof value.publicKey === 'string' &&
     /^[0-9a-f]{64}$/.test(value.publicKey) &&
     typeof value.host === 'string' &&
-    isIPv4(value.host) &&
+    isIP(value.host) !== 0 &&
     Number.isInteger(value.port)
   )
 }

@@ -117,3 +117,17 @@ export class RequestBudget {
     return true
   }
 }
+
+/** Limits the rate of handshakes at a port. Known hosts have a budget of their own, so that a flood from elsewhere does not lock them out. */
+export class HandshakeBudget {
+  isKnownHost: (host: string) => boolean = () => false
+  readonly #anyHost = new RequestBudget()
+  readonly #knownHosts = new RequestBudget()
+
+  admits(host: string): boolean {
+    const nowMs = performance.now()
+    return (
+      this.#anyHost.take(nowMs, host) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
+    )
+  }
+}

@@ -12,8 +12,7 @@ import { pack, unpack } from '../../base/msgpack.ts'
 import { bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import type { VersionRange } from '../../base/versions.ts'
 import { VERSIONS } from '../../base/versions.ts'
-import type { SecretStream } from './hyperswarm-types.ts'
-import { Lane } from './lane.ts'
+import type { Lane } from './lane.ts'
 import type { SwarmOptions } from './swarm-options.ts'
 
 /** What a node tells those who know the cluster secret. A handshake reveals no less. */
@@ -109,18 +108,15 @@ export class ProbeServer {
   }
 }
 
-/** Sends a probe on a new outbound stream, and closes it. Undefined if no valid reply arrives in time. */
+/** Sends a probe on a new outbound lane, and closes it. Undefined if no valid reply arrives in time. */
 export async function sendProbe(
-  stream: SecretStream,
+  lane: Lane,
   secrets: readonly string[],
 ): Promise<ProbeAnswer | undefined> {
-  const timer = setTimeout(() => stream.destroy(), TIMEOUT_MS)
-  const lane = new Lane(stream, 'outbound')
-  stream.on('open', () => {
-    // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
-    lane.markAuthenticated()
-    lane.writeHandshake(pack(probeRequest.encode(proveProbe(secrets, 'request', lane))))
-  })
+  const timer = setTimeout(() => lane.close('probe timed out'), TIMEOUT_MS)
+  // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
+  lane.markAuthenticated()
+  lane.writeHandshake(pack(probeRequest.encode(proveProbe(secrets, 'request', lane))))
   try {
     const { min, max, description, ...rest } = probeReply.decode(unpack(await lane.readHandshake()))
     const isProved = haveCommon(proveProbe(secrets, 'reply', lane), rest.proofs)

@@ -1,13 +1,16 @@
-/** Finds out what is at a UDP address, from a port of its own. Used by `plasma doctor`. */
+/** Finds out what is at a link address, from a port of its own. Used by `plasma doctor`. */
 
 import { createSocket } from 'node:dgram'
 import { connect } from 'node:net'
 import type { Bytes } from '../../base/bytes.ts'
 import type { VersionRange } from '../../base/versions.ts'
+import { openLane } from './endpoint.ts'
 import { createDialingDht } from './guarded-dht.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 import { probeKeys } from './identity.ts'
+import { BETWEEN_PORTS, type Lane } from './lane.ts'
 import { sendProbe } from './probe.ts'
+import { TcpDialer } from './tcp-transport.ts'
 
 /** The address did not answer a ping. */
 export interface NoReply {
@@ -21,8 +24,15 @@ export interface NoReply {
 export interface Pong {
   readonly type: 'pong'
   readonly rttMs: number
-  /** The prober's address, as the other side saw it. */
-  readonly observed: Endpoint
+  /** The prober's address, as the other side saw it. Only an answer over UDP has it. */
+  readonly observed?: Endpoint
+}
+
+/** The address did not accept a TCP connection. */
+export interface NoConnection {
+  readonly type: 'no-connection'
+  /** What the system reported, such as `ECONNREFUSED`. Undefined if nothing answered. */
+  readonly error: string | undefined
 }
 
 export interface NodeReply {
@@ -44,6 +54,7 @@ export const MIN_MTU = 1200
 const PING_HEADER_BYTES = 20 + 8 + 14
 
 const TCP_TIMEOUT_MS = 2_000
+const NOISE_TIMEOUT_MS = 5_000
 /** A host sends about one ICMP error a second, and a running node's dials compete for it. */
 const RESEND_MS = 50
 
@@ -77,8 +88,30 @@ export class Prober {
   /** Undefined if the address does not answer probes. Never rejects. */
   async probe(target: Endpoint, secrets: readonly string[]): Promise<NodeReply | undefined> {
     const stream = this.#dht.connect(probeKeys().publicKey, { relayAddresses: [target] })
+    return this.#ask(await openLane(stream, 'outbound', BETWEEN_PORTS, NOISE_TIMEOUT_MS), secrets)
+  }
+
+  /** Connects over TCP, and probes what is there. Never rejects. */
+  async probeTcp(
+    target: Endpoint,
+    secrets: readonly string[],
+  ): Promise<NoConnection | { readonly rttMs: number; readonly reply: NodeReply | undefined }> {
+    const dialer = new TcpDialer()
+    const startMs = performance.now()
+    try {
+      const socket = await dialer.connect(target)
+      const rttMs = Math.round(performance.now() - startMs)
+      const lane = await dialer.open(socket, 'probe', probeKeys().publicKey)
+      return { rttMs, reply: await this.#ask(lane, secrets) }
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException
+      return { type: 'no-connection', error: code === 'ABORT_ERR' ? undefined : code }
+    }
+  }
+
+  async #ask(lane: Lane | undefined, secrets: readonly string[]): Promise<NodeReply | undefined> {
     const sentMs = Date.now()
-    const answer = await sendProbe(stream, secrets)
+    const answer = lane && (await sendProbe(lane, secrets))
     if (answer?.description === undefined) return answer && { ...answer, details: undefined }
     const { cluster, greeting, wallMs } = answer.description
     // The node read its clock at some time between the request and the reply.

@@ -10,11 +10,13 @@ import type { RawStream } from './hyperswarm-types.ts'
 /** Bytes of messages. A removed node can authenticate, but is never admitted. */
 const MAX_BYTES = { authentication: 16 * 1024, admission: 4 * 1024 * 1024 }
 /** Leaves room for headers, encryption, acknowledgements and retransmissions. */
-const PACKET_BYTES_PER_BYTE = 2
+export const RAW_BYTES_PER_BYTE = 2
 /** Together, the streams exceed their limits by at most what this thread can read in one interval. */
 const POLL_MS = 10
 /** More than the link port's rate of handshakes can keep open. */
 export const MAX_UNAUTHENTICATED_STREAMS = 512
+/** The limit on inbound TCP connections that are not admitted yet is lower, because each takes a file descriptor. */
+export const MAX_TCP_HANDSHAKES = 64
 
 /** The step that a connection has yet to pass. */
 export type Step = keyof typeof MAX_BYTES
@@ -57,7 +59,7 @@ export class ReceiveLimits {
   #poll(): void {
     for (const step of ['authentication', 'admission'] as const) {
       for (const stream of this.#before[step]) {
-        const reason = excessBefore(step, stream.bytesReceived / PACKET_BYTES_PER_BYTE)
+        const reason = excessBefore(step, stream.bytesReceived / RAW_BYTES_PER_BYTE)
         if (reason !== undefined) this.#destroy(stream, reason)
       }
     }

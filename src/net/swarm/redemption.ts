@@ -18,12 +18,15 @@ import {
   memberHello,
   type ProvedApplication,
 } from '../join-messages.ts'
+import { openLane } from './endpoint.ts'
 import { createDialingDht } from './guarded-dht.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 import { joinKeys } from './identity.ts'
-import { Lane } from './lane.ts'
+import { BETWEEN_PORTS, type Lane } from './lane.ts'
 import { WILDCARD_HOST } from './link-port.ts'
+import { isDialable } from './neighbors.ts'
 import { OutsideDht } from './outside-dht.ts'
+import { firstLane, TcpDialer } from './tcp-transport.ts'
 
 /** Connections that a member serves at a time. */
 export const MAX_JOINERS = 32
@@ -117,19 +120,27 @@ export type Contact =
   | { readonly type: 'member'; readonly lane: Lane; readonly observedHost: string }
   | { readonly type: 'silent' | 'unresolved' | 'foreign' | 'incompatible' }
 
-/** The joiner's side. It has a UDP socket of its own, and only dials, so it works behind NAT. */
+/** The joiner's side. It only dials, so it works behind NAT. It tries both UDP and TCP, because it has no config yet. */
 export class RedemptionClient {
   readonly #dht = createDialingDht()
+  readonly #tcp = new TcpDialer()
   #outside: OutsideDht | undefined
 
   /** Connects to `address`, and checks that the node there has one of `keys`. Never rejects. */
   async contact({ host, port }: Endpoint, keys: readonly Bytes[]): Promise<Contact> {
-    const resolved = await lookup(host, { family: 4 }).catch(() => undefined)
+    const resolved = await lookup(host, { order: 'ipv4first' }).catch(() => undefined)
     if (resolved === undefined) return { type: 'unresolved' }
     try {
-      const relayAddresses = [{ host: resolved.address, port }]
-      const lane = new Lane(this.#dht.connect(joinKeys().publicKey, { relayAddresses }), 'outbound')
-      return await identify(lane, keys)
+      const address = { host: resolved.address, port }
+      const { publicKey } = joinKeys()
+      const overUdp = isDialable(address)
+        ? this.#dht.connect(publicKey, { relayAddresses: [address] })
+        : undefined
+      const lane = await firstLane([
+        overUdp && openLane(overUdp, 'outbound', BETWEEN_PORTS, STEP_TIMEOUT_MS),
+        this.#tcp.dial('join', publicKey, address),
+      ])
+      return lane === undefined ? { type: 'silent' } : await identify(lane, keys)
     } catch {
       return { type: 'silent' }
     }
@@ -151,6 +162,7 @@ export class RedemptionClient {
   }
 
   async close(): Promise<void> {
+    this.#tcp.close()
     await Promise.all([this.#dht.destroy({ force: true }), this.#outside?.close()])
   }
 }

@@ -26,6 +26,8 @@ export interface SessionEvents {
   onFrame(session: Session, lane: LinkLane, frame: Bytes): void
   /** See `LinkEvents.delayed`. */
   onDelayed(session: Session): void
+  /** A TCP link has got a signal lane (see `link-dialer.ts`). */
+  onSignalLane(session: Session, lane: Lane): void
   /** Also fires for a session that never came up. */
   onEnd(session: Session, reason: string, wasUp: boolean): void
 }
@@ -40,6 +42,7 @@ export class Session {
   readonly #bulkTimer: NodeJS.Timeout
   #idleTimer: NodeJS.Timeout | undefined
   #bulk: Lane | undefined
+  #signalLane: Lane | undefined
   #up = false
   #ended = false
   #dropIncoming = false
@@ -72,6 +75,14 @@ export class Session {
     return this.#up && !this.#ended
   }
 
+  get isTcp(): boolean {
+    return this.raft.route.type === 'tcp'
+  }
+
+  get signalLane(): Lane | undefined {
+    return this.#signalLane?.closed ? undefined : this.#signalLane
+  }
+
   get ended(): boolean {
     return this.#ended
   }
@@ -92,6 +103,16 @@ export class Session {
     this.#up = true
     this.#events.onUp(this)
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
+    return true
+  }
+
+  /** Replaces the signal lane, which then closes with the session. Returns false if this is no open TCP link. */
+  attachSignalLane(lane: Lane): boolean {
+    if (!this.isTcp || this.#ended) return false
+    this.#signalLane?.close('replaced by a new connection')
+    this.#signalLane = lane
+    lane.onFrame(() => lane.close('a signal lane carries no frames'))
+    this.#events.onSignalLane(this, lane)
     return true
   }
 
@@ -121,6 +142,7 @@ export class Session {
     clearTimeout(this.#idleTimer)
     this.raft.close(reason)
     this.#bulk?.close(reason)
+    this.#signalLane?.close(reason)
     this.#events.onEnd(this, reason, this.#up)
   }
 
@@ -158,13 +180,16 @@ export class Sessions {
     return this.all().find((session) => session.peer.publicKey === publicKey)
   }
 
-  /** Decides whether a new connection may replace the current session. Of two simultaneous ones, the first wins. */
-  decide(peer: PeerIdentity, bootId: string, outbound: boolean): Decision {
+  /** Decides whether a new raft lane may replace the current session. TCP wins over UDP, and otherwise the first of two simultaneous lanes. */
+  decide(peer: PeerIdentity, bootId: string, lane: Lane): Decision {
     const current = this.#byName.get(peer.name)
+    const isTcp = lane.route.type === 'tcp'
+    if (current?.bootId === bootId && current.isTcp && !isTcp)
+      return { status: 'later', reason: 'the nodes have a link over TCP' }
     const simultaneous =
-      current !== undefined &&
-      current.bootId === bootId &&
-      current.raft.initiator !== outbound &&
+      current?.bootId === bootId &&
+      current.isTcp === isTcp &&
+      current.raft.initiator !== lane.initiator &&
       this.#clock.monotonicMs() - current.openedAtMs < SIMULTANEOUS_WINDOW_MS
     return simultaneous
       ? { status: 'later', reason: 'another connection was opened at the same time' }

@@ -1,5 +1,5 @@
 /**
- * `Links` over hyperswarm. Each member listens on one UDP port, discovers the others through the bootstrap addresses
+ * `Links` over hyperswarm, and optionally over TCP. Each member listens on one port, discovers the others through the bootstrap addresses
  * and its peers, and keeps one link to each. See docs/internals/links.md.
  *
  * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
@@ -9,7 +9,6 @@ import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { Log } from '../../base/ports.ts'
 import { VERSIONS } from '../../base/versions.ts'
 import type {
   LinkFailure,
@@ -21,22 +20,14 @@ import type {
 } from '../link.ts'
 import { BootstrapAddresses } from './bootstrap-addresses.ts'
 import { Connector } from './connector.ts'
-import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
+import { type Contact, Contacts, REJECTION_BACKOFF_MS } from './contacts.ts'
 import { PeerDiscovery } from './discovery.ts'
-import {
-  Dialer,
-  formatEndpoint,
-  type OpenEndpoint,
-  openEndpoint,
-  parseEndpoint,
-  Servers,
-  sameEndpoint,
-} from './endpoint.ts'
+import { formatEndpoint, parseEndpoint, sameEndpoint } from './endpoint.ts'
+import type { Purpose } from './handshake.ts'
 import { type Introduction, MAX_KNOWN_PEERS } from './handshake.ts'
 import type { Endpoint, KeyPair } from './hyperswarm-types.ts'
 import {
   bulkKeys,
-  createDialKeys,
   joinKeys,
   joinTokenOf,
   probeKeys,
@@ -46,12 +37,13 @@ import {
   topicOf,
 } from './identity.ts'
 import { Lane } from './lane.ts'
-import { type LinkPort, WILDCARD_HOST } from './link-port.ts'
-import { OutsideDht } from './outside-dht.ts'
+import { LinkDialer } from './link-dialer.ts'
+import { type Listeners, openListeners } from './listeners.ts'
 import { ProbeServer } from './probe.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { CachedPeer, Rejection, SwarmOptions } from './swarm-options.ts'
-import { Traversal } from './traversal.ts'
+import { type Service, TcpDialer, type TcpListener } from './tcp-transport.ts'
+import { UdpTransport } from './udp-transport.ts'
 
 export interface SwarmLinks extends Links {
   /** The bound address, with the actual port if 0 was requested. */
@@ -74,26 +66,13 @@ export interface SwarmLinks extends Links {
 export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks> {
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
-  const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup)
+  const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup, options.tcp)
   // First, so that the lookup of `host` does not queue behind slow bootstrap names.
-  const endpoint = await openEndpoint(options.host, options.port)
-  warnIfUnbound(endpoint, options.log)
+  const listeners = await openListeners(options)
   await addresses.start()
-  const links = new HyperswarmLinks(options, endpoint, addresses)
+  const links = new HyperswarmLinks(options, listeners, addresses)
   links.start(bootstrap)
   return links
-}
-
-/** A socket that is bound to one address does not follow the machine to another, and reports no error. */
-function warnIfUnbound({ dht, address: { host } }: OpenEndpoint, log: Log): void {
-  if (host === WILDCARD_HOST || host.startsWith('127.')) return
-  dht.on('network-change', (interfaces) => {
-    if (interfaces.some((own) => own.host === host)) return
-    log.warn(
-      { host },
-      'links.host is no longer an address of this machine; set it to 0.0.0.0 to follow changes',
-    )
-  })
 }
 
 /** Covers all connections to one peer. */
@@ -104,10 +83,6 @@ interface PeerRecord {
   failure?: LinkFailure
 }
 
-const NO_ANSWER = {
-  cause: 'no-answer',
-  reason: 'no answer at any address, and no member can relay',
-} as const
 /** How long a peer that must wait stays a neighbor. Its next handshake comes sooner. */
 const WAITING_NEIGHBOR_MS = 3_000
 /** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
@@ -120,15 +95,14 @@ class HyperswarmLinks implements SwarmLinks {
   readonly faults: Faults
   readonly #options: SwarmOptions
   #addresses: BootstrapAddresses
-  readonly #port: LinkPort
-  readonly #dialer: Dialer
-  readonly #servers: Servers
+  readonly #udp: UdpTransport | undefined
+  readonly #tcpListener: TcpListener | undefined
+  readonly #tcpDialer: TcpDialer | undefined
   readonly #sessions: Sessions
   readonly #contacts: Contacts
   readonly #discovery: PeerDiscovery
   readonly #connector: Connector
-  readonly #outside: OutsideDht | undefined
-  readonly #traversal: Traversal
+  readonly #dialer: LinkDialer
   readonly #records = new Map<NodeName, PeerRecord>()
   readonly #raftKeys: KeyPair
   readonly #bulkKeys: KeyPair
@@ -137,41 +111,47 @@ class HyperswarmLinks implements SwarmLinks {
   probed = Promise.resolve()
   #closed = false
 
-  constructor(options: SwarmOptions, endpoint: OpenEndpoint, addresses: BootstrapAddresses) {
-    const { dht, address } = endpoint
+  constructor(
+    options: SwarmOptions,
+    { address, udp, tcp }: Listeners,
+    addresses: BootstrapAddresses,
+  ) {
     const connected = (publicKey: string) => this.#sessions.withKey(publicKey) !== undefined
     this.#options = options
     this.#addresses = addresses
     this.address = address
     this.#raftKeys = raftKeys(options.identity.seed)
     this.#bulkKeys = bulkKeys(options.identity.seed)
-    this.#port = endpoint.port
-    this.#dialer = new Dialer(dht)
-    this.#servers = new Servers(dht, (stream, purpose) => {
-      void this.#connector.accept(new Lane(stream, 'inbound'), purpose)
-    })
-    this.#outside = options.dht
-      ? new OutsideDht(options.dht, address.host, options.secrets)
-      : undefined
-    this.#traversal = new Traversal({
-      endpoint,
-      dialer: this.#dialer,
-      outside: this.#outside,
-      random: options.random,
-      serverKeys: { raft: this.#raftKeys, bulk: this.#bulkKeys },
-      isConnected: connected,
-      onLane: (lane, purpose) => void this.#connector.accept(lane, purpose),
-      onFound: (publicKey, [seenAt]) => seenAt && this.#contacts.suggest(publicKey, seenAt),
-      onPeerVerdict: () => this.#savePeers(),
-    })
-    endpoint.port.isKnownHost = (host) =>
-      this.#contacts.all().some((contact) => contact.addresses.some((at) => at.host === host))
     this.#sessions = new Sessions(options.clock)
+    this.#connector = this.#createConnector()
+    const serverKeys = { raft: this.#raftKeys, bulk: this.#bulkKeys, rendezvous: rendezvousKeys() }
+    const onLane = (lane: Lane, purpose: Purpose) => void this.#connector.accept(lane, purpose)
+    this.#udp =
+      udp &&
+      new UdpTransport(udp, options, {
+        serverKeys,
+        onLane,
+        isConnected: connected,
+        onFound: (publicKey, [seenAt]) => seenAt && this.#contacts.suggest(publicKey, seenAt),
+        onPeerVerdict: () => this.#savePeers(),
+      })
+    this.#tcpListener = tcp
+    this.#tcpDialer = tcp && new TcpDialer(address.host)
+    for (const purpose of ['raft', 'bulk', 'rendezvous'] as const)
+      tcp?.serve(purpose, serverKeys[purpose], (lane) => onLane(lane, purpose))
+    for (const port of [udp?.port, tcp])
+      if (port) port.budget.isKnownHost = (host) => this.#isKnownHost(host)
+    this.#dialer = new LinkDialer({
+      udp: this.#udp,
+      tcp: this.#tcpDialer,
+      connector: this.#connector,
+      sessions: this.#sessions,
+      onFailure: ({ name }, failure) => this.#recordFailure(name, failure),
+    })
     this.#contacts = new Contacts(options.identity.publicKey, options.random, {
-      dial: (contact) => this.#dial(contact),
+      dial: (contact) => this.#dialer.dial(contact),
       connected,
-      detoured: (publicKey) =>
-        (this.#sessions.withKey(publicKey)?.raft.route.type ?? 'port') !== 'port',
+      canImprove: (publicKey) => this.#dialer.canImprove(publicKey),
     })
     this.#discovery = new PeerDiscovery(options.random, {
       self: address,
@@ -180,7 +160,6 @@ class HyperswarmLinks implements SwarmLinks {
       isLinked: (target) => this.#isLinked(target),
       onContact: (contact) => this.#contacts.add(contact),
     })
-    this.#connector = this.#createConnector()
     this.faults = new Faults((peer, { incoming, outgoing }) => {
       this.#sessions.get(peer)?.block(incoming, outgoing)
     })
@@ -188,19 +167,15 @@ class HyperswarmLinks implements SwarmLinks {
 
   start(bootstrap: readonly Endpoint[]): void {
     const { secrets, cluster, peerCache } = this.#options
-    this.#servers.listen(this.#raftKeys, this.#bulkKeys, rendezvousKeys())
     const probes = new ProbeServer(this.#options)
-    this.#servers.serve(probeKeys(), (stream) => void probes.accept(new Lane(stream, 'inbound')))
+    this.#serve('probe', probeKeys(), (lane) => void probes.accept(lane))
     for (const { name, publicKey, host, port } of peerCache?.known ?? []) {
       this.#recordOf(name)
       this.#contacts.add({ name, publicKey, addresses: [{ host, port }] })
     }
     this.probed = this.#discovery.probeAll(bootstrap)
-    const outside = this.#outside
+    const outside = this.#udp?.outside
     if (outside === undefined) return
-    outside.listen({ raft: this.#raftKeys, bulk: this.#bulkKeys }, (stream, lane) => {
-      void this.#connector.accept(new Lane(stream, 'inbound', { type: 'dht' }), lane)
-    })
     for (const secret of secrets) {
       this.#discovery.announce(outside, this.#raftKeys, topicOf(secret, cluster))
     }
@@ -248,9 +223,9 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   acceptJoiners(onLane: (lane: Lane) => void): void {
-    this.#servers.serve(joinKeys(), (stream) => onLane(new Lane(stream, 'inbound')))
+    this.#serve('join', joinKeys(), onLane)
     for (const token of this.#options.secrets.map(joinTokenOf)) {
-      this.#outside?.listenForJoiners(token, this.#raftKeys.publicKey, (stream) =>
+      this.#udp?.outside?.listenForJoiners(token, this.#raftKeys.publicKey, (stream) =>
         onLane(new Lane(stream, 'inbound', { type: 'dht' })),
       )
     }
@@ -259,7 +234,8 @@ class HyperswarmLinks implements SwarmLinks {
   setBootstrap(entries: readonly string[]): void {
     const bootstrap = entries.map(parseEndpoint)
     this.#addresses.close()
-    this.#addresses = new BootstrapAddresses(bootstrap, this.#options.log, this.#options.lookup)
+    const { log, lookup, tcp } = this.#options
+    this.#addresses = new BootstrapAddresses(bootstrap, log, lookup, tcp)
     void this.#addresses.start()
     void this.#discovery.probeAll(bootstrap)
   }
@@ -271,18 +247,17 @@ class HyperswarmLinks implements SwarmLinks {
       const address = session?.raft.remoteAddress ?? contacts.get(name)?.addresses[0]
       const row = { name, ...traffic, ...(address && { address: formatEndpoint(address) }) }
       if (!session?.up) return { ...row, connected: false, ...(failure && { failure }) }
-      const key = session.peer.publicKey
-      const reachable = this.#isReachable(key)
-      return { ...row, connected: true, reachable, ...this.#traversal.describe(key, session.raft) }
+      const reachable = this.#isReachable(session.peer.publicKey)
+      return { ...row, connected: true, reachable, ...this.#describePath(session) }
     })
   }
 
   network(): NetworkReport {
-    const { reachability } = this.#traversal
+    const reachability = this.#udp?.traversal.reachability
     return {
-      nat: reachability.natType(),
-      addresses: reachability.addresses().map(formatEndpoint),
-      dht: this.#outside !== undefined,
+      nat: reachability?.natType() ?? 'unknown',
+      addresses: reachability?.addresses().map(formatEndpoint) ?? [],
+      dht: this.#udp?.outside !== undefined,
       bootstrap: this.#discovery.report(),
     }
   }
@@ -294,32 +269,27 @@ class HyperswarmLinks implements SwarmLinks {
     this.#discovery.close()
     this.#contacts.close()
     this.#sessions.close()
-    this.#dialer.close()
-    this.#port.destroyStreams()
-    await Promise.all([this.#servers.close(), this.#outside?.close()])
+    this.#tcpListener?.close()
+    this.#tcpDialer?.close()
+    await this.#udp?.close()
   }
 
-  async #dial({ publicKey, name, addresses }: Contact): Promise<DialOutcome> {
-    const lane = await this.#traversal.dialRaft(publicKey, addresses)
-    if (lane === undefined || this.#closed) {
-      this.#recordFailure(name, NO_ANSWER)
-      return 'failed'
-    }
-    const { outcome, session, bulkKey, failure } = await this.#connector.connectRaft(lane)
-    if (failure !== undefined) this.#recordFailure(name, failure)
-    if (session === undefined || bulkKey === undefined) return outcome
-    const bulk = await this.#traversal.dialBulk(lane, publicKey, bulkKey)
-    if (bulk !== undefined) await this.#connector.connectBulk(bulk, session)
-    if (session.up) return 'connected'
-    session.end('cannot open the bulk lane')
-    return 'failed'
+  #serve(service: Service, keyPair: KeyPair, onLane: (lane: Lane) => void): void {
+    this.#udp?.serve(keyPair, onLane)
+    this.#tcpListener?.serve(service, keyPair, onLane)
+  }
+
+  #describePath({ peer, raft, isTcp, signalLane }: Session): Partial<LinkPeer> {
+    if (isTcp) return { transport: 'tcp', path: 'direct', rttMs: (signalLane ?? raft).rttMs }
+    return { transport: 'udp', ...this.#udp?.traversal.describe(peer.publicKey, raft) }
+  }
+
+  #isKnownHost(host: string): boolean {
+    return this.#contacts.all().some(({ addresses }) => addresses.some((at) => at.host === host))
   }
 
   async #probe(target: Endpoint): Promise<LinkFailure | undefined> {
-    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, createDialKeys(), [target])
-    const failure = lane
-      ? await this.#connector.probe(lane)
-      : { ...NO_ANSWER, reason: `no answer at ${formatEndpoint(target)}` }
+    const failure = await this.#dialer.probe(target)
     return failure && { ...failure, atMs: this.#options.clock.wallMs() }
   }
 
@@ -339,16 +309,16 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   #isReachable(publicKey: string): boolean {
-    return this.#traversal.reachability.statusOf(publicKey)?.verdict === 'reachable'
+    return this.#udp?.traversal.reachability.statusOf(publicKey)?.verdict === 'reachable'
   }
 
   /** Before there is a cluster, keeps the lane to a peer that must wait, for signals only. */
   #onWaiting(lane: Lane, peer: PeerIdentity): boolean {
     const { isBootstrapping, admit } = this.#options
-    if (isBootstrapping?.() !== true || lane.remoteAddress === undefined) return false
+    if (isBootstrapping?.() !== true || lane.route.type !== 'port') return false
     const admission = admit(peer)
     if (admission.type !== 'wait' || admission.untrusted) return false
-    this.#traversal.neighbors.add(peer.name, peer.publicKey, lane)
+    this.#udp?.traversal.neighbors.add(peer.name, peer.publicKey, lane)
     setTimeout(() => lane.close('still waiting'), WAITING_NEIGHBOR_MS).unref()
     return true
   }
@@ -415,11 +385,11 @@ class HyperswarmLinks implements SwarmLinks {
   #sessionEvents(): SessionEvents {
     const { events, log } = this.#options
     return {
-      onUp: ({ peer, raft }) => {
+      onUp: ({ peer, raft, isTcp }) => {
         const relay = raft.route.type === 'relay' ? raft.route.name : undefined
-        log.info({ peer: peer.name, relay }, 'link is up')
+        log.info({ peer: peer.name, transport: isTcp ? 'tcp' : 'udp', relay }, 'link is up')
         this.#recordOf(peer.name)
-        this.#traversal.neighbors.add(peer.name, peer.publicKey, raft)
+        this.#udp?.traversal.neighbors.add(peer.name, peer.publicKey, raft)
         this.#contacts.removeStaleKeys(peer.name, peer.publicKey)
         this.#savePeers()
         events.up(peer)
@@ -427,6 +397,10 @@ class HyperswarmLinks implements SwarmLinks {
       onFrame: ({ peer }, lane, frame) => {
         this.#recordOf(peer.name).receivedBytes += frame.length
         events.frame(peer, lane, frame)
+      },
+      onSignalLane: ({ peer }, lane) => {
+        this.#udp?.traversal.neighbors.add(peer.name, peer.publicKey, lane)
+        lane.onClose(() => this.#contacts.onDisconnect(peer.publicKey, false))
       },
       onDelayed: ({ peer }) => events.delayed?.(peer),
       onEnd: (session, reason, wasUp) => this.#onSessionEnd(session, reason, wasUp),

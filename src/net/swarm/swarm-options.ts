@@ -21,9 +21,11 @@ export interface SwarmOptions {
   readonly userThreads: number
   /** The client URL advertised to peers, `http://host:port`. */
   readonly clientUrl: string
-  /** The IPv4 address or host name and the UDP port to listen on. Port 0 picks a free one. */
+  /** The IP address or host name and the port to listen on. Port 0 picks a free one. */
   readonly host: string
   readonly port: number
+  /** Whether links prefer TCP, as `links.tcp`. IPv6 addresses need it. */
+  readonly tcp?: boolean
   /** `host:port` of the members to contact first. This node's own address is skipped. */
   readonly bootstrap: readonly string[]
   /** Resolves the names in `bootstrap`; the system's resolver when absent. */

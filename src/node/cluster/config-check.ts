@@ -3,10 +3,11 @@
  * A warning means that the cluster would run, but survive less than it seems to, or behave differently under each leader.
  */
 
+import { isWildcard } from '../../base/ip.ts'
 import { parseLabel } from '../../core/membership/failure-domains.ts'
 import { differingSettings, type Setting, sortedMembers } from '../../core/membership/identity.ts'
 import type { Tolerance } from '../../core/membership/tolerance.ts'
-import { isLoopback, isWildcard, parseAdvertised } from '../config/addresses.ts'
+import { hostPort, isLoopback, parseAdvertised } from '../config/addresses.ts'
 import type { ConfigProblem } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { type PlannedCluster, plannedCluster } from './planned-tolerance.ts'
@@ -84,7 +85,9 @@ function machineOf({ links, client }: NodeConfig): string | undefined {
   if (!isWildcard(links.host)) return links.host
   const advertised = client.advertise && parseAdvertised(client.advertise)?.host
   // Clients may reach all nodes through one load balancer, but links go to the machine.
-  return links.bootstrap.includes(`${advertised}:${links.port}`) ? advertised : undefined
+  return advertised && links.bootstrap.includes(hostPort(advertised, links.port))
+    ? advertised
+    : undefined
 }
 
 function* collisions(config: NodeConfig, other: NodeConfig): Iterable<Finding> {

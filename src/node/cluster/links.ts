@@ -1,6 +1,6 @@
 /** Opens a node's links, and connects their handshake to `PeerAdmission`. */
 
-import { isIPv4 } from 'node:net'
+import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { tryUpdateFile } from '../../base/best-effort.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
@@ -13,6 +13,7 @@ import { type Member, nodesOf, type Roster } from '../../core/membership/roster.
 import type { LinkEvents, PeerIdentity } from '../../net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../net/node-profile.ts'
 import type { Contact } from '../../net/swarm/contacts.ts'
+import { formatEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../../net/swarm/swarm-options.ts'
@@ -67,6 +68,7 @@ export class NodeLinks {
         port: links.port,
         bootstrap: links.bootstrap,
         dht: links.dht,
+        tcp: links.tcp,
         versions: {
           // An older release might not even decode the roster that tells it to exit.
           get min() {
@@ -180,7 +182,7 @@ export class NodeLinks {
     const voter = roster?.members.find(
       ({ key, name }) => key === remoteKey && voters.includes(name),
     )
-    const source = roster?.secretAdmits === false ? voter?.name : `${address.host}:${address.port}`
+    const source = roster?.secretAdmits === false ? voter?.name : formatEndpoint(address)
     if (source !== undefined) this.#rejectedAt.add(source)
     if (this.#rejectedAt.size < majorityOf(voters)) return
     const others = `the other nodes (${[...this.#rejectedAt].join(', ')})`
@@ -203,7 +205,7 @@ export class NodeLinks {
       if (admission.roster !== undefined) clearInterval(timer)
       else log.warn({ missing: admission.missing(SYSTEM_CLOCK.monotonicMs()) }, message)
     }, WAITING_LOG_MS)
-    // The UDP socket keeps the process alive.
+    // The link port keeps the process alive.
     timer.unref()
   }
 }
@@ -217,9 +219,8 @@ const provenProfile = ({ name, publicKey }: PeerIdentity, profile: NodeProfile):
 
 function contactOf({ name, key, peerUrls }: Member): Contact {
   const addresses = peerUrls.flatMap((url) => {
-    const [, host = '', digits] = /^udp:\/\/([^:]+):(\d+)$/.exec(url) ?? []
-    const port = Number(digits)
-    return isIPv4(host) && port > 0 && port < 65_536 ? [{ host, port }] : []
+    const { host, port } = parseEndpoint(/^(?:udp|tcp):\/\/(.+:\d+)$/.exec(url)?.[1] ?? '')
+    return isIP(host) !== 0 && port > 0 && port < 65_536 ? [{ host, port }] : []
   })
   return { name, publicKey: key, addresses }
 }

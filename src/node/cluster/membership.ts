@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { tryUpdateFile } from '../../base/best-effort.ts'
+import { isWildcard } from '../../base/ip.ts'
 import type { Log } from '../../base/ports.ts'
 import { VERSIONS } from '../../base/versions.ts'
 import { PeerAdmission, rejoinObstacle } from '../../core/membership/admission.ts'
@@ -18,6 +19,7 @@ import type { Roster } from '../../core/membership/roster.ts'
 import { cacheAtStart, confirmedOf, type RosterCache } from '../../core/membership/roster-cache.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import { SYSTEM_CLOCK } from '../../runtime/threads/system.ts'
+import { hostPort } from '../config/addresses.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import {
   type DataDirectory,
@@ -78,8 +80,8 @@ export class NodeMembership {
     const { data, node, links } = config
     const configuredMembers = sortedMembers(config.cluster.nodes)
     const { rejoin } = options
-    const reachable = links.host !== '0.0.0.0' && links.port !== 0
-    const address = reachable ? `${links.host}:${links.port}` : ''
+    const reachable = !isWildcard(links.host) && links.port !== 0
+    const address = reachable ? hostPort(links.host, links.port) : ''
     if (rejoin) checkRejoin(config, address)
     const expected = { path: data, clusterName: config.cluster.name, node }
     this.directory = rejoin ? prepareRejoin(expected) : openDataDirectory(expected)

@@ -2,7 +2,7 @@
 
 import { isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { parseIp } from '../../base/ip.ts'
+import { isWildcard, parseIp } from '../../base/ip.ts'
 
 /** Leaves space for a scheme and a port in the 256 characters that the link handshake has for a URL. */
 const MAX_HOST_LENGTH = 240
@@ -24,9 +24,7 @@ export function canonicalHost(text: string): string | undefined {
   return address?.kind() === 'ipv6' ? `${address}${bare.slice(plain.length)}` : address?.toString()
 }
 
-/** `host` must be in canonical form (see `canonicalHost`), as for `isLoopback`. */
-export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
-
+/** `host` must be in canonical form (see `canonicalHost`). */
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || parseIp(host)?.range() === 'loopback'
 
@@ -35,7 +33,15 @@ export const hostPort = (host: string, port: number): string =>
 
 /** `host:port` at which a program on this machine reaches a listener. A listener on `::` accepts IPv4 too. */
 export const localAddress = (host: string, port: number): string =>
-  hostPort(isWildcard(host) ? '127.0.0.1' : host, port)
+  hostPort(isWildcard(host) ? loopbackFor(host) : host, port)
+
+function loopbackFor(wildcard: string): string {
+  const hasIpv4 = () =>
+    Object.values(networkInterfaces())
+      .flat()
+      .some((each) => each?.address === '127.0.0.1')
+  return wildcard === '::' && !hasIpv4() ? '::1' : '127.0.0.1'
+}
 
 export interface AdvertisedAddress {
   readonly host: string

@@ -1,6 +1,8 @@
 /** Validation rules that involve several config keys. */
 
-import { canonicalHost, isLoopback, isWildcard } from './addresses.ts'
+import { isIPv6 } from 'node:net'
+import { isWildcard } from '../../base/ip.ts'
+import { canonicalHost, isLoopback } from './addresses.ts'
 import type { Violation } from './problem.ts'
 import { type NodeConfig, usersListenerOf } from './schema.ts'
 import { clientAuthOf } from './tls-files.ts'
@@ -24,12 +26,21 @@ export const LINK_RULES: readonly Rule<Pick<NodeConfig, 'cluster' | 'node' | 'li
     const message = 'is empty, so the nodes cannot find each other'
     return { path: ['links', 'bootstrap'], message, fix: "list the nodes' link addresses" }
   },
-  ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap),
-  ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : []),
+  ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap, links.tcp),
+  ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : [], false),
   ({ links }) => {
-    if (!links.host.includes(':')) return undefined
-    const message = `${links.host} is an IPv6 address, but links between nodes use IPv4 only`
-    return { path: ['links', 'host'], message, fix: 'use an IPv4 address, a host name, or 0.0.0.0' }
+    if (!links.dht || !links.host.includes(':') || links.host === '::') return undefined
+    const message = `needs IPv4, but links.host is ${links.host}`
+    return { path: ['links', 'dht'], message, fix: 'remove it, or set links.host to "::"' }
+  },
+  ({ links }) => {
+    if (links.tcp || !links.host.includes(':')) return undefined
+    const message = `${links.host} is an IPv6 address, but links over UDP use IPv4 only`
+    return {
+      path: ['links', 'host'],
+      message,
+      fix: 'set links.tcp to true, or use an IPv4 address, a host name, or 0.0.0.0',
+    }
   },
 ]
 
@@ -154,13 +165,25 @@ const RULES: readonly Rule[] = [
   },
 ]
 
-function checkLinkAddresses(key: string, entries: readonly string[]): Violation | undefined {
+function checkLinkAddresses(
+  key: string,
+  entries: readonly string[],
+  allowsIpv6: boolean,
+): Violation | undefined {
   const invalid = entries.find((entry) => {
-    const [, port, ...rest] = entry.split(':')
-    return rest.length > 0 || Number(port) < 1 || Number(port) > 65_535
+    const [, ipv6, port = 0] = /^(?:\[(.*)\]|[^:]+):(\d+)$/.exec(entry) ?? []
+    return (
+      (ipv6 !== undefined && !(allowsIpv6 && isIPv6(ipv6))) ||
+      Number(port) < 1 ||
+      Number(port) > 65_535
+    )
   })
   if (invalid === undefined) return undefined
-  const fix = 'use an IPv4 address or a host name, and a port from 1 to 65535'
+  const hint =
+    key === 'bootstrap' && /:.*:/.test(invalid)
+      ? '; an IPv6 address needs links.tcp and brackets, as in "[fd00::1]:24791"'
+      : ''
+  const fix = `use an IPv4 address or a host name, and a port from 1 to 65535${hint}`
   return { path: ['links', key], message: `${invalid} is not a link address`, fix }
 }
 

@@ -77,7 +77,12 @@ const linkAddress = z
 const links = z
   .strictObject({
     host: host.describe('Address on which other nodes reach this one'),
-    port: port.describe('UDP port for links between nodes'),
+    port: port.describe('UDP port for links between nodes, and with links.tcp also their TCP port'),
+    tcp: flag()
+      .default(false)
+      .describe(
+        'Carry links over TCP where possible. This takes less CPU time, and works without UDP or IPv4',
+      ),
     bootstrap: z
       .array(linkAddress)
       .default([])
@@ -200,6 +205,9 @@ const limits = z
     minFreeBytes: integer(0, 1024 * 1024 * MIB)
       .default(GROUP_LIMITS.minFreeBytes)
       .describe('Free disk space below which only writes that reclaim space are accepted'),
+    largeValueCacheBytes: integer(0, 2048 * MIB)
+      .default(SIZING.scale(GROUP_LIMITS.largeValueCacheBytes))
+      .describe('Size of the cache for values of 2 to 64 KiB, per Raft group'),
     valueCacheBytes: integer(0, 1024 * MIB)
       .default(SIZING.scale(GROUP_LIMITS.valueCacheBytes))
       .describe('Size of the value cache per Raft group, in bytes'),
@@ -230,6 +238,9 @@ const flare = z.strictObject({
   regionBytes: integer(MIB, 1024 * MIB)
     .default(FLARE_OPTIONS.region.splitBytes)
     .describe('Approximate size at which a region splits. Must be the same on all nodes'),
+  scanCacheBytes: integer(0, 2048 * MIB)
+    .default(SIZING.scale(FLARE_OPTIONS.region.scanCacheBytes))
+    .describe('Size of the cache of scanned rows, per shard. 0 turns it off'),
   merge: flag()
     .default(FLARE_OPTIONS.placement.merge.enabled)
     .describe('Automatically merge small adjacent regions'),

@@ -3,7 +3,7 @@
 import { formatVersions } from '../../base/versions.ts'
 import { configDifference, type NodeProfile } from '../../core/membership/identity.ts'
 import { isMember, mayRejoin, needsTicket, removalOf } from '../../core/membership/standing.ts'
-import { MIN_MTU, type NoReply } from '../../net/swarm/prober.ts'
+import { MIN_MTU, type NoConnection, type NoReply } from '../../net/swarm/prober.ts'
 import {
   type AddressFacts,
   error,
@@ -19,6 +19,7 @@ export function obstacleAt(target: AddressFacts, facts: Facts): Verdict | undefi
   const { result, address, origin } = target
   if (result.type === 'unresolved') return unresolved(target, result.error)
   if (result.type === 'no-reply') return noReply(address, result, facts)
+  if (result.type === 'no-connection') return noConnection(address, result)
   if (origin === 'links.dht') return undefined
   if (result.dropsLargePackets)
     return error(
@@ -38,12 +39,35 @@ function unresolved({ entry, origin }: AddressFacts, code: string): Verdict {
   const correct = origin === 'member' ? 'update the peer URL' : `correct ${origin}`
   if (code === 'PORT') return error('dns', `${entry} has no valid port`, correct)
   if (code === 'IPV6') {
-    const fix = `links need IPv4, so add an A record, or ${correct}`
+    const fix = `links need IPv4 unless links.tcp is true, so set that, add an A record, or ${correct}`
     return error('dns', `${entry} has no IPv4 address`, fix)
   }
   const fix = code === 'ENOTFOUND' ? 'add the name to DNS' : "check this machine's DNS servers"
   return error('dns', `cannot resolve ${entry} (${code})`, `${fix}, or ${correct}`)
 }
+
+export function noConnection(address: string, { error: code }: NoConnection): Verdict {
+  if (code === 'ECONNREFUSED')
+    return error(
+      'port-closed',
+      `the host is up, but nothing listens on TCP ${address}`,
+      'start the node there with links.tcp set to true; if it runs so, compare its links.host and links.port with this address, and look for a firewall that rejects TCP',
+    )
+  if (code === undefined || code === 'EPERM' || code === 'EACCES')
+    return error(
+      'tcp-blocked',
+      `${address} does not answer TCP`,
+      'check the address and that the host is up, and allow TCP to that port',
+    )
+  return noRoute(address, code)
+}
+
+const noRoute = (address: string, code: string): Verdict =>
+  error(
+    'no-route',
+    `there is no route to ${address} (${code})`,
+    'check that the host is up, and the routes, firewalls and VPN on the way',
+  )
 
 function noReply(address: string, reply: NoReply, { addresses }: Facts): Verdict {
   if (reply.error === 'ECONNREFUSED') {
@@ -55,12 +79,13 @@ function noReply(address: string, reply: NoReply, { addresses }: Facts): Verdict
   }
   if (reply.error === 'EPERM' || reply.error === 'EACCES') {
     const text = `this machine's firewall does not let UDP out to ${address}`
-    return error('udp-blocked', text, 'allow outgoing UDP and its replies')
+    return error(
+      'udp-blocked',
+      text,
+      'allow outgoing UDP and its replies, or set links.tcp to true on all nodes',
+    )
   }
-  if (reply.error !== undefined) {
-    const fix = 'check that the host is up, and the routes, firewalls and VPN on the way'
-    return error('no-route', `there is no route to ${address} (${reply.error})`, fix)
-  }
+  if (reply.error !== undefined) return noRoute(address, reply.error)
   const udpWorks = addresses.some(({ result }) => result.type === 'pong')
   const where = udpWorks
     ? 'other addresses answer, so look at the firewall or port forwarding on that side'
@@ -70,7 +95,7 @@ function noReply(address: string, reply: NoReply, { addresses }: Facts): Verdict
     ? error(
         'udp-blocked',
         `${address} does not answer UDP, but its host answers TCP`,
-        `if the node is running, ${allow}`,
+        `if the node is running, ${allow}; where UDP cannot be allowed, set links.tcp to true on all nodes`,
       )
     : error(
         'no-reply',

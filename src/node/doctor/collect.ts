@@ -7,15 +7,17 @@ import { lookup } from 'node:dns/promises'
 import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isWildcard } from '../../base/ip.ts'
 import { overlaps, VERSION_0_5, VERSIONS } from '../../base/versions.ts'
 import { sortedMembers } from '../../core/membership/identity.ts'
 import { decodeGreeting } from '../../net/node-profile.ts'
-import { checkEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
+import { formatEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
 import type { Endpoint } from '../../net/swarm/hyperswarm-types.ts'
+import { checkListeners } from '../../net/swarm/listeners.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { type NodeReply, Prober } from '../../net/swarm/prober.ts'
 import { clusterSettings, tuningSettings } from '../cluster/settings.ts'
-import { isLoopback, isWildcard, machineAddresses } from '../config/addresses.ts'
+import { isLoopback, machineAddresses } from '../config/addresses.ts'
 import { advertisedHosts, certificateProblems } from '../config/certificate-problems.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { readTlsFiles } from '../config/tls-files.ts'
@@ -40,9 +42,15 @@ const MAX_ADDRESSES = 16
 export async function collectFacts(config: NodeConfig, status: Status): Promise<Facts> {
   const node = nodeFacts(config)
   const process = await processFacts(config, status)
-  const hosts = machineAddresses().filter(isIPv4)
-  const resolved = await Promise.all(entriesOf(config, node, process).map(resolve))
-  const ownHosts = isWildcard(config.links.host) ? undefined : await resolveHost(config.links.host)
+  const hosts = machineAddresses()
+  const resolved = await Promise.all(
+    entriesOf(config, node, process).map((entry) =>
+      resolve(entry, config.links.tcp && entry.origin !== 'links.dht'),
+    ),
+  )
+  const ownHosts = isWildcard(config.links.host)
+    ? undefined
+    : await resolveHost(config.links.host, config.links.tcp)
   const isOwn = ({ host, port }: Endpoint): boolean =>
     port === config.links.port &&
     (Array.isArray(ownHosts) ? ownHosts.includes(host) : isLoopback(host) || hosts.includes(host))
@@ -56,7 +64,7 @@ export async function collectFacts(config: NodeConfig, status: Status): Promise<
         return [{ ...target, result: { type: 'unresolved', error: endpoint } }]
       }
       if (isOwn(endpoint)) return []
-      return [{ ...target, result: await examine(prober, endpoint, target, config) }]
+      return [{ ...target, ...(await examine(prober, endpoint, target, config)) }]
     })
     return { node, process, hosts, addresses: (await Promise.all(addresses)).flat() }
   } finally {
@@ -102,7 +110,7 @@ async function processFacts(config: NodeConfig, status: Status): Promise<Process
   if (pid !== undefined) return { type: 'unresponsive', pid, reason: failure }
   return {
     type: 'stopped',
-    listenProblem: await checkEndpoint(config.links.host, config.links.port),
+    listenProblem: await checkListeners(config.links),
   }
 }
 
@@ -111,10 +119,10 @@ function entriesOf({ links, data }: NodeConfig, node: NodeFacts, process: Proces
     ...(process.type === 'running' ? process.links : []),
     ...openPeerCache(join(data, 'peers.json')).known.map(({ name, host, port }) => ({
       name,
-      address: `${host}:${port}`,
+      address: formatEndpoint({ host, port }),
     })),
     ...(node.roster?.members ?? []).flatMap(({ name, peerUrls }) =>
-      peerUrls.map((url) => ({ name, address: /^udp:\/\/([^/]+)/.exec(url)?.[1] })),
+      peerUrls.map((url) => ({ name, address: /^(?:udp|tcp):\/\/([^/]+)/.exec(url)?.[1] })),
     ),
   ]
   const configured = (origin: Entry['origin'], entries: readonly string[]): Entry[] =>
@@ -134,18 +142,23 @@ interface Target extends Entry {
   readonly endpoint: Endpoint | string
 }
 
-async function resolve(entry: Entry): Promise<Target[]> {
+async function resolve(entry: Entry, allowsIpv6: boolean): Promise<Target[]> {
   const { host, port } = parseEndpoint(entry.entry)
-  const hosts = port > 0 && port < 65_536 ? await resolveHost(host) : 'PORT'
+  const hosts = port > 0 && port < 65_536 ? await resolveHost(host, allowsIpv6) : 'PORT'
   if (typeof hosts === 'string') return [{ ...entry, address: entry.entry, endpoint: hosts }]
-  return hosts.map((ip) => ({ ...entry, address: `${ip}:${port}`, endpoint: { host: ip, port } }))
+  return hosts.map((ip) => ({
+    ...entry,
+    address: formatEndpoint({ host: ip, port }),
+    endpoint: { host: ip, port },
+  }))
 }
 
-/** Returns the IPv4 addresses, or the reason why there are none. */
-async function resolveHost(host: string): Promise<string[] | string> {
-  const resolving = lookup(host.replace(/^\[(.*)\]$/, '$1'), { all: true }).then(
+/** Returns the addresses that the node would dial, or the reason why there are none. */
+async function resolveHost(host: string, allowsIpv6: boolean): Promise<string[] | string> {
+  const resolving = lookup(host, { all: true }).then(
     (found) => {
-      const addresses = found.map(({ address }) => address).filter(isIPv4)
+      const all = found.map(({ address }) => address)
+      const addresses = allowsIpv6 && !all.some(isIPv4) ? all : all.filter(isIPv4)
       return addresses.length === 0 ? 'IPV6' : addresses.slice(0, MAX_ADDRESSES)
     },
     (error: NodeJS.ErrnoException) => error.code ?? 'ENOTFOUND',
@@ -153,7 +166,23 @@ async function resolveHost(host: string): Promise<string[] | string> {
   return Promise.race([resolving, sleep(LOOKUP_TIMEOUT_MS, 'ETIMEOUT', { ref: false })])
 }
 
+/** Tries the transports in the order in which the node prefers them. */
 async function examine(
+  prober: Prober,
+  endpoint: Endpoint,
+  entry: Entry,
+  config: NodeConfig,
+): Promise<Pick<AddressFacts, 'result' | 'tcpFailure'>> {
+  const overUdp = () => examineUdp(prober, endpoint, entry, config)
+  if (!config.links.tcp || entry.origin === 'links.dht') return { result: await overUdp() }
+  const tcp = await prober.probeTcp(endpoint, [config.cluster.secret].flat())
+  if ('reply' in tcp)
+    return { result: { type: 'pong', rttMs: tcp.rttMs, node: tcp.reply && decodeReply(tcp.reply) } }
+  const udp = isIPv4(endpoint.host) ? await overUdp() : undefined
+  return udp?.type === 'pong' ? { result: udp, tcpFailure: tcp } : { result: tcp }
+}
+
+async function examineUdp(
   prober: Prober,
   endpoint: Endpoint,
   { origin }: Entry,

@@ -4,9 +4,10 @@ import { differingSettings, type NodeProfile } from '../../core/membership/ident
 import { nodesOf } from '../../core/membership/roster.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
+import { parseEndpoint } from '../../net/swarm/endpoint.ts'
 import { isLoopback } from '../config/addresses.ts'
 import { describePath, formatRtt } from '../telemetry/status-report.ts'
-import { obstacleAt } from './address.ts'
+import { noConnection, obstacleAt } from './address.ts'
 import {
   type AddressFacts,
   detailsAt,
@@ -73,7 +74,7 @@ function ownVerdicts(facts: Facts): Verdict[] {
   const { node, process, addresses } = facts
   const removal = node.roster && removalOf(node.roster, node)
   const isRemote = ({ address, result }: AddressFacts) =>
-    result.type !== 'unresolved' && !isLoopback(address.replace(/:\d+$/, ''))
+    result.type !== 'unresolved' && !isLoopback(parseEndpoint(address).host)
   return [
     processVerdict(facts),
     node.directoryProblem && errorFrom('data-directory', node.directoryProblem),
@@ -127,7 +128,7 @@ const NAT_VERDICTS: Readonly<Record<NatType, Verdict | undefined>> = {
 /** The node knows best, because it sees its own port. Without a link, the probes have to tell. */
 function natOf({ process, addresses, hosts }: Facts): NatType {
   const observed = addresses.flatMap(({ result }) =>
-    result.type === 'pong' ? result.observed : [],
+    result.type === 'pong' ? (result.observed ?? []) : [],
   )
   const outside = observed.filter(({ host }) => !isLoopback(host) && !hosts.includes(host))
   const known = process.type === 'running' ? process.nat : 'unknown'
@@ -144,7 +145,11 @@ function peerVerdicts(name: string, facts: Facts): Verdict[] {
   const targets = facts.addresses.filter((target) => ownerOf(target, facts) === name)
   const answered = targets.find((target) => profileAt(target, facts) !== undefined)
   const differences = answered
-    ? [...clockVerdicts(answered), ...tuningVerdicts(answered, facts)]
+    ? [
+        ...tcpVerdicts(answered, link),
+        ...clockVerdicts(answered),
+        ...tuningVerdicts(answered, facts),
+      ]
     : []
   if (link?.connected) {
     // A peer behind NAT does not answer, but a node that disagrees would matter after a restart.
@@ -229,6 +234,13 @@ function tuningVerdicts(target: AddressFacts, { node }: Facts): Verdict[] {
         'give all nodes the same value, and reload or restart them',
       ),
   )
+}
+
+/** A link can use TCP although this node cannot dial it, if the peer can dial this node. */
+function tcpVerdicts({ address, tcpFailure }: AddressFacts, link: LinkPeer | undefined): Verdict[] {
+  if (tcpFailure === undefined || link?.transport === 'tcp') return []
+  const verdict = noConnection(address, tcpFailure)
+  return [asWarning({ ...verdict, text: `${verdict.text}, so the link falls back to UDP` })]
 }
 
 function clockVerdicts(target: AddressFacts): Verdict[] {

@@ -4,14 +4,14 @@ import type { VersionRange } from '../../base/versions.ts'
 import type { ClusterConfig, NodeProfile, Setting } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
-import type { NoReply, Pong } from '../../net/swarm/prober.ts'
+import type { NoConnection, NoReply, Pong } from '../../net/swarm/prober.ts'
 import type { CertificateProblem } from '../config/certificate-problems.ts'
 
 export interface Facts {
   readonly node: NodeFacts
   readonly process: ProcessFacts
   readonly addresses: readonly AddressFacts[]
-  /** The IPv4 addresses of this machine. */
+  /** The IP addresses of this machine. */
   readonly hosts: readonly string[]
 }
 
@@ -52,7 +52,10 @@ export interface AddressFacts {
   readonly result:
     | Unresolved
     | NoReply
+    | NoConnection
     | (Pong & { readonly node: RemoteNode | undefined; readonly dropsLargePackets?: boolean })
+  /** Set if this node has `links.tcp`, but the address answers only over UDP. */
+  readonly tcpFailure?: NoConnection
 }
 
 interface Unresolved {
@@ -95,6 +98,7 @@ export type Cause =
   | 'no-route'
   | 'port-closed'
   | 'udp-blocked'
+  | 'tcp-blocked'
   | 'no-reply'
   | 'not-plasma'
   | 'other-node'

@@ -4,6 +4,7 @@ import type { Log } from '../../base/ports.ts'
 import { VERSION_0_5 } from '../../base/versions.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { parseEndpoint } from '../../net/swarm/endpoint.ts'
+import { isDialable } from '../../net/swarm/neighbors.ts'
 import { MIN_MTU, Prober } from '../../net/swarm/prober.ts'
 import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
 
@@ -12,7 +13,9 @@ const INTERVAL_MS = 30_000
 /** Tests the addresses without a direct link from time to time, until the process ends. */
 export function watchPaths(links: SwarmLinks, roster: () => Roster | undefined, log: Log): void {
   const check = async (): Promise<void> => {
-    const addresses = unlinkedAddresses(links)
+    const addresses = unlinkedAddresses(links).filter((address) =>
+      isDialable(parseEndpoint(address)),
+    )
     // Nodes of Plasma 0.4.0 never answer the large ping.
     if (addresses.length === 0 || (roster()?.clusterVersion ?? VERSION_0_5) < VERSION_0_5) return
     const prober = new Prober()

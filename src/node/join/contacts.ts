@@ -5,12 +5,13 @@ import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import type { TicketContacts } from '../../api/membership/deps.ts'
 import { MAX_TICKET_ADDRESSES } from '../../api/membership/ticket.ts'
+import { isWildcard } from '../../base/ip.ts'
 import { VERSION_0_5 } from '../../base/versions.ts'
 import { MAX_TICKET_KEYS } from '../../core/membership/invites.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { joinTokenOf } from '../../net/swarm/identity.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
-import { isLoopback, isWildcard, machineAddresses, parseAdvertised } from '../config/addresses.ts'
+import { hostPort, isLoopback, machineAddresses, parseAdvertised } from '../config/addresses.ts'
 import type { NodeConfig, TlsConfig } from '../config/schema.ts'
 import { readIssuer } from '../config/tls-files.ts'
 
@@ -21,6 +22,7 @@ export interface InvitingNode {
   readonly links: {
     readonly host: string
     readonly port: number
+    readonly tcp?: boolean
     readonly dht?: NodeConfig['links']['dht']
   }
   /** The current cluster secret. */
@@ -42,9 +44,9 @@ export function ticketContacts(
 ): TicketContacts | string {
   const port = node.links.port || boundPort(node.data)
   const extra = given.map(parseAdvertised).filter((each) => each !== undefined)
-  if (extra.length !== given.length || extra.some(({ host }) => host.includes(':'))) {
-    return 'an address must be an IPv4 address or a host name, with an optional port'
-  }
+  const { tcp } = node.links
+  if (extra.length !== given.length || (!tcp && extra.some(({ host }) => host.includes(':'))))
+    return `an address must be an ${tcp ? 'IP' : 'IPv4'} address or a host name, with an optional port`
   if (extra.length > MAX_OWN_ADDRESSES) return `give at most ${MAX_OWN_ADDRESSES} addresses`
   const own = ownHosts(node.links.host).map((host) => ({ host, port }))
   const staying = roster.members.filter(({ state }) => state === 'active')
@@ -59,7 +61,7 @@ export function ticketContacts(
   ]
   // On the joiner's machine, a loopback address would mean that machine.
   const remote = all.filter(({ host }) => !isLoopback(host))
-  const addresses = (remote.length > 0 ? remote : all).map(({ host, port }) => `${host}:${port}`)
+  const addresses = (remote.length > 0 ? remote : all).map(({ host, port }) => hostPort(host, port))
   const self = roster.members.filter(({ name, key }) => name === node.name && key !== '')
   return {
     keys: [...self.map(({ key }) => key), ...peers.map(({ publicKey }) => publicKey)].map((key) =>
@@ -82,6 +84,7 @@ function dhtOf({ links: { dht }, secret }: InvitingNode, roster: Roster): Ticket
 
 function ownHosts(host: string): readonly string[] {
   if (!isWildcard(host)) return [host]
+  if (host === '::') return [...machineAddresses().slice(0, MAX_OWN_ADDRESSES), '::1']
   return [...machineAddresses().filter(isIPv4).slice(0, MAX_OWN_ADDRESSES), '127.0.0.1']
 }
 

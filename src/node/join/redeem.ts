@@ -4,12 +4,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { inviteHash, parseTicket, type Ticket, ticketSigner } from '../../api/membership/ticket.ts'
 import { createSigner } from '../../base/crypto.ts'
 import { nodeName } from '../../base/ids.ts'
+import { isWildcard } from '../../base/ip.ts'
 import { expiredTicket, FOREIGN_TICKET, inviteId } from '../../core/membership/invites.ts'
+import { peerUrlOf } from '../../core/membership/roster.ts'
 import type { Welcome } from '../../net/join-messages.ts'
 import { parseEndpoint } from '../../net/swarm/endpoint.ts'
 import type { NodeIdentity } from '../../net/swarm/node-identity.ts'
 import { apply, type Contact, RedemptionClient } from '../../net/swarm/redemption.ts'
-import { isLoopback, machineAddresses } from '../config/addresses.ts'
+import { hostPort, isLoopback, machineAddresses } from '../config/addresses.ts'
 import { NodeError } from '../error.ts'
 
 export type { Ticket, Welcome }
@@ -124,13 +126,13 @@ async function askMember(
 ): Promise<Redeemed | string> {
   // Behind NAT, the node has no address at which others can reach it.
   const isOwn = isLoopback(observedHost) || machineAddresses().includes(observedHost)
-  const host = links.host === '0.0.0.0' ? observedHost : links.host
+  const host = isWildcard(links.host) ? observedHost : links.host
   const application = {
     clusterId: Buffer.from(ticket.clusterId).toString('hex'),
     incarnation: identity.incarnation,
     names: names.map(nodeName),
     acceptsOtherName,
-    peerUrls: isOwn && links.port !== 0 ? [`udp://${host}:${links.port}`] : [],
+    peerUrls: isOwn && links.port !== 0 ? [peerUrlOf(hostPort(host, links.port))] : [],
     hasCertificate,
   }
   const node = createSigner(Buffer.from(identity.seed, 'hex'))
@@ -164,7 +166,7 @@ function explainFailures(failures: ReadonlyMap<string, Contact['type']>, ticket:
     at('foreign') && `the node at ${at('foreign')} belongs to another cluster`,
     at('unresolved') && `cannot resolve ${at('unresolved')}; check DNS`,
     at('silent') &&
-      `no answer from ${at('silent')}; check that the member is running and that its firewall allows UDP to that port`,
+      `no answer from ${at('silent')}; check that the member is running and that its firewall allows UDP to that port, or TCP if the cluster has links.tcp`,
   ]
     .filter((part) => part !== '')
     .join('; ')

@@ -5,7 +5,7 @@ import { appsAmong } from '../config/apps.ts'
 import { configSchema, leafPaths, type NodeConfig, valueAt } from '../config/schema.ts'
 
 const SHARED =
-  /^(cluster\.(name|secret|leaderZone)|access|actors|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht)|(deploy|iam|audit|raft|limits|flare|unsafe)\..*)$/
+  /^(cluster\.(name|secret|leaderZone)|access|actors|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht|tcp)|(deploy|iam|audit|raft|limits|flare|unsafe)\..*)$/
 /** Describes one machine. */
 const LOCAL = 'flare.labels'
 

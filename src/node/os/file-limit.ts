@@ -1,5 +1,6 @@
 /** Divides the process's open file limit, so that client connections cannot take the descriptors that storage needs. */
 
+import { MAX_TCP_HANDSHAKES } from '../../net/swarm/receive-limits.ts'
 import { lastShard, type ShardLayout } from '../../runtime/index.ts'
 import { MAX_READ_FILES } from '../../storage/level/segment-files.ts'
 import { NodeError } from '../error.ts'
@@ -25,6 +26,8 @@ const RESERVED = 80 + MAX_READ_FILES
  * Descriptors reserved for a worker's event loop, listener and segment files, and its requests to OIDC issuers.
  */
 const RESERVED_PER_WORKER = 10
+/** Descriptors reserved with `links.tcp`: for the handshakes, and for two lanes to each of a hundred peers. */
+const RESERVED_FOR_TCP = MAX_TCP_HANDSHAKES + 200
 /**
  * LevelDB maps its tables and closes them. Beyond 1000 tables it keeps them open, up to this share
  * of the limit.
@@ -43,9 +46,14 @@ export function openFileLimit(): number {
 }
 
 /** Throws `NodeError` if `limit` leaves too few descriptors for clients. */
-export function connectionLimits(limit: number, layout: ShardLayout): ConnectionLimits {
+export function connectionLimits(
+  limit: number,
+  layout: ShardLayout,
+  hasTcpLinks = false,
+): ConnectionLimits {
   const threads = Math.max(1, layout.workers)
-  const reserved = RESERVED + RESERVED_PER_WORKER * lastShard(layout)
+  const reserved =
+    RESERVED + RESERVED_PER_WORKER * lastShard(layout) + (hasTcpLinks ? RESERVED_FOR_TCP : 0)
   // The client port and the port for end users get the same number.
   const portShare = (1 - HTTP_SHARE) / (layout.hasListenerThread ? 2 : 1)
   const clients = (MIN_CONNECTIONS_PER_THREAD * threads) / portShare

@@ -72,8 +72,11 @@ export function monitoringTokenFor({ cluster }: NodeConfig): string {
   return createMonitoringToken(secret as string, Date.now())
 }
 
-export const describePath = ({ path = 'direct', relay }: LinkPeer): string =>
-  relay === undefined ? path : `${path} through ${relay}`
+/** Returns, for example, `direct`, `direct over TCP` or `relayed through n2`. UDP is the default, and is not named. */
+export function describePath({ path = 'direct', relay, transport }: LinkPeer): string {
+  if (transport === 'tcp') return `${path} over TCP`
+  return relay === undefined ? path : `${path} through ${relay}`
+}
 
 /** Round trips are measured in whole milliseconds. */
 export const formatRtt = (rttMs = 0): string => (rttMs < 1 ? '<1 ms' : `${rttMs} ms`)

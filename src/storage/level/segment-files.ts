@@ -19,13 +19,13 @@ import {
 } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { must } from '../../base/assert.ts'
+import { promisify } from 'node:util'
 import type { Bytes } from '../../base/bytes.ts'
-import { Fifo } from '../../base/fifo.ts'
 import { CorruptRecord } from '../record.ts'
 import type { SegmentFiles, Series } from '../segments/files.ts'
 import type { Callback } from '../store.ts'
 import type { LevelStoreOptions } from './level-store.ts'
+import { OpenFiles } from './open-files.ts'
 
 const FILE_NAME = /^(?:raft-(\d+)|values)-(\d{16})\.seg$/
 
@@ -35,7 +35,7 @@ const FILE_NAME = /^(?:raft-(\d+)|values)-(\d{16})\.seg$/
  */
 const WRITES_CAN_SYNC = process.platform === 'linux'
 
-/** One request may need values from hundreds of files. Further reads wait. */
+/** The most files that stay open for reading. One request may need values from hundreds, and then further reads wait. */
 export const MAX_READ_FILES = 32
 
 /** The segment files of all series, oldest first within each. */
@@ -52,10 +52,7 @@ export function listSegments(directory: string): { series: Series; segment: numb
 export class DiskSegmentFiles implements SegmentFiles {
   readonly #options: LevelStoreOptions
   readonly #series: Series
-  /** A file is open for reading only while reads of it are in flight. */
-  readonly #reading = new Map<number, { readonly fd: number; reads: number }>()
-  /** Background reads, and the removals that must not overtake them. */
-  readonly #waiting = new Fifo<() => void>()
+  readonly #reading = new OpenFiles(MAX_READ_FILES)
   #writing: { readonly segment: number; readonly fd: number } | undefined
 
   constructor(options: LevelStoreOptions, series: Series) {
@@ -79,30 +76,29 @@ export class DiskSegmentFiles implements SegmentFiles {
 
   read(segment: number, offset: number, length: number): Bytes {
     const bytes = Buffer.allocUnsafeSlow(length)
-    const fd = this.#startRead(segment)
+    let fd: number | undefined
     try {
+      fd = openSync(this.pathOf(segment), 'r')
       if (readSync(fd, bytes, 0, length, offset) < length) throw this.#lostEnd(segment)
       return bytes
+    } catch (error) {
+      throw this.#explain(error as Error, segment)
     } finally {
-      this.#endRead(segment)
+      if (fd !== undefined) closeSync(fd)
     }
   }
 
   fetch(segment: number, offset: number, length: number, done: Callback<Bytes>): void {
-    this.#waiting.push(() => {
+    const readBytes = async (fd: number): Promise<Bytes> => {
       const bytes = Buffer.allocUnsafeSlow(length)
-      try {
-        read(this.#startRead(segment), bytes, 0, length, offset, (error, count) => {
-          this.#endRead(segment)
-          this.#startWaiting()
-          if (error === null && count === length) done(undefined, bytes)
-          else done(error ?? this.#lostEnd(segment))
-        })
-      } catch (error) {
-        queueMicrotask(() => done(error as Error))
-      }
-    })
-    this.#startWaiting()
+      const { bytesRead } = await promisify(read)(fd, bytes, 0, length, offset)
+      if (bytesRead < length) throw this.#lostEnd(segment)
+      return bytes
+    }
+    this.#reading.use(this.pathOf(segment), readBytes).then(
+      (bytes) => done(undefined, bytes),
+      (error) => done(this.#explain(error, segment)),
+    )
   }
 
   truncate(segment: number, length: number): void {
@@ -141,13 +137,19 @@ export class DiskSegmentFiles implements SegmentFiles {
   }
 
   remove(segment: number, done: Callback<void>): void {
-    if (this.#writing?.segment === segment) this.close()
-    this.#waiting.push(() => unlink(this.pathOf(segment), (error) => done(error ?? undefined)))
-    this.#startWaiting()
+    if (this.#writing?.segment === segment) this.#stopWriting()
+    const path = this.pathOf(segment)
+    // An open descriptor would keep the file's space in use.
+    void this.#reading.close(path).then(() => unlink(path, (error) => done(error ?? undefined)))
   }
 
   /** No append may be in flight. */
   close(): void {
+    this.#stopWriting()
+    this.#reading.closeAll()
+  }
+
+  #stopWriting(): void {
     const fd = this.#writing?.fd
     this.#writing = undefined
     if (fd !== undefined) closeSync(fd)
@@ -160,7 +162,7 @@ export class DiskSegmentFiles implements SegmentFiles {
 
   #openForWriting(segment: number): number {
     if (this.#writing?.segment !== segment) {
-      this.close()
+      this.#stopWriting()
       const sync = this.#options.sync && WRITES_CAN_SYNC ? constants.O_DSYNC : 0
       const flags = constants.O_WRONLY | constants.O_CREAT | sync
       this.#writing = { segment, fd: openSync(this.pathOf(segment), flags, 0o600) }
@@ -168,31 +170,8 @@ export class DiskSegmentFiles implements SegmentFiles {
     return this.#writing.fd
   }
 
-  #startWaiting(): void {
-    while (this.#waiting.size > 0 && this.#reading.size < MAX_READ_FILES) this.#waiting.shift()?.()
-  }
-
-  #startRead(segment: number): number {
-    const file = this.#reading.get(segment) ?? { fd: this.#openForReading(segment), reads: 0 }
-    this.#reading.set(segment, file)
-    file.reads++
-    return file.fd
-  }
-
-  #endRead(segment: number): void {
-    const file = must(this.#reading.get(segment), 'a read is in flight')
-    if (--file.reads > 0) return
-    this.#reading.delete(segment)
-    closeSync(file.fd)
-  }
-
-  #openForReading(segment: number): number {
-    try {
-      return openSync(this.pathOf(segment), 'r')
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-      throw new CorruptRecord(`${this.pathOf(segment)} is missing`)
-    }
+  #explain(error: NodeJS.ErrnoException, segment: number): Error {
+    return error.code === 'ENOENT' ? new CorruptRecord(`${this.pathOf(segment)} is missing`) : error
   }
 
   #lostEnd(segment: number): CorruptRecord {

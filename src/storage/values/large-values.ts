@@ -4,6 +4,9 @@
  *
  * A value is durable before its pointer is written. `compact` collects the garbage: it counts the bytes
  * that pointers refer to, writes the rows of sparse files again, and removes those files.
+ *
+ * The longer a file is left alone, the fewer of its values have to move. A collection in the background therefore
+ * *defers* the files that still have a good share of live values, as long as the disk has ample room for their garbage.
  */
 
 import { type Bytes, compareBytes } from '../../base/bytes.ts'
@@ -41,11 +44,17 @@ interface LargeValuesOptions {
   /** Its values must be records. No other store may write or read them. */
   readonly range: KeyRange
   readonly limits: ValueLimits
+  /** The free space below which the node rejects writes. */
+  readonly minFreeBytes?: number
   mark?(name: Mark): void
 }
 
 /** A file stays if this share of it is live. */
 const MIN_LIVE_SHARE = 3 / 4
+/** A file can be deferred if this share of it is live. Freeing a byte then moves at most half a byte, instead of three. */
+const MIN_DEFERRED_LIVE_SHARE = 1 / 3
+/** Deferred garbage may be as large as this share of the space that is left for writes. */
+const MAX_DEFERRED_SPACE_SHARE = 1 / 8
 /** Files below this share of the full size are merged. */
 const MIN_SIZE_SHARE = 1 / 8
 
@@ -59,11 +68,14 @@ export class LargeValues implements SizedStore {
   #removals = 0
   /** The bytes in files per row of the last page. */
   #fileBytesPerRow = 0
+  /** The garbage that the last collection has deferred. Until the first collection, this is an upper bound. */
+  #deferredBytes: number
 
   constructor(options: LargeValuesOptions) {
     this.#options = options
     this.#store = options.store
     this.#log = new ValueLog(options.files, options.limits.segmentBytes)
+    this.#deferredBytes = this.#log.bytes * (1 - MIN_DEFERRED_LIVE_SHARE)
   }
 
   commit(ops: readonly StoreOp[], done: Callback<void>): void {
@@ -92,12 +104,20 @@ export class LargeValues implements SizedStore {
     else this.#store.scan(range, limit, done)
   }
 
-  compact(range: KeyRange, done: Callback<void>): void {
+  compact(range: KeyRange, done: Callback<void>, { mayDefer } = { mayDefer: false }): void {
     const compactRows = (error?: Error): void =>
       error === undefined ? this.#store.compact(range, done) : done(error)
     if (this.#hasFilesIn(range))
-      this.#collections.add((next) => runProcedure(this.#collect(), next), compactRows)
+      this.#collections.add((next) => runProcedure(this.#collect(mayDefer), next), compactRows)
     else compactRows()
+  }
+
+  /** Collects the deferred garbage if the disk no longer has room for it. Calls back only in that case. */
+  collectIfShort(freeBytes: number, done: Callback<void>): void {
+    const isWorthIt = this.#deferredBytes >= this.#options.limits.segmentBytes
+    if (!isWorthIt || this.#hasRoomFor(this.#deferredBytes, freeBytes)) return
+    this.#deferredBytes = 0
+    this.#collections.add((next) => runProcedure(this.#collect(true), next), done)
   }
 
   /** A collection reads all rows of its range, so any part of it counts as the whole. */
@@ -159,12 +179,32 @@ export class LargeValues implements SizedStore {
     })
   }
 
-  *#collect(): Procedure {
-    const remaining = yield* this.#findSparse(yield* this.#seal())
+  *#collect(mayDefer: boolean): Procedure {
+    const sizes = yield* this.#seal()
+    const remaining = yield* this.#findSparse(sizes)
+    this.#deferredBytes = mayDefer ? this.#defer(remaining, sizes) : 0
     // Rows move in key order, so the files of a pass may all stay until its end. On a nearly full disk, a pass
     // therefore takes only some of them.
     while (remaining.size > 0)
       yield* this.#evacuate(takeWithin(remaining, this.#store.stats().freeBytes / 2))
+  }
+
+  /** Takes the files that can wait out of `sparse`, unless the disk lacks room for that. Returns the bytes of their garbage. */
+  #defer(sparse: Sparse, sizes: ReadonlyMap<number, number>): number {
+    const minBytes = this.#options.limits.segmentBytes * MIN_SIZE_SHARE
+    const files = [...sparse]
+      .map(([segment, live]) => ({ segment, live, size: sizes.get(segment) as number }))
+      .filter(({ live, size }) => live >= Math.max(minBytes, size * MIN_DEFERRED_LIVE_SHARE))
+    const garbageBytes = files.reduce((sum, { live, size }) => sum + size - live, 0)
+    if (!this.#hasRoomFor(garbageBytes, this.#store.stats().freeBytes)) return 0
+    for (const { segment } of files) sparse.delete(segment)
+    return garbageBytes
+  }
+
+  #hasRoomFor(garbageBytes: number, freeBytes: number): boolean {
+    return (
+      garbageBytes <= (freeBytes - (this.#options.minFreeBytes ?? 0)) * MAX_DEFERRED_SPACE_SHARE
+    )
   }
 
   /** Returns the sizes of the sealed files. It is a write step, so that every pointer to them is in LevelDB. */

@@ -10,7 +10,9 @@ import { NumberMap } from '../../../base/number-map.ts'
 import { Slab } from '../../../base/slab.ts'
 import type { KeyValue, KvWrite, ValueReader } from '../../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
+import type { GroupLimits } from '../../options.ts'
 import { RevisionRow } from '../rows.ts'
+import { PagedCache } from './paged-cache.ts'
 import type { Replica } from './replica.ts'
 
 /** Receives undefined if a snapshot is replacing the rows. */
@@ -35,7 +37,7 @@ interface MissingRow {
   readonly indexes: number[]
 }
 
-/** A larger value is cached only when it is read. Each cached byte brings a full garbage collection closer. */
+/** A larger value that does not suit the paged cache is cached only when it is read. Each cached byte brings a full garbage collection closer. */
 const MAX_SMALL_BYTES = 2048
 /** With `popular`, one in this many larger values is cached, which soon includes those that are read often. */
 const LARGE_MISSES = 8
@@ -59,7 +61,7 @@ export class Values {
 
   constructor(replica: Replica) {
     this.#replica = replica
-    this.#cache = new ValueCache(replica.options.limits.valueCacheBytes)
+    this.#cache = new ValueCache(replica.options.limits)
   }
 
   /**
@@ -92,9 +94,9 @@ export class Values {
     }
   }
 
-  /** Caches a new version if it is small. `previousRevision` is that of the version it replaces, or 0. */
+  /** Caches a new version unless it is very large. `previousRevision` is that of the version it replaces, or 0. */
   onWritten(version: RevisionId, kv: KeyValue, previousRevision: number): void {
-    if (kv.value.length <= MAX_SMALL_BYTES) this.#cache.put(version, kv)
+    if (kv.value.length <= MAX_SMALL_BYTES || this.#cache.isPaged(kv)) this.#cache.put(version, kv)
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
@@ -156,9 +158,13 @@ export class Values {
     })
   }
 
-  #admits(caches: Caching, { value }: KeyValue): boolean {
+  #admits(caches: Caching, kv: KeyValue): boolean {
     if (caches !== 'popular') return caches === 'all'
-    return value.length <= MAX_SMALL_BYTES || this.#largeMisses++ % LARGE_MISSES === 0
+    return (
+      kv.value.length <= MAX_SMALL_BYTES ||
+      this.#cache.isPaged(kv) ||
+      this.#largeMisses++ % LARGE_MISSES === 0
+    )
   }
 
   #missingRows(versions: Lookup['versions'], values: Lookup['values']): MissingRow[] {
@@ -221,17 +227,24 @@ const MAIN_LIMIT = 2 ** 33
 
 /**
  * Recently used pairs, in two generations of half the budget each. When the young one is full, the
- * old one is dropped. Versions are immutable, so entries never become stale.
+ * old one is dropped. Versions are immutable, so entries never become stale. Pairs of a few kilobytes are kept in
+ * a `PagedCache` instead, which has a budget of its own.
  */
 class ValueCache {
   readonly #budgetBytes: number
+  readonly #paged: PagedCache
   readonly #superseded = new Fifo<number>()
   #young = new NumberMap<KeyValue>()
   #old = new NumberMap<KeyValue>()
   #youngBytes = 0
 
-  constructor(budgetBytes: number) {
-    this.#budgetBytes = budgetBytes
+  constructor(limits: GroupLimits) {
+    this.#budgetBytes = limits.valueCacheBytes
+    this.#paged = new PagedCache(limits.largeValueCacheBytes, limits.largeValuePageBytes)
+  }
+
+  isPaged(kv: KeyValue): boolean {
+    return this.#paged.accepts(kv)
   }
 
   get(version: RevisionId): KeyValue | undefined {
@@ -242,18 +255,20 @@ class ValueCache {
     const old = this.#old.get(id)
     // The pair may be a view of a large frame, which it should not keep alive any longer.
     if (old) this.#add(id, copyPair(old, exactBytes))
-    return old
+    return old ?? this.#paged.get(id)
   }
 
   /** Like `get`, but does not count as a use. */
   peek(version: RevisionId): KeyValue | undefined {
     if (!isCacheable(version)) return undefined
     const id = cacheId(version)
-    return this.#young.get(id) ?? this.#old.get(id)
+    return this.#young.get(id) ?? this.#old.get(id) ?? this.#paged.get(id)
   }
 
   put(version: RevisionId, kv: KeyValue): void {
-    if (isCacheable(version)) this.#add(cacheId(version), kv)
+    if (!isCacheable(version)) return
+    if (this.isPaged(kv)) this.#paged.put(cacheId(version), kv)
+    else this.#add(cacheId(version), kv)
   }
 
   /** Evicts the version of `revision` soon. Its size is estimated from its `successor`. */
@@ -265,6 +280,7 @@ class ValueCache {
   }
 
   clear(): void {
+    this.#paged.clear()
     this.#young = new NumberMap()
     this.#old = new NumberMap()
     this.#youngBytes = 0
@@ -280,6 +296,7 @@ class ValueCache {
   }
 
   #evict(id: number): void {
+    this.#paged.delete(id)
     const kv = this.#young.get(id)
     if (kv !== undefined) this.#youngBytes -= sizeOf(kv)
     if (!this.#young.delete(id)) this.#old.delete(id)

@@ -6,6 +6,7 @@
 import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
+import { ScanCacheBudget } from '../../../core/flaredb/region/read/scan-cache-budget.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import { INITIAL_LOG_INDEX } from '../../../core/flaredb/region/split.ts'
 import { type RegionError, type RegionId, regionId } from '../../../core/flaredb/region/types.ts'
@@ -36,6 +37,7 @@ import {
   regionClientProtocol,
   regionProtocol,
 } from './protocol.ts'
+import type { CacheBudgets } from './replica.ts'
 import { createScanSlots, type ShardScanSlots } from './scan-slots.ts'
 import { planInstall } from './snapshots.ts'
 import { inspectRegion } from './status.ts'
@@ -50,7 +52,10 @@ export function defineRegion(
   const recovering = unavailable(coprocessor, { reason: 'not-ready' })
   const destroying = unavailable(coprocessor, { reason: 'not-here' })
   const { region } = must(options.flare, 'a node with regions runs FlareDB')
-  const cacheBudget = new VersionCacheBudget(region.versionCacheBytes)
+  const cacheBudgets = {
+    versions: new VersionCacheBudget(region.versionCacheBytes),
+    scans: new ScanCacheBudget(region.scanCacheBytes),
+  }
   const shared = {
     options,
     nodeDeps,
@@ -58,7 +63,7 @@ export function defineRegion(
     protocol,
     recovering,
     destroying,
-    cacheBudget,
+    cacheBudgets,
     scanSlots: createScanSlots(),
     runs: new PeerRuns(),
   }
@@ -94,7 +99,7 @@ interface Shared {
   readonly protocol: RegionProtocol
   readonly recovering: Handlers<RegionProtocol>
   readonly destroying: Handlers<RegionProtocol>
-  readonly cacheBudget: VersionCacheBudget
+  readonly cacheBudgets: CacheBudgets
   readonly scanSlots: ShardScanSlots
   readonly runs: PeerRuns
 }
@@ -160,7 +165,7 @@ class RegionActor implements Actor<RegionProtocol> {
 
   #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    const { options, nodeDeps, coprocessor, cacheBudget, scanSlots, runs } = this.#shared
+    const { options, nodeDeps, coprocessor, cacheBudgets, scanSlots, runs } = this.#shared
     const lastRunMs = runs.start(this.#id, context.nowMs)
     this.handlers = {
       ...this.#shared.recovering,
@@ -176,7 +181,7 @@ class RegionActor implements Actor<RegionProtocol> {
       const isNew = recovered.hardState.term <= INITIAL_LOG_INDEX
       const leases = { lastRunMs: isNew ? -Infinity : lastRunMs }
       const peer = new Peer(
-        { context, options, self, recovered, state, diskStats, cacheBudget, scanSlots, leases },
+        { context, options, self, recovered, state, diskStats, cacheBudgets, scanSlots, leases },
         coprocessor,
       )
       this.#run(peer)

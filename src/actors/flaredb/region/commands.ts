@@ -9,7 +9,7 @@
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
+
 import { keysOf, needsTimestamp } from '../../../core/flaredb/region/evaluate/task.ts'
 import type { Evaluator, EvaluatorEffect } from '../../../core/flaredb/region/evaluator.ts'
 import { containsPut } from '../../../core/flaredb/region/limits.ts'
@@ -307,7 +307,7 @@ export class Commands {
         this.#timestamps.add({ taskId, submit: undefined })
         return
       case 'propose':
-        this.#propose(evaluator, taskId, effect.entry)
+        this.#propose(evaluator, effect)
         return
       case 'reply':
         this.#takeCaller(taskId)?.replyNow(effect.result)
@@ -332,7 +332,10 @@ export class Commands {
     else if (pending !== undefined) pending.waitStartUs ??= context.stopwatchUs()
   }
 
-  #propose(evaluator: Evaluator, taskId: number, entry: RegionEntry): void {
+  #propose(
+    evaluator: Evaluator,
+    { taskId, entry, isPipelined }: Extract<EvaluatorEffect, { type: 'propose' }>,
+  ): void {
     const data = encodeRegionEntry(entry)
     // An entry that does not fit in a frame could never be replicated, and would block all later ones.
     if (data.length > MAX_ENTRY_BYTES) {
@@ -341,6 +344,8 @@ export class Commands {
     }
     const { raft, context } = this.#replica
     const outcome = raft.propose(data)
+    if (isPipelined)
+      context.mark(outcome.ok ? 'region.write-pipelined' : 'region.pipelined-write-dropped')
     if (outcome.ok) {
       const { index, term } = outcome
       this.#proposals.set(index, { taskId, term, startUs: context.stopwatchUs() })

@@ -68,7 +68,7 @@ export class Leadership {
       this.#sync = undefined
       if (maxTs === undefined || !replica.isLeader || replica.term !== term) return
       this.observeTimestamp(maxTs)
-      this.#evaluator = new Evaluator(replica.state, maxTs, replica.cacheBudget)
+      this.#evaluator = new Evaluator(replica.state, maxTs, replica.cacheBudgets.versions)
     })
   }
 

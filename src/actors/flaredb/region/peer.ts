@@ -286,6 +286,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
 
   onWrites(writes: readonly RegionWrite[]): void {
     this.#feed.onWrites(writes)
+    this.#reads.scanCache.onApplied(writes)
   }
 
   onEntryApplied(entry: Entry, outcome: AppliedEntry['outcome']): void {
@@ -307,6 +308,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
         context.mark('region.split')
         this.replica.load.forgetWork()
         this.#feed.onSplit()
+        this.#reads.scanCache.clear()
         this.modeChange.cleaner.onSplit()
         return [...ops, ...(this.eventual?.onSplit(change.children) ?? [])]
       }

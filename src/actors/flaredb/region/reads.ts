@@ -3,12 +3,14 @@
  *
  * A read first waits for ReadIndex, unless the leader holds its lease. Then, in one step, it checks
  * locks and gets its timestamp from the evaluator, so that no later command can commit at or below it. It
- * waits for commands that are in the log already, and finally scans in the background. The region epoch
- * is checked at each stage.
+ * waits for commands that are in the log already, and finally reads pages of versions, from a cache or from disk in the
+ * background. The region epoch is checked at each stage.
  */
 
+import { assert } from '../../../base/assert.ts'
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
+import { pack } from '../../../base/msgpack.ts'
 import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
 import {
   beginRead,
@@ -19,7 +21,8 @@ import {
   recheckLocks,
   scanLocks,
 } from '../../../core/flaredb/region/read/readers.ts'
-import type { VersionRow } from '../../../core/flaredb/region/rows.ts'
+import { ScanCache, type VersionPage } from '../../../core/flaredb/region/read/scan-cache.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import { MAX_TS, NO_TS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   QueryResult,
@@ -54,12 +57,19 @@ interface Scan {
   readonly query: VersionQuery
   readonly readTs: Timestamp
   readonly reader: PageReader
+  /** Whether the scan may take pages from the scan cache, and add pages to it. */
+  readonly usesScanCache: boolean
+  /** Whether the scan cache has supplied a page. */
+  hasCachedPage: boolean
+  /** With `verifiesScanCache`, a second reader that was opened in the same state. */
+  readonly verifier: ReadStart | undefined
 }
 
 const PAGE_BYTES = 512 * 1024
 const BUSY_RETRY_MS = 50
 
 export class Reads {
+  readonly scanCache: ScanCache
   readonly #replica: Replica
   readonly #leadership: Serving
   readonly #commands: Pick<Commands, 'evaluate'>
@@ -69,6 +79,7 @@ export class Reads {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
+    this.scanCache = new ScanCache(replica.cacheBudgets.scans)
   }
 
   /** Returns why this peer cannot serve a read under `epoch`. */
@@ -106,8 +117,9 @@ export class Reads {
     else this.#begin(request)
   }
 
-  /** Fails the waiting reads. Those that are scanning may finish unless the rows are replaced. */
+  /** Empties the scan cache, and fails the waiting reads. Those that are scanning may finish unless the rows are replaced. */
   abort(): void {
+    this.scanCache.clear()
     this.#replica.raftPeer.abortReads()
     if (this.#replica.intact) return
     for (const { request } of this.#scans.keys()) this.#fail(request)
@@ -147,13 +159,22 @@ export class Reads {
       caller.replyNow(result)
       return
     }
-    const scan = { request, query, readTs, reader: opened.reader }
+    const scan = this.#newScan(request, query, readTs, opened.reader)
     if (wait)
       raftPeer.awaitApplied(
         raft.core.log.lastIndex,
         this.#toPendingRead(request, () => this.#recheckLocks(scan)),
       )
     else this.#startScan(scan)
+  }
+
+  #newScan(request: Request, query: VersionQuery, readTs: Timestamp, reader: PageReader): Scan {
+    const { descriptor, flare } = this.#replica
+    // The coprocessor of the reserved namespace caches what it reads by itself.
+    const usesScanCache = query.op === 'scan' && descriptor.namespace !== RESERVED_NAMESPACE.id
+    const verifier =
+      usesScanCache && flare.region.verifiesScanCache ? this.#openReader(query, readTs) : undefined
+    return { request, query, readTs, reader, usesScanCache, hasCachedPage: false, verifier }
   }
 
   #openReader(query: VersionQuery, readTs: Timestamp): ReadStart {
@@ -193,9 +214,9 @@ export class Reads {
       if (pages.length === 0) return
       for (const page of pages) {
         const key = keyToLookUp(scan.query, page)
-        const rows = key && this.#pointRead(key, scan.readTs)
-        if (rows === undefined) this.#readPage(scan, page, key)
-        else reader.onRead(page.readId, rows, false)
+        const cached = key ? this.#pointRead(key, scan.readTs) : this.#readScanCache(scan, page)
+        if (cached === undefined) this.#readPage(scan, page, key)
+        else reader.onRead(page.readId, cached.rows, cached.more)
       }
     }
     this.#scans.delete(scan)
@@ -203,35 +224,64 @@ export class Reads {
   }
 
   /** If the evaluator has cached the key's visible version, reads that row without an iterator. */
-  #pointRead(key: Bytes, readTs: Timestamp): readonly VersionRow[] | undefined {
+  #pointRead(key: Bytes, readTs: Timestamp): VersionPage | undefined {
     const cached = this.#leadership.evaluator?.cachedVersion(key, readTs)
-    if (cached?.version === NO_TS) return []
+    if (cached?.version === NO_TS) return { rows: [], more: false }
     const rowKey = cached && this.#replica.data.version(key, cached.version)
     const value = rowKey && this.#replica.context.read(rowKey)
-    return rowKey && value && [readVersionRow([rowKey, value])]
+    return rowKey && value && { rows: [readVersionRow([rowKey, value])], more: false }
+  }
+
+  #readScanCache(scan: Scan, { span }: PageRequest): VersionPage | undefined {
+    if (!scan.usesScanCache) return undefined
+    const { context } = this.#replica
+    const page = this.scanCache.read(span, scan.readTs)
+    context.meter.count(
+      page
+        ? 'plasma_region_scan_pages_total{source="cache"}'
+        : 'plasma_region_scan_pages_total{source="disk"}',
+    )
+    if (page === undefined) return undefined
+    context.mark('region.scan-cached')
+    scan.hasCachedPage = true
+    return page
   }
 
   /** With `key`, the page has its newest versions, which the evaluator may cache. */
   #readPage(scan: Scan, { readId, span }: PageRequest, key: Bytes | undefined): void {
     const { context, data } = this.#replica
     const limit = { rows: span.rows, bytes: PAGE_BYTES }
-    const fill = key && this.#leadership.evaluator?.beginFill(key)
+    const { evaluator } = this.#leadership
+    const fill = key && evaluator?.beginFill(key)
+    const fillScanCache =
+      scan.usesScanCache && evaluator ? this.scanCache.beginFill(span) : undefined
     context.scan(data.versionSpan(span), limit, ({ rows, more }) => {
       if (!this.#scans.has(scan)) return
       const versions = rows.map(readVersionRow)
       fill?.(versions, more)
+      fillScanCache?.({ rows: versions, more })
       scan.reader.onRead(readId, versions, more)
       this.#continueScan(scan)
     })
   }
 
   /** GC may have deleted versions that the read needed while it was scanning. */
-  #finish({ request, query, readTs, reader }: Scan): void {
+  #finish(scan: Scan): void {
+    const { request, query, readTs } = scan
     const { safePoint } = this.#replica.state
     const oldest = query.op === 'changes' ? query.since : readTs
-    if (oldest >= safePoint) request.caller.replyNow(reader.result())
+    if (oldest >= safePoint) this.#reply(scan)
     else if (query.op !== 'changes' && query.readTs === undefined) this.#fail(request)
     else request.caller.replyNow({ op: 'too-old', safePoint })
+  }
+
+  #reply(scan: Scan): void {
+    const { request, reader, hasCachedPage, verifier } = scan
+    const result = reader.result()
+    request.caller.replyNow(result)
+    if (!hasCachedPage || verifier?.type !== 'reader') return
+    const onDisk = { reader: verifier.reader, usesScanCache: false, hasCachedPage: false }
+    this.#startScan({ ...scan, ...onDisk, request: { ...request, caller: expecting(result) } })
   }
 
   /** Rejects the request and returns false if its epoch is no longer current. */
@@ -243,6 +293,19 @@ export class Reads {
 
   #fail({ caller }: Request): void {
     caller.rejectNow(this.#leadership.checkServing() ?? { reason: 'not-ready' })
+  }
+}
+
+/** Returns a caller that throws if a scan on disk succeeds with another result than `cached`. */
+function expecting(cached: QueryResult): ReadCaller {
+  const expected = pack(cached).slice()
+  return {
+    replyNow: (stored) =>
+      assert(
+        stored.op !== 'scan' || equalBytes(pack(stored), expected),
+        'SCAN-CACHE-I1: the cache and the disk must give the same result',
+      ),
+    rejectNow: () => {},
   }
 }
 

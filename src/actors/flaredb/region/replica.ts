@@ -11,6 +11,7 @@ import {
 } from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
 import type { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
+import type { ScanCacheBudget } from '../../../core/flaredb/region/read/scan-cache-budget.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import type {
   NamespaceMode,
@@ -46,6 +47,12 @@ const ORACLE_TIMEOUT_MS = 3000
 /** More than any one configuration change adds. */
 const MAX_CACHED_PEERS = 16
 
+/** The memory limits that the caches of all regions on a thread share. */
+export interface CacheBudgets {
+  readonly versions: VersionCacheBudget
+  readonly scans: ScanCacheBudget
+}
+
 export interface ReplicaOptions
   extends Pick<
     RaftPeerOptions<RegionDescriptor>,
@@ -54,7 +61,7 @@ export interface ReplicaOptions
   readonly context: Context<RegionProtocol>
   readonly options: NodeActorOptions
   readonly state: RegionReplica
-  readonly cacheBudget: VersionCacheBudget
+  readonly cacheBudgets: CacheBudgets
   readonly scanSlots: ShardScanSlots
 }
 
@@ -83,7 +90,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly store: ActorRef<StoreProtocol>
   readonly driver: ActorRef<DriverProtocol>
   readonly load: RegionLoad
-  readonly cacheBudget: VersionCacheBudget
+  readonly cacheBudgets: CacheBudgets
   readonly scanSlots: ShardScanSlots
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
@@ -102,7 +109,7 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The nodes of peers from a configuration that is not applied here yet. */
   readonly #peerCache = new Map<PeerId, NodeName>()
 
-  constructor({ options, state, cacheBudget, scanSlots, ...raftOptions }: ReplicaOptions) {
+  constructor({ options, state, cacheBudgets, scanSlots, ...raftOptions }: ReplicaOptions) {
     const { id, namespace } = state.descriptor
     const { node, limits, workers } = options
     this.context = raftOptions.context
@@ -113,7 +120,7 @@ export class Replica implements Peers<RegionDescriptor> {
     this.keys = regionKeys(id)
     this.data = new NamespaceKeys(namespace)
     this.state = state
-    this.cacheBudget = cacheBudget
+    this.cacheBudgets = cacheBudgets
     this.scanSlots = scanSlots
     this.store = storeActor.ref(node, node)
     this.driver = driverActor.ref(node, SYSTEM)

@@ -1,6 +1,6 @@
 /**
  * Combines the unconditional writes of a thread's clients. Writes that arrive during a round wait
- * for the next one, which sends one command per region and allocates one timestamp for all of them.
+ * for the next one, which sends one command per region and allocates their timestamps in one request.
  * Under load, writes thus share messages and log entries; an idle batcher adds no delay.
  *
  * If a combined command certainly failed, each write is retried on its own. If its result is
@@ -8,6 +8,7 @@
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
+import { MAX_TIMESTAMPS_PER_REQUEST } from '../../../core/flaredb/oracle/allocator.ts'
 import type {
   CommandResult,
   IdempotencyKey,
@@ -16,12 +17,14 @@ import type {
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
+import { timestamp } from '../../../core/flaredb/region/types.ts'
 import { Backoff } from '../../backoff.ts'
 import type { Clients } from './clients.ts'
 import type { OnFailure } from './outcome.ts'
 import type { OnResponse, RegionResponse } from './region-sender.ts'
 import type { TracedBackoff } from './request-trace.ts'
 import { RequestTrace } from './request-trace.ts'
+import type { TimestampRange } from './timestamp-client.ts'
 
 const MAX_BATCH_KEYS = 1024
 const MAX_BATCH_BYTES = 256 * 1024
@@ -138,8 +141,10 @@ export class WriteBatcher {
     this.#openBatches = new Map()
     const round: Round = { startMs: external.nowMs(), pending: new Set() }
     this.#round = round
-    timestamps.next(new Backoff(external, MAX_ROUND_MS), (timestamp) => {
-      if (timestamp.ok) this.#sendRound(round, batches, timestamp.value)
+    // Batches that write the same key need different timestamps, or the region would have to ask the oracle again.
+    const count = Math.min(batches.length, MAX_TIMESTAMPS_PER_REQUEST)
+    timestamps.allocate(count, new Backoff(external, MAX_ROUND_MS), (range) => {
+      if (range.ok) this.#sendRound(round, batches, range.value)
       else {
         this.#endRound(round)
         for (const { writes } of batches) for (const write of writes) write.sendAlone()
@@ -147,13 +152,13 @@ export class WriteBatcher {
     })
   }
 
-  #sendRound(round: Round, batches: readonly Batch[], timestamp: Timestamp): void {
+  #sendRound(round: Round, batches: readonly Batch[], { first, count }: TimestampRange): void {
     const { pending } = round
     for (const batch of batches) {
       if (!this.#stragglers.has(batch.region.descriptor.id)) pending.add(batch)
     }
-    for (const batch of batches) {
-      this.#sendBatch(batch, timestamp, (response) => {
+    for (const [index, batch] of batches.entries()) {
+      this.#sendBatch(batch, timestamp(first + BigInt(Math.min(index, count - 1))), (response) => {
         this.#stragglers.delete(batch.region.descriptor.id)
         pending.delete(batch)
         if (pending.size === 0) this.#endRound(round)

@@ -1,7 +1,8 @@
 /**
  * Turns commands into log entries on a region's leader, like TiKV's transaction scheduler. An
  * evaluator lives for one term. It guarantees that:
- * - Commands on the same key are evaluated in order, each after the previous one is applied.
+ * - Commands on the same key are evaluated in order, each after the previous one is applied. Only unconditional
+ *   writes follow each other into the log without that wait, as `evaluate/latches.ts` explains.
  * - Nothing commits at or below a timestamp that was read, or twice at one timestamp on one key.
  * - A write with an idempotency key takes effect at most once.
  * - A command that waits for a lock holds no latches, and is evaluated again when it wakes.
@@ -15,7 +16,7 @@ import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { containsKey } from './descriptor.ts'
 import type { DataEntry, RegionEntry } from './entry.ts'
-import { CommitClock, InFlightCommits, Latches } from './evaluate/concurrency.ts'
+import { CommitClock, InFlightCommits } from './evaluate/concurrency.ts'
 import {
   type Decision,
   type EvalContext,
@@ -24,7 +25,9 @@ import {
   reply,
   VersionLoader,
 } from './evaluate/context.ts'
+import { Latches } from './evaluate/latches.ts'
 import { LockWaits } from './evaluate/lock-waits.ts'
+import { Pipelining } from './evaluate/pipelining.ts'
 import { checkLocksBeforeGc, createRangeScan, type RangeCommand } from './evaluate/range.ts'
 import { dependsOnTime, distinct, keysOf, newTask, type Task } from './evaluate/task.ts'
 import {
@@ -52,7 +55,7 @@ import { lockInfo } from './lock-table.ts'
 import type { RegionReplica } from './replica.ts'
 import { RESERVED_NAMESPACE } from './reserved-namespace.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
-import { earlierTs, laterTs, MAX_TS, NO_TS } from './timestamps.ts'
+import { earlierTs, laterTs, MAX_TS, NO_TS, nextTs } from './timestamps.ts'
 import type {
   ChangesRequest,
   CommandResult,
@@ -77,7 +80,13 @@ export type EvaluatorEffect =
    * Propose the entry at once, in effect order, and later call `onApplied` or `onDropped`. Unless
    * it is dropped, the command may take effect.
    */
-  | { readonly type: 'propose'; readonly taskId: number; readonly entry: RegionEntry }
+  | {
+      readonly type: 'propose'
+      readonly taskId: number
+      readonly entry: RegionEntry
+      /** Whether an earlier write of one of its keys is not applied yet. */
+      readonly isPipelined: boolean
+    }
   | { readonly type: 'reply'; readonly taskId: number; readonly result: CommandResult }
   /** The command had no effect. The actor fills in the regions of an `epoch` error. */
   | { readonly type: 'reject'; readonly taskId: number; readonly error: RegionError }
@@ -111,7 +120,8 @@ export class Evaluator {
   readonly #cache: VersionCache
   readonly #clock: CommitClock
   readonly #latches = new Latches<Task>()
-  /** Tasks that have just received their latches. Empty outside `#releaseLatches`. */
+  readonly #pipelining = new Pipelining()
+  /** Tasks that have just received their latches. Empty outside `#evaluateAll`. */
   readonly #ready: Task[] = []
   readonly #waits: LockWaits<Task>
   readonly #inFlight = new InFlightCommits()
@@ -170,6 +180,7 @@ export class Evaluator {
     }
     this.#tasks.set(taskId, task)
     this.#bytes += task.bytes
+    task.canPipeline = this.#pipelining.admit(command)
     if (command.op === 'delete-range' || command.op === 'collect') this.#startScan(task, command)
     else if (this.#latches.acquire(task)) this.#evaluate(task)
   }
@@ -179,7 +190,8 @@ export class Evaluator {
     const task = this.#tasks.get(taskId)
     if (task === undefined || !task.awaitingTimestamp) return
     task.awaitingTimestamp = false
-    task.ts = ts
+    // A pipelined write commits as low as it can, which leaves the timestamps up to `ts` for the writes behind it.
+    if (task.staleTs || !task.canPipeline) task.ts = ts
     task.staleTs = false
     task.timestampCount += 1
     this.#evaluate(task)
@@ -426,7 +438,10 @@ export class Evaluator {
       ts: task.ts,
       safePoint: this.#safePoint,
       maxReadTs: this.#clock.maxReadTs,
-      chooseCommitTs: (keyTexts, atLeast) => this.#clock.chooseCommitTs(task.ts, keyTexts, atLeast),
+      chooseCommitTs: (keyTexts, atLeast) => {
+        const abovePipeline = nextTs(this.#latches.pipelineTs(keyTexts))
+        return this.#clock.chooseCommitTs(task.ts, keyTexts, laterTs(atLeast, abovePipeline))
+      },
       mustYield: (text) => this.#waits.mustYield(text, task.priority),
     }
   }
@@ -443,7 +458,7 @@ export class Evaluator {
       taskId: task.taskId,
       event: queued ? 'queued' : 'full',
     })
-    if (queued) this.#releaseLatches(task)
+    if (queued) this.#evaluateAll(this.#latches.release(task))
     else this.#reject(task, BUSY)
   }
 
@@ -480,7 +495,12 @@ export class Evaluator {
       safePoint,
       ...(watermarks && { watermarks }),
     }
-    this.#effects.push({ type: 'propose', taskId, entry })
+    const isPipelined = task.canPipeline && this.#latches.pipelineTs(task.keyTexts) !== NO_TS
+    this.#effects.push({ type: 'propose', taskId, entry, isPipelined })
+    if (task.canPipeline)
+      this.#evaluateAll(
+        this.#latches.enterPipeline(task, must(commitTs, 'a write has a commit timestamp')),
+      )
   }
 
   #startScan(task: Task, command: RangeCommand): void {
@@ -556,13 +576,15 @@ export class Evaluator {
   #finish(task: Task): void {
     if (!this.#tasks.delete(task.taskId)) return
     this.#bytes -= task.bytes
+    if (task.canPipeline) this.#pipelining.remove(task.command)
     this.#waits.onFinished(task)
-    this.#releaseLatches(task)
+    this.#evaluateAll(this.#latches.release(task))
   }
 
-  #releaseLatches(task: Task): void {
+  /** Evaluates tasks that have just received their latches. */
+  #evaluateAll(tasks: readonly Task[]): void {
     const nested = this.#ready.length > 0
-    for (const next of this.#latches.release(task)) this.#ready.push(next)
+    for (const next of tasks) this.#ready.push(next)
     // Only the outermost call evaluates, because a chain of tasks can be longer than the stack.
     if (nested || this.#ready.length === 0) return
     for (const next of this.#ready) {

@@ -3,8 +3,8 @@
 import { type Bytes, type KeyText, keyText } from '../../../../base/bytes.ts'
 import { MAX_LOCK_WAIT_MS } from '../limits.ts'
 import type { LockWait, RegionCommand, Timestamp } from '../types.ts'
-import type { LatchOwner } from './concurrency.ts'
 import type { Proposal, VersionLoader } from './context.ts'
+import type { LatchOwner } from './latches.ts'
 import type { RangeScan } from './range.ts'
 
 /** Whether the region chooses the command's commit timestamp. */
@@ -38,7 +38,7 @@ export interface Task extends LatchOwner {
   commandKeys: readonly KeyText[]
   /** The distinct keys, for latching. */
   keyTexts: readonly KeyText[]
-  blocked: number
+  canPipeline: boolean
   ts: Timestamp
   /** `ts` is from before a wait for locks, and too old to serve as the current time. */
   staleTs: boolean
@@ -72,7 +72,9 @@ export function newTask(
     loader,
     commandKeys,
     keyTexts: distinct(commandKeys),
+    canPipeline: false,
     blocked: 0,
+    isInPipeline: false,
     ts,
     staleTs: false,
     timestampCount: 1,

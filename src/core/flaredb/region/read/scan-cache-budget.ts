@@ -1,0 +1,95 @@
+/**
+ * Bounds the memory of the scan caches of all regions on a thread, and the work that is spent on filling them.
+ *
+ * When the caches are full, the range that was scanned least recently is evicted.
+ *
+ * Caching a page means copying its rows, which is wasted if nobody scans them again. Fills are therefore paid for with
+ * *credit*. A page from disk earns a small fraction of one fill. So a backup, or scans of more data than fits, copy few of
+ * their pages, and displace the popular ranges only slowly. While there is free memory, a page from the cache earns a whole
+ * fill, so a cache that is proving useful grows quickly.
+ */
+
+import { must } from '../../../../base/assert.ts'
+import { ChurnMap } from '../../../../base/churn-map.ts'
+import type { CachedRange } from './cached-range.ts'
+
+const CREDIT_PER_MISS = 1 / 32
+const MAX_CREDIT = 16
+/** Above this share of the limit, a fill would probably evict another range. */
+const NEARLY_FULL = 7 / 8
+
+interface Charge {
+  bytes: number
+  readonly onEvicted: () => void
+}
+
+export class ScanCacheBudget {
+  readonly #limitBytes: number
+  /** All cached ranges, with the least recently scanned one first. */
+  readonly #charges = new ChurnMap<CachedRange, Charge>()
+  #bytes = 0
+  #credit = MAX_CREDIT
+
+  /** A limit of 0 turns the caches off. */
+  constructor(limitBytes: number) {
+    this.#limitBytes = limitBytes
+  }
+
+  /** The memory in use, which never exceeds the limit. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Records that a page came from a cache. */
+  onHit(): void {
+    if (this.#bytes < NEARLY_FULL * this.#limitBytes) this.#earn(1)
+  }
+
+  /** Records that a page must be read from disk, and returns whether it may be cached. */
+  admitFill(): boolean {
+    this.#earn(CREDIT_PER_MISS)
+    if (this.#credit < 1 || this.#limitBytes === 0) return false
+    this.#credit -= 1
+    return true
+  }
+
+  /** Charges a new range. If it does not fit at all, `onEvicted` is called at once. */
+  add(range: CachedRange, onEvicted: () => void): void {
+    this.#charges.set(range, { bytes: 0, onEvicted })
+    this.resize(range)
+  }
+
+  /** Charges a range's current size, and evicts ranges until all fit. */
+  resize(range: CachedRange): void {
+    const charge = this.#chargeOf(range)
+    this.#bytes += range.bytes - charge.bytes
+    charge.bytes = range.bytes
+    if (range.bytes > this.#limitBytes) this.evict(range)
+    while (this.#bytes > this.#limitBytes) {
+      const [oldest] = this.#charges.keys()
+      this.evict(must(oldest, 'the memory in use belongs to a range'))
+    }
+  }
+
+  /** Makes a range the last to be evicted. */
+  touch(range: CachedRange): void {
+    const charge = this.#chargeOf(range)
+    this.#charges.delete(range)
+    this.#charges.set(range, charge)
+  }
+
+  evict(range: CachedRange): void {
+    const { bytes, onEvicted } = this.#chargeOf(range)
+    this.#charges.delete(range)
+    this.#bytes -= bytes
+    onEvicted()
+  }
+
+  #chargeOf(range: CachedRange): Charge {
+    return must(this.#charges.get(range), 'every cached range is charged')
+  }
+
+  #earn(credit: number): void {
+    this.#credit = Math.min(MAX_CREDIT, this.#credit + credit)
+  }
+}
