@@ -9,6 +9,9 @@ const GB = 1e9
 /** Every collection of Go is a full one. Node.js reports those of the main thread. */
 const FULL_COLLECTIONS =
   /^(?:go_gc_duration_seconds_count|nodejs_gc_duration_seconds_count\{kind="major"\}) (\S+)/gm
+const INPUTS = /^plasma_shard_inputs_total\S* (\S+)/gm
+/** Plasma counts its synced batches under the first of etcd's names. */
+const SYNCS = /^etcd_disk_(?:wal_fsync|backend_commit)_duration_seconds_count (\S+)/gm
 const TURNS = /^plasma_shard_turns_total\S* (\S+)/gm
 
 /** Counters that only rise, by name. A process that has just started has none yet. */
@@ -45,7 +48,13 @@ export class CostMeter {
     return {
       busiestThreadMicros: Math.max(0, ...threads.map(([, micros]) => micros)) / operations,
       packets: this.#total('packets') / operations,
-      ...(this.#cluster.isPlasma && hasMetrics && { turns: this.#total('turns') / operations }),
+      writtenBytes: this.#total('written') / operations,
+      ...(hasMetrics && { syncs: this.#total('syncs') / operations }),
+      ...(this.#cluster.isPlasma &&
+        hasMetrics && {
+          turns: this.#total('turns') / operations,
+          inputs: this.#total('inputs') / operations,
+        }),
       ...(storedBytes > 0 && {
         writeAmplification: this.#total('written') / storedBytes,
         ...(hasMetrics && {
@@ -78,6 +87,8 @@ export class CostMeter {
     return new Map([
       ['collections', sumOf(FULL_COLLECTIONS)],
       ['turns', sumOf(TURNS)],
+      ['inputs', sumOf(INPUTS)],
+      ['syncs', sumOf(SYNCS)],
     ])
   }
 }

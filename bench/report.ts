@@ -170,11 +170,20 @@ function costTable(report: Report): Table {
     results.map(({ system, costs: c }, i) => [
       i === 0 ? title : '',
       system,
-      ...[c?.busiestThreadMicros, c?.packets, c?.turns].map(format),
+      ...[c?.busiestThreadMicros, c?.packets, c?.turns, c?.inputs, c?.syncs, c?.writtenBytes].map(
+        format,
+      ),
       ...[c?.writeAmplification, c?.fullCollectionsPerGB].map(format),
     ]),
   )
-  const perOperation = ['Busiest thread µs/op', 'Packets/op', 'Turns/op']
+  const perOperation = [
+    'Busiest thread µs/op',
+    'Packets/op',
+    'Turns/op',
+    'Inputs/op',
+    'Syncs/op',
+    'Disk B/op',
+  ]
   const header = ['Workload', 'System', ...perOperation, 'Disk B/value B', 'Full GCs/GB']
   return { title: 'Costs', rows: [header, ...rows] }
 }

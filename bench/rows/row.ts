@@ -100,8 +100,13 @@ export interface Costs {
   /** CPU time of the one thread that used most. It limits the rate on a machine with many cores. */
   readonly busiestThreadMicros: number
   readonly packets: number
+  /** Bytes that all nodes together have written to disk. */
+  readonly writtenBytes: number
+  /** Synced writes of all nodes. Only Plasma and etcd report them. */
+  readonly syncs?: number
   /** Absent for the peers. */
   readonly turns?: number
+  readonly inputs?: number
   /** Bytes that a node wrote to disk per byte of value. Absent if the row writes no random values. */
   readonly writeAmplification?: number
   /** A node's full garbage collections per gigabyte of values. Absent likewise. */
@@ -131,8 +136,9 @@ export interface Result {
   readonly error?: string | undefined
 }
 
-export const runsOn = ({ peers = ['etcd'] }: Row, system: string): boolean =>
-  !isPeer(system) || peers.includes(system)
+/** A single node has no links, so TCP makes no difference to it. */
+export const runsOn = ({ peers = ['etcd'], nodes }: Row, system: string): boolean =>
+  isPeer(system) ? peers.includes(system) : system !== 'tcp' || nodes !== 1
 
 export const rateOf = ({ operations, seconds }: Measurement): number => operations / seconds
 

@@ -190,14 +190,10 @@ export function list<T>(item: Schema<T>, max: number): Schema<readonly T[]> {
   const expected = `a list of at most ${max}`
   return {
     shape: { type: 'list', item, max },
-    encode(values) {
-      const tuple = new Array(values.length)
-      for (let i = 0; i < values.length; i++) tuple[i] = item.encode(values[i] as T)
-      return tuple
-    },
+    encode: (values) => values.map((value) => item.encode(value)),
     decode(input) {
       if (!Array.isArray(input) || input.length > max) return fail(expected)
-      const values: T[] = new Array(input.length)
+      const values: T[] = input.slice()
       let i = 0
       try {
         for (; i < input.length; i++) values[i] = item.decode(input[i])
@@ -262,6 +258,8 @@ export function struct<T extends object>(
   const width = names.length
   const minWidth = schemas.findLastIndex(({ shape }) => shape?.type !== 'added') + 1
   const expected = `a tuple of ${width}`
+  // An actor process freezes `Object.prototype`, after which V8 takes ten times as long to fill a hole of `new Array`.
+  const emptyTuple = names.map(() => null)
 
   function encodeInto(tuple: unknown[], offset: number, value: T): void {
     const source = value as Record<string, unknown>
@@ -293,7 +291,7 @@ export function struct<T extends object>(
     decodeWith: (input, target) =>
       Array.isArray(input) ? (decodeFrom(input, 0, target) as typeof target & T) : fail(expected),
     encode(value) {
-      const tuple: unknown[] = new Array(width)
+      const tuple: unknown[] = emptyTuple.slice()
       encodeInto(tuple, 0, value)
       return tuple
     },

@@ -8,6 +8,8 @@ import type { OutgoingSnapshot } from './state-machine.ts'
 type ReaderContext = Pick<Context, 'scan' | 'createTask'>
 
 const MAX_CHUNK_ROWS = 2000
+const CHUNKS_PER_WINDOW = 3
+const MAX_GROWTH = 4
 
 export class SnapshotReader {
   readonly #context: ReaderContext
@@ -23,8 +25,11 @@ export class SnapshotReader {
     this.#head = snapshot.head[Symbol.iterator]()
   }
 
-  /** Reads the next chunk in a later input. Does nothing during a read, or after the last chunk. */
-  read(onChunk: (rows: readonly Row[], last: boolean) => void): void {
+  /**
+   * Reads the next chunk in a later input. Does nothing during a read, or after the last chunk. A chunk of rows from disk is
+   * larger than usual if the transfer's window has room for that, because each chunk costs a scan, a request and a reply.
+   */
+  read(windowBytes: number, onChunk: (rows: readonly Row[], last: boolean) => void): void {
     const [range] = this.#unread
     if (this.#reading || range === undefined) return
     this.#reading = true
@@ -37,7 +42,11 @@ export class SnapshotReader {
       this.#context.createTask('normal', () => finish(this.#takeRows(head))).schedule()
       return
     }
-    const limit = { rows: MAX_CHUNK_ROWS, bytes: this.#chunkBytes }
+    const growth = Math.min(MAX_GROWTH, windowBytes / CHUNKS_PER_WINDOW / this.#chunkBytes)
+    const limit = {
+      rows: MAX_CHUNK_ROWS,
+      bytes: this.#chunkBytes * Math.max(1, Math.floor(growth)),
+    }
     this.#context.scan(range, limit, ({ rows, more }) => {
       // The follower would refuse a damaged row forever. This node must exit, so that an intact one leads.
       for (const [key, record] of rows) openRecord(key, record)

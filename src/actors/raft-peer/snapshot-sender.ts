@@ -236,7 +236,7 @@ export class SnapshotSender<Header> {
 
   #readChunk(transfer: Transfer<Header>): void {
     const { offer, reader, unacknowledged } = transfer
-    reader.read((rows, last) => {
+    reader.read(transfer.window?.limitBytes ?? 0, (rows, last) => {
       // A suspended transfer keeps the chunk too. It is checked again before it resumes.
       const sequence = transfer.acknowledged + unacknowledged.length
       unacknowledged.push({ kind: 'snapshot-chunk', id: offer.id, sequence, rows, last })

@@ -8,7 +8,7 @@
 import { readdirSync, type Stats, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { locks } from 'node:worker_threads'
-import { ClassicLevel } from 'classic-level'
+import { ClassicLevel, type Iterator as LevelIterator } from 'classic-level'
 import type { Bytes } from '../../base/bytes.ts'
 import { STORE_LIMITS } from '../shard-store.ts'
 import type {
@@ -195,13 +195,24 @@ export class LevelStore implements SizedStore {
         }
       }
     } finally {
-      if (bytes > MAX_RETAINED_BYTES) {
-        // An empty read makes it drop the rows.
-        iterator.seek(range.to)
-        await iterator.nextv(1)
-      }
-      await iterator.close()
+      // The caller gets the page at once, and does not wait for these further trips to the thread pool.
+      void release(iterator, bytes > MAX_RETAINED_BYTES ? range.to : undefined)
     }
+  }
+}
+
+/** Closes an iterator. With the `end` of its range, first makes it drop its rows by an empty read. Never rejects. */
+async function release(
+  iterator: LevelIterator<Database, Bytes, Bytes>,
+  end: Bytes | undefined,
+): Promise<void> {
+  try {
+    await using closing = iterator
+    if (end === undefined) return
+    closing.seek(end)
+    await closing.nextv(1)
+  } catch {
+    // The database is closing, and closes its iterators itself.
   }
 }
 

@@ -19,7 +19,7 @@ import {
 } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+
 import type { Bytes } from '../../base/bytes.ts'
 import { CorruptRecord } from '../record.ts'
 import type { SegmentFiles, Series } from '../segments/files.ts'
@@ -89,12 +89,14 @@ export class DiskSegmentFiles implements SegmentFiles {
   }
 
   fetch(segment: number, offset: number, length: number, done: Callback<Bytes>): void {
-    const readBytes = async (fd: number): Promise<Bytes> => {
-      const bytes = Buffer.allocUnsafeSlow(length)
-      const { bytesRead } = await promisify(read)(fd, bytes, 0, length, offset)
-      if (bytesRead < length) throw this.#lostEnd(segment)
-      return bytes
-    }
+    const readBytes = (fd: number) =>
+      new Promise<Bytes>((resolve, reject) => {
+        const bytes = Buffer.allocUnsafeSlow(length)
+        read(fd, bytes, 0, length, offset, (error, count) => {
+          if (error === null && count === length) resolve(bytes)
+          else reject(error ?? this.#lostEnd(segment))
+        })
+      })
     this.#reading.use(this.pathOf(segment), readBytes).then(
       (bytes) => done(undefined, bytes),
       (error) => done(this.#explain(error, segment)),

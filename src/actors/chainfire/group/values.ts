@@ -14,6 +14,7 @@ import type { GroupLimits } from '../../options.ts'
 import { RevisionRow } from '../rows.ts'
 import { PagedCache } from './paged-cache.ts'
 import type { Replica } from './replica.ts'
+import { SharedRows } from './shared-rows.ts'
 
 /** Receives undefined if a snapshot is replacing the rows. */
 type OnValues = (values: readonly KeyValue[] | undefined) => void
@@ -21,10 +22,14 @@ type OnValues = (values: readonly KeyValue[] | undefined) => void
 /** Which of the values that a lookup reads from disk enter the cache. */
 export type Caching = 'all' | 'popular' | 'none'
 
-interface Lookup {
+interface Wanted {
   readonly versions: readonly RevisionId[]
+  /** The pair of each version, once it is found. */
   readonly values: (KeyValue | undefined)[]
   readonly caches: Caching
+}
+
+interface Lookup extends Wanted {
   readonly onValues: OnValues
   /** The rows that have yet to be fetched. */
   readonly rows: MissingRow[]
@@ -52,6 +57,7 @@ const slab = new Slab()
 export class Values {
   readonly #replica: Replica
   readonly #cache: ValueCache
+  readonly #sharedRows: SharedRows
   readonly #lookups = new ChurnMap<number, Lookup>()
   /** The lookups whose next fetch has not started. */
   readonly #waiting = new Fifo<number>()
@@ -62,6 +68,7 @@ export class Values {
   constructor(replica: Replica) {
     this.#replica = replica
     this.#cache = new ValueCache(replica.options.limits)
+    this.#sharedRows = new SharedRows(replica.context, 2 * replica.options.limits.valueCacheBytes)
   }
 
   /**
@@ -71,11 +78,14 @@ export class Values {
   get(versions: readonly RevisionId[], caches: Caching, onValues: OnValues): void {
     const cache = this.#cache
     const values = versions.map((id) => (caches === 'none' ? cache.peek(id) : cache.get(id)))
-    if (!values.includes(undefined)) {
+    const rows = values.includes(undefined)
+      ? this.#readSharedRows({ versions, values, caches })
+      : []
+    if (rows.length === 0) {
       onValues(values as KeyValue[])
       return
     }
-    const lookup = { versions, values, caches, onValues, rows: this.#missingRows(versions, values) }
+    const lookup = { versions, values, caches, onValues, rows }
     this.#lookups.set(++this.#lastLookup, lookup)
     this.#waiting.push(this.#lastLookup)
     this.#startFetches()
@@ -105,7 +115,17 @@ export class Values {
     const lookups = [...this.#lookups.values()]
     this.#lookups.clear()
     this.#cache.clear()
+    this.#sharedRows.clear()
     for (const { onValues } of lookups) onValues(undefined)
+  }
+
+  /** Fills in the values that the shared rows have, and returns the rows that must be fetched. */
+  #readSharedRows(lookup: Wanted): MissingRow[] {
+    return this.#missingRows(lookup.versions, lookup.values).filter((missing) => {
+      const row = this.#sharedRows.get(missing.key)
+      if (row !== undefined) this.#decode(lookup, missing, row)
+      return row === undefined
+    })
   }
 
   #startFetches(): void {
@@ -124,7 +144,7 @@ export class Values {
     this.#replica.context.fetch(rowKeys, (records) => {
       this.#bytesInFlight -= bytes
       if (this.#lookups.has(id)) {
-        for (const [i, row] of rows.entries()) this.#decode(lookup, row, records[i])
+        for (const [i, row] of rows.entries()) this.#onFetched(lookup, row, records[i])
         // A lookup that holds some of its values goes first.
         if (lookup.rows.length > 0) this.#waiting.unshift(id)
         else this.#finish(id, lookup)
@@ -138,13 +158,15 @@ export class Values {
     onValues(values as KeyValue[])
   }
 
-  /** Pairs are copied if keeping them would retain much more than their own bytes. */
-  #decode(
-    { versions, values, caches }: Lookup,
-    missing: MissingRow,
-    record: Bytes | undefined,
-  ): void {
+  #onFetched(lookup: Lookup, missing: MissingRow, record: Bytes | undefined): void {
     const row = new RevisionRow(this.#replica.keys, missing.key, record)
+    const usesRow = this.#decode(lookup, missing, row)
+    if (record && !usesRow && lookup.caches === 'none')
+      this.#sharedRows.add(missing.key, row, record.buffer.byteLength)
+  }
+
+  /** Returns whether the pairs make up most of the row. Otherwise they are copied, so that they do not retain it. */
+  #decode({ versions, values, caches }: Wanted, missing: MissingRow, row: RevisionRow): boolean {
     const pairs = missing.indexes.map((index) => row.find(versions[index] as RevisionId))
     const usesRow = 2 * pairs.reduce((sum, kv) => sum + dataBytes(kv), 0) >= missing.bytes
     missing.indexes.forEach((index, i) => {
@@ -156,6 +178,7 @@ export class Values {
         this.#cache.put(versions[index] as RevisionId, values[index])
       }
     })
+    return usesRow
   }
 
   #admits(caches: Caching, kv: KeyValue): boolean {

@@ -205,7 +205,9 @@ function run(
   }
   if (excess !== undefined) throw excess
   if (isQuery) return { type: 'answered', reply }
-  if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
+  // Only the workflow library writes a run's state, so that state is validated only when it is loaded.
+  const schema = actor.role === 'workflow' ? undefined : actor.state
+  if (changes.record.stateVersion > 0) state.check(schema, `${name} left an invalid state`)
   const reported = caught && { ...exceptionOf(caught.error), stack: stackOf(caught.error) }
   const isDeleted = changes.record.stateVersion === 0
   const indexed = isDeleted ? undefined : entriesOf(actor, changes.record, state, active)

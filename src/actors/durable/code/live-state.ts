@@ -228,9 +228,9 @@ export class LiveState {
 
   /**
    * Validates the state that the handler has left, and adds defaults. Throws if the state is not JSON, is too large, or
-   * does not match the schema. In the last case, the message begins with `complaint`.
+   * does not match the schema, if one is given. In the last case, the message begins with `complaint`.
    */
-  check(schema: z.ZodType, complaint: string): void {
+  check(schema: z.ZodType | undefined, complaint: string): void {
     if (this.#current === undefined) return
     const { root, run } = this.#current
     this.#copyWrites(root, 'state', 1)
@@ -240,7 +240,7 @@ export class LiveState {
       this.#noteMember(parent, key)
     }
     // If the check of the changed members fails, a check of the whole state decides, and gives the right error message.
-    if (!isValid(schema, root, onDefault))
+    if (schema !== undefined && !isValid(schema, root, onDefault))
       checkValue(schema, this.#value, 'state', complaint, onDefault)
     if (this.bytes <= MAX_STATE_BYTES) return
     const { text } = this

@@ -194,7 +194,9 @@ export class RowAccess {
     const complaint = `cannot put a row into ${name}`
     checkKey(schemas, key, complaint)
     if (value === undefined) throw new TypeError(`${complaint}: its value is undefined; use null`)
-    const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
+    // The check adds defaults in place, so it gets a copy. A string, such as a row of a workflow's journal, cannot change.
+    const copy =
+      typeof value === 'string' ? value : parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
     checkValue(schemas.value, copy, 'value', complaint)
     const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
     return rowRecord.encode({ version: this.#options.definition.version, json })

@@ -48,6 +48,8 @@ export interface RequestOptions<Result> {
   readonly whenFull?: Result
   /** True if a part that is left out must have no effect. Otherwise its work item stays in the mailbox and runs later. */
   readonly withdraws?: boolean
+  /** True if the sender gains nothing from an early reply, so that parts are left out only when time is up. */
+  readonly waitsForAll?: boolean
   /** The host's unfinished work items of parts with IDs, by ID. */
   readonly shared?: Map<string, SharedItem<Result>>
 }
@@ -85,7 +87,7 @@ export class HostRequest<Result> {
     this.#usage = usage
     this.#options = options
     this.#results = parts.map(() => undefined)
-    this.#awaitsFirst = parts.some(({ actor }) => actor !== parts[0]?.actor)
+    this.#awaitsFirst = !options.waitsForAll && parts.some(({ actor }) => actor !== parts[0]?.actor)
     this.#timer = context.createTimer(() => this.#leaveOutRest())
   }
 

@@ -210,7 +210,10 @@ export class Host {
         run: (actor) => actor.transact((tx) => applyReport(tx, report)),
       }),
     )
-    this.#serve({ caller, parts, shared: this.#reports })
+    // No attempt waits for the reply to its outcome. On a busy thread, an early reply would have most outcomes sent again,
+    // and each copy that came after its original would cost a load, to find that its task is gone.
+    const waitsForAll = reports.every(({ afterMs }) => afterMs === undefined)
+    this.#serve({ caller, parts, shared: this.#reports, waitsForAll })
   }
 
   /**

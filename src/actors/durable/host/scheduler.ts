@@ -14,6 +14,12 @@ import type { ActiveActor } from './active-actor.ts'
 
 /** A slice ends before a work item that would probably make it longer than this. */
 const SLICE_US = 10_000
+/**
+ * A region runs nothing while it commits a slice's work. When many actors wait, slices are therefore longer, by this much for
+ * each busy actor and up to the maximum. Those actors have to wait for several slices in any case.
+ */
+const SLICE_US_PER_ACTOR = 200
+const MAX_SLICE_US = 30_000
 /** A work item counts as at least this long, so that virtual time also advances in the simulator. */
 const MIN_ITEM_US = 10
 /** An actor is charged at most its `peakUs`, plus this much. */
@@ -105,7 +111,8 @@ export class Scheduler {
   fits(costUs: number): boolean {
     const usedUs = this.#context.stopwatchUs() - this.#sliceStartUs
     const handlers = this.#sliceHandlers
-    return handlers === 0 || (handlers < this.#limits.sliceHandlers && usedUs + costUs < SLICE_US)
+    const sliceUs = Math.min(MAX_SLICE_US, SLICE_US + SLICE_US_PER_ACTOR * this.#busyActors)
+    return handlers === 0 || (handlers < this.#limits.sliceHandlers && usedUs + costUs < sliceUs)
   }
 
   countHandler(): void {

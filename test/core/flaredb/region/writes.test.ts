@@ -78,16 +78,12 @@ describe('Plain writes', () => {
     writeOps(fixture, put('a', '2', { expect: NO_TS }))
   })
 
-  it('are serialized on one key and concurrent on different keys', () => {
+  it('get ascending versions on one key, in their order of arrival', () => {
     const fixture = new RegionFixture()
     const taskIds = [put('a', '1'), put('a', '2'), put('b', '3')].map((op) =>
       fixture.submit(write([op])),
     )
-    assert.equal(
-      fixture.proposals.length,
-      2,
-      'the second write to a key waits until the first is applied',
-    )
+    assert.equal(fixture.proposals.length, 3, 'no unconditional write waits for another')
     fixture.settle()
     const versions = taskIds.map((taskId) => {
       const outcome = fixture.outcomes.get(taskId)
@@ -155,7 +151,7 @@ describe('Plain writes', () => {
     const fixture = new RegionFixture()
     const huge = write([put('a', 'x'.repeat(1024 * 1024)), put('b', 'x'.repeat(1024 * 1024))])
     assert.deepEqual(fixture.run(huge), { type: 'rejected', error: { reason: 'too-large' } })
-    for (let i = 0; i <= 512; i++) fixture.submit(write([put('hot', `${i}`)]))
+    for (let i = 0; i <= 512; i++) fixture.submit(write([put('hot', `${i}`, { expect: NO_TS })]))
     const taskId = fixture.submit(write([put('hot', 'one more')]))
     const outcome = fixture.outcomes.get(taskId)
     assert.ok(outcome?.type === 'rejected' && outcome.error.reason === 'busy')
@@ -240,7 +236,7 @@ describe('An evaluator that is closed or frozen', () => {
   it('reports proposed commands as undetermined and rejects the rest', () => {
     const fixture = new RegionFixture()
     const proposed = fixture.submit(write([put('a', '1')]))
-    const waiting = fixture.submit(write([put('a', '2')]))
+    const waiting = fixture.submit(write([put('a', '2', { expect: NO_TS })]))
     fixture.changeLeader(1)
     assert.deepEqual(fixture.outcomes.get(proposed), { type: 'undetermined' })
     assert.equal(fixture.outcomes.get(waiting)?.type, 'rejected')
@@ -250,7 +246,7 @@ describe('An evaluator that is closed or frozen', () => {
   it('proposes nothing while a split is in the log', () => {
     const fixture = new RegionFixture()
     fixture.submit(write([put('a', '1')]))
-    const waiting = fixture.submit(write([put('a', '2')]))
+    const waiting = fixture.submit(write([put('a', '2', { expect: NO_TS })]))
     fixture.evaluator.freeze()
     fixture.settle()
     const notReady = { type: 'rejected', error: { reason: 'not-ready' } }

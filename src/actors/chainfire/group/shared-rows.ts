@@ -1,0 +1,46 @@
+/**
+ * Keeps the rows that a bulk read has fetched, but used only a small part of, for a few seconds.
+ *
+ * Small versions share a row with those that were written at the same time. A list in pages, or a watcher that needs the
+ * previous values of many deleted keys, reads versions in key order instead. It would thus fetch each row once for every
+ * version in it, which can be dozens of times.
+ *
+ * A row's versions never change, and compaction only removes some, so a kept row is never stale.
+ */
+
+import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import type { RevisionRow } from '../rows.ts'
+
+const KEEP_MS = 10_000
+/** The memory of a kept row beyond its bytes. */
+const OVERHEAD_BYTES = 300
+
+export class SharedRows {
+  readonly #limitBytes: number
+  readonly #expiry: Timer
+  readonly #rows = new Map<KeyText, RevisionRow>()
+  #bytes = 0
+
+  constructor(context: Pick<Context, 'createTimer'>, limitBytes: number) {
+    this.#limitBytes = limitBytes
+    this.#expiry = context.createTimer(() => this.clear())
+  }
+
+  get(key: Bytes): RevisionRow | undefined {
+    return this.#rows.size === 0 ? undefined : this.#rows.get(keyText(key))
+  }
+
+  /** Does nothing once the limit is reached. The rows are needed in random order, so replacing one would gain nothing. */
+  add(key: Bytes, row: RevisionRow, bytes: number): void {
+    if (this.#bytes + bytes + OVERHEAD_BYTES > this.#limitBytes || this.get(key)) return
+    if (this.#rows.size === 0) this.#expiry.start(KEEP_MS)
+    this.#rows.set(keyText(key), row)
+    this.#bytes += bytes + OVERHEAD_BYTES
+  }
+
+  clear(): void {
+    this.#rows.clear()
+    this.#bytes = 0
+  }
+}
