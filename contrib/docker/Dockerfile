@@ -16,6 +16,6 @@ USER 1000:1000
 # Commands that run beside the config find the node without flags.
 WORKDIR /etc/plasma
 VOLUME /var/lib/plasma
-EXPOSE 2379 8081 24791/udp
+EXPOSE 2379 8081 24791/udp 24791/tcp
 ENTRYPOINT ["tini", "--", "plasma"]
 CMD ["node", "--config", "node.yaml"]

@@ -93,7 +93,7 @@ function generateSpec(random: RandomStream, seed: number): FlareSpec {
     tombstonesMs: 0,
     modeChanges: false,
     subscribers: hasHotKey(seed) ? 1 : 0,
-    ...(hasHotKey(seed) && seed % 2 === 0 && { uncommittedBytes: 1024 }),
+    ...(hasHotKey(seed) && seed % 2 === 0 && { uncommittedBytes: 256 }),
   }
 }
 

@@ -225,7 +225,12 @@ export const CHAINFIRE = [
     'applying an entry sees the writes of earlier entries in its batch',
     edit('actors/chainfire/group/applier.ts', 'values.reader(this.#unwritten)', 'values.reader()'),
     // The cache would hide the bug, unless one batch overflows it.
-    edit('actors/chainfire/group/values.ts', 'kv.value.length <= MAX_SMALL_BYTES', 'false'),
+    edit('actors/chainfire/group/values.ts', 'this.#cache.put(version, kv)', 'void version'),
+  ),
+  mutant(
+    'cache-pages-shared',
+    'a page of the cache of large values belongs to one value',
+    edit('actors/chainfire/group/paged-cache.ts', 'this.#pairs.delete(id)', ''),
   ),
   mutant(
     'unfinished-command-visible',

@@ -42,7 +42,7 @@ export const DURABLE = [
   mutant(
     'actor-invalid-state-kept',
     'a handler that leaves an invalid state changes nothing',
-    edit('actors/durable/code/invoke.ts', 'state.check(actor.state, `', 'String(`'),
+    edit('actors/durable/code/invoke.ts', 'state.check(schema, `', 'String(`'),
   ),
   mutant(
     'actor-newer-state-used',

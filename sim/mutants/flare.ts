@@ -2,6 +2,13 @@
 
 import { edit, mutant } from './mutant.ts'
 
+/** A mutant must be caught by what clients see, so this removes the assertion that compares the scan cache with the disk. */
+const WITHOUT_SCAN_CHECK = edit(
+  'actors/flaredb/region/reads.ts',
+  "stored.op !== 'scan' ||",
+  'true ||',
+)
+
 export const FLARE = [
   mutant(
     'backup-reads-latest',
@@ -296,10 +303,48 @@ export const FLARE = [
     'latches-do-not-block',
     'commands on the same key are evaluated serially',
     edit(
-      'core/flaredb/region/evaluate/concurrency.ts',
+      'core/flaredb/region/evaluate/latches.ts',
       'return task.blocked === 0',
       'return task.blocked >= 0',
     ),
+  ),
+  mutant(
+    'conditional-write-pipelined',
+    'a compare-and-swap waits until the earlier writes of its key are applied',
+    edit(
+      'core/flaredb/region/evaluate/pipelining.ts',
+      ' || command.ops.some(({ expect }) => expect !== undefined)',
+      '',
+    ),
+  ),
+  mutant(
+    'retry-pipelined',
+    'a retry that follows its first attempt into the log is applied once',
+    edit('core/flaredb/region/evaluate/pipelining.ts', 'open.sequences.has(sequence) || ', ''),
+  ),
+  mutant(
+    'pipelined-timestamps-repeat',
+    'each pipelined write commits above the one before it',
+    edit('core/flaredb/region/evaluator.ts', 'laterTs(atLeast, abovePipeline)', 'atLeast'),
+    edit('core/flaredb/region/evaluate/latches.ts', 'commitTs > latch.pipelineTs', 'true'),
+  ),
+  mutant(
+    'scan-cache-misses-writes',
+    'the scan cache follows the applied writes',
+    edit('actors/flaredb/region/peer.ts', 'this.#reads.scanCache.onApplied(writes)', ''),
+    WITHOUT_SCAN_CHECK,
+  ),
+  mutant(
+    'scan-cache-filled-late',
+    'a page enters the scan cache with the writes that were applied while it was read',
+    edit('core/flaredb/region/read/scan-cache.ts', 'fill.writes.push([key, write])', ''),
+    WITHOUT_SCAN_CHECK,
+  ),
+  mutant(
+    'scan-cache-hides-old-versions',
+    'a scan of an old snapshot reads a key that has changed since then from disk',
+    edit('core/flaredb/region/read/scan-cache.ts', 'row.commitTs > readTs || ', ''),
+    WITHOUT_SCAN_CHECK,
   ),
   mutant(
     'ids-allocated-twice',

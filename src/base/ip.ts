@@ -60,3 +60,8 @@ function parseIpv6(text: string): IpAddress | undefined {
 
 /** Returns whether a host in its shortest form stands for all addresses of the machine. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
+
+/** Returns the key under which a rate limit counts an address. IPv6 addresses are counted by /64 prefix, because one host usually controls a whole /64. */
+export function networkOf(address: string): string {
+  return parseIp(address)?.toByteArray().slice(0, 8).join('.') ?? address
+}

@@ -65,7 +65,7 @@ export async function randomFreePorts(
 }
 
 async function areFree({ client, http, links }: NodePorts): Promise<boolean> {
-  const free = [isFreeTcp(client), isFreeTcp(http), isFreeUdp('0.0.0.0', links)]
+  const free = [isFreeTcp(client), isFreeTcp(http), isFreeTcp(links), isFreeUdp('0.0.0.0', links)]
   return (await Promise.all(free)).every(Boolean)
 }
 
@@ -75,7 +75,7 @@ const isFreeTcp = (port: number): Promise<boolean> =>
     () => false,
   )
 
-export function isFreeUdp(host: string, port: number): Promise<boolean> {
+function isFreeUdp(host: string, port: number): Promise<boolean> {
   const socket = createSocket('udp4')
   return new Promise((resolve) => {
     socket.once('error', () => socket.close(() => resolve(false)))

@@ -88,7 +88,15 @@ export function setUpThread(
       const shardOf = (group: GroupId) => shardOfKey(actorKeyOf(group), tree.workers)
       const valueRange = shardOf(CHAINFIRE) === shard ? groupRange(CHAINFIRE) : undefined
       const level = { directory, sync, minFreeBytes: tree.limits.minFreeBytes }
-      const opened = await openShardStore({ ...level, shard, shardOf, valueRange, log })
+      const requiredFreeBytes = () => tree.limits.minFreeBytes
+      const opened = await openShardStore({
+        ...level,
+        requiredFreeBytes,
+        shard,
+        shardOf,
+        valueRange,
+        log,
+      })
       if (spec.faults) faulty = new FaultyStore(opened.store)
       store = countingBatches(faulty ?? opened.store, activity)
       return { store, close: opened.close }

@@ -53,8 +53,8 @@ interface ShardStoreOptions {
   /** The keys whose large values are in files. Only the shard that writes those keys has it. */
   readonly valueRange?: KeyRange | undefined
   readonly limits: StoreLimits
-  /** The free space below which the node rejects writes. */
-  readonly minFreeBytes?: number
+  /** Returns the free space below which the node rejects writes. */
+  requiredFreeBytes?(): number
   readonly log: Log
   /** Records a coverage mark. */
   mark?(name: Mark): void
@@ -123,7 +123,7 @@ export class ShardStore implements Store {
     this.#rows.compact(range, done)
   }
 
-  /** Admission control calls this for every write, also one that it rejects, so this is where a full disk is noticed. */
+  /** Also collects deferred garbage if the disk has become too full for it. Admission control calls this for every write. */
   stats(): StoreStats {
     const stats = this.#rows.stats()
     if (this.#reclaims)

@@ -148,7 +148,7 @@ describe('the benchmark report', () => {
     assert.equal(report.results[1]?.ratio, undefined)
     assert.deepEqual(
       report.goals.map(({ isMet }) => isMet),
-      [false, false],
+      [false],
     )
     for (const text of [terminalReport(report), markdownReport(report)]) {
       assert.match(text, /9,000\/s, FAILED/)

@@ -56,7 +56,11 @@ it('follows a name through failures and changes, and warns once per failure', as
   assert.deepEqual(dns.hostsOf('10.0.0.9'), ['10.0.0.9'])
   assert.deepEqual(
     dns.warnings().map(({ host, reason }) => `${host}: ${reason}`),
-    ['peer: ENOTFOUND', 'peer: it has only IPv6 addresses, and links need IPv4', 'peer: ENOTFOUND'],
+    [
+      'peer: ENOTFOUND',
+      'peer: it has only IPv6 addresses, and links need IPv4 unless links.tcp is true',
+      'peer: ENOTFOUND',
+    ],
   )
 })
 

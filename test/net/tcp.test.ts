@@ -11,6 +11,7 @@ import { MAX_REQUESTS_PER_HOST } from '../../src/net/swarm/port-filter.ts'
 import { Prober } from '../../src/net/swarm/prober.ts'
 import { MAX_TCP_HANDSHAKES } from '../../src/net/swarm/receive-limits.ts'
 import type { SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
+import { TcpStream } from '../../src/net/swarm/tcp-stream.ts'
 import { TcpDialer, TcpListener } from '../../src/net/swarm/tcp-transport.ts'
 import { allConnected, HOST, openNode, SECRET, type SwarmNode } from './swarm-nodes.ts'
 
@@ -74,6 +75,22 @@ it('frames arrive in order and once while a link moves from UDP to TCP', async (
   assert.ok(a.recorder.downs.length > 0, 'the sender is told that frames may have been lost')
 })
 
+it('a link falls back to UDP if TCP carries the handshake, but no large frame', async (t) => {
+  const { _writev: write } = TcpStream.prototype
+  t.mock.method(
+    TcpStream.prototype,
+    '_writev',
+    function (this: TcpStream, ...[chunks, done]: Parameters<typeof write>) {
+      if (chunks.some(({ chunk }) => chunk.length > 5000)) done(new Error('the frame is lost'))
+      else write.call(this, chunks, done)
+    },
+  )
+  const [a, b] = await openPair(t, { tcp: true })
+  const timer = setInterval(() => a.links.send(b.name, 'raft', Buffer.alloc(6000)), 20)
+  t.after(() => clearInterval(timer))
+  await b.recorder.until(() => b.recorder.frames.length > 50, 'large frames', 30_000)
+})
+
 async function listen(t: TestContext) {
   const [listener, dialer, keyPair] = [new TcpListener(), new TcpDialer(), createDialKeys()]
   const accepted = Promise.withResolvers<Lane>()
@@ -133,7 +150,7 @@ describe('the TCP port', { timeout: 60_000 }, () => {
     )
   })
 
-  it('lets a new connection displace the oldest, but never an admitted one', async (t) => {
+  it('lets a new connection displace the oldest, but neither an admitted one nor that of another host', async (t) => {
     const { listener, dialer, address, key, accepted, openSocket } = await listen(t)
     t.mock.method(listener.budget, 'admits', () => true)
     // No connection times out, so only the limit can close one.
@@ -147,11 +164,13 @@ describe('the TCP port', { timeout: 60_000 }, () => {
     await dialer.dial('raft', key, address)
     const admitted = await accepted
     admitted.onFrame(() => {})
-    const sockets = Array.from({ length: MAX_TCP_HANDSHAKES + 10 }, openSocket)
+    const joiner = connect({ ...address, localAddress: '127.0.0.2' }).resume()
+    await once(joiner, 'connect')
+    const sockets = Array.from({ length: MAX_TCP_HANDSHAKES + 9 }, openSocket)
     await Promise.all(sockets.slice(0, 10).map(closed))
-    assert.equal(sockets.filter((socket) => !socket.closed).length, MAX_TCP_HANDSHAKES)
+    assert.equal(sockets.filter((socket) => !socket.closed).length, MAX_TCP_HANDSHAKES - 1)
     assert.ok(await dialer.dial('raft', key, address))
-    assert.equal(admitted.closed, false)
+    assert.deepEqual([admitted.closed, joiner.closed], [false, false])
   })
 
   it('limits the rate of handshakes from one host', async (t) => {

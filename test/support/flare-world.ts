@@ -51,10 +51,13 @@ export class FlareWorld {
   flare(node = this.cluster.names[0] as NodeName): AsyncFlareRouter {
     let router = this.#routers.get(node)
     if (router === undefined) {
-      router = createAsyncFlareRouter(this.cluster.node(node).external(1), {
-        node,
-        timeoutMs: 15_000,
-      })
+      router = createAsyncFlareRouter(
+        this.cluster.node(node).external(Math.min(1, this.cluster.workers)),
+        {
+          node,
+          timeoutMs: 15_000,
+        },
+      )
       this.#routers.set(node, router)
     }
     return router

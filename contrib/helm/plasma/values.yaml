@@ -19,6 +19,9 @@ tlsSecret: ""
 
 clusterDomain: cluster.local
 
+# The address on which the nodes listen. For pods that have only IPv6, set "::", and set config.links.tcp to true.
+listenHost: 0.0.0.0
+
 # Keys of docs/reference/config.md, except those for names, addresses and files, which the chart sets.
 config:
   tls:

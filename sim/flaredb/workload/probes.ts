@@ -59,7 +59,7 @@ export class Probes {
 
   /**
    * Sends puts of one key that follow each other into the log. Among them are the commands that must wait instead: a retry
-   * whose first attempt is still in flight, a compare-and-swap, and a transaction.
+   * whose first attempt is still in flight, two competing compare-and-swaps, and a transaction.
    */
   #burst(target: Target): void {
     const [key = '', ...others] = this.#keys.registers
@@ -70,10 +70,11 @@ export class Probes {
       this.#putTwice(target, key, { session, sequence: 1, ackedBelow: 1 })
       this.#put(target, key, () => this.#get(target, [key]))
       this.#put(target, key, ({ outcome }) => {
-        if (outcome && 'version' in outcome)
+        if (!outcome || !('version' in outcome)) return
+        this.#put(target, key)
+        for (let i = 0; i < 2; i++)
           this.#write(target, this.#newWrite(target, key, outcome.version))
       })
-      this.#put(target, key)
       // A transaction in every burst would keep the key locked most of the time.
       if (++this.#bursts % 4 === 0)
         this.#overwrite(target, [key, ...others.slice(-1)], timestamp(session + 1n))

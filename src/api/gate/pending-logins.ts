@@ -1,8 +1,7 @@
 /** Bounds the requests whose token is not verified yet: per connection, per address, and in total. */
 
 import { Holdings } from '../../base/holdings.ts'
-import { type IpNetwork, isInNetwork, parseIp } from '../../base/ip.ts'
-import { networkOf } from '../../core/iam/rate-limiter.ts'
+import { type IpNetwork, isInNetwork, networkOf, parseIp } from '../../base/ip.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import { FORWARDED_FOR } from '../access/gate.ts'
 import { waitingBytesOf } from './waiting-calls.ts'

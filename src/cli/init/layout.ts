@@ -53,9 +53,12 @@ interface Entry {
 
 const ANY_HOST = '0.0.0.0'
 
-/** Returns the wildcard on which the nodes can be reached at their addresses. */
-const wildcardFor = (entries: readonly Entry[]): string =>
-  entries.some(({ address }) => address?.includes(':')) ? '::' : ANY_HOST
+/** Returns the wildcard on which the nodes can be reached at their addresses. With `--tcp`, an IPv6 `--host` says that their names have IPv6 addresses. */
+function wildcardFor(entries: readonly Entry[], { tcp, host }: LayoutOptions): string {
+  const usesIpv6 =
+    (tcp && host?.includes(':')) || entries.some(({ address }) => address?.includes(':'))
+  return usesIpv6 ? '::' : ANY_HOST
+}
 
 export const splitList = (text: string): string[] => text.split(',').map((each) => each.trim())
 
@@ -65,7 +68,8 @@ export function layoutOf(options: LayoutOptions): Layout {
   const isSpread = options.dht !== undefined || entries.some(({ address }) => address !== undefined)
   // A node refuses to offer open access to other machines.
   const host = canonicalHost(
-    options.host ?? (isSpread && options.access === 'iam' ? wildcardFor(entries) : '127.0.0.1'),
+    options.host ??
+      (isSpread && options.access === 'iam' ? wildcardFor(entries, options) : '127.0.0.1'),
   )
   if (host === undefined)
     throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
@@ -148,7 +152,7 @@ function onSeveralMachines(
   const bootstrap = nodes.flatMap(({ address, ports }) =>
     address ? hostPort(address, ports.links) : [],
   )
-  const linksHost = wildcardFor(entries)
+  const linksHost = wildcardFor(entries, options)
   if (linksHost !== ANY_HOST && !options.tcp)
     throw new NodeError('--nodes has an IPv6 address, but links over UDP use IPv4 only; add --tcp')
   return { nodes, linksHost, bootstrap }

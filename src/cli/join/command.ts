@@ -8,7 +8,9 @@ import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import colors from 'picocolors'
 import { must } from '../../base/assert.ts'
-import { findFreePorts, isFreeUdp, parseFirstPort, portsOf } from '../../local/ports.ts'
+import { findFreePorts, parseFirstPort, portsOf } from '../../local/ports.ts'
+import { formatEndpoint } from '../../net/swarm/endpoint.ts'
+import { checkListeners as checkLinkPort } from '../../net/swarm/listeners.ts'
 import { canonicalHost } from '../../node/config/addresses.ts'
 import { type NodeConfig, usersListenerOf } from '../../node/config/schema.ts'
 import { readTlsFiles } from '../../node/config/tls-files.ts'
@@ -196,8 +198,9 @@ async function checkListeners(config: NodeConfig): Promise<void> {
   })) {
     await claimPort(purpose, await resolveListenHost(purpose, host), port)
   }
-  if (await isFreeUdp(links.host, links.port)) return
+  // The cluster may turn out to use TCP, and the ticket is spent by then.
+  if ((await checkLinkPort({ ...links, tcp: true })) === undefined) return
   throw new NodeError(
-    `links: cannot listen on UDP ${links.host}:${links.port}; change --host or --port`,
+    `links: cannot listen on UDP ${formatEndpoint(links)}, or on the same TCP port; change --host or --port`,
   )
 }

@@ -4,7 +4,12 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isWildcard } from '../../base/ip.ts'
 import type { NodePorts } from '../../local/ports.ts'
-import { isLoopback, parseAdvertised, withoutZone } from '../../node/config/addresses.ts'
+import {
+  isLoopback,
+  loopbackFor,
+  parseAdvertised,
+  withoutZone,
+} from '../../node/config/addresses.ts'
 import { checkConfig, formatConfig } from '../../node/config/load.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
@@ -66,9 +71,9 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
   const { directory, ports, host, sets } = local
   const { name, welcome, address, addresses, observedHost } = node
   const usesIpv6 = observedHost.includes(':')
-  const [anyHost, loopback] = usesIpv6 ? ['::', '::1'] : [ANY_HOST, '127.0.0.1']
+  const anyHost = usesIpv6 ? '::' : ANY_HOST
   const listener = (port: number, exposed: boolean) => ({
-    host: host ?? (exposed ? anyHost : loopback),
+    host: host ?? (exposed ? anyHost : loopbackFor(anyHost)),
     port,
   })
   const tls = await tlsOf(local, node)

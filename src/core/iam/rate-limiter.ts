@@ -1,6 +1,6 @@
 /** A keyed rate limiter with bounded memory, using the generic cell rate algorithm (GCRA). */
 
-import { parseIp } from '../../base/ip.ts'
+import { networkOf } from '../../base/ip.ts'
 
 /** Allows `burst` events at once, then one per `intervalMs`. */
 export interface RateLimit {
@@ -65,9 +65,4 @@ function limitsOf(address: string, account: string): readonly (readonly [string,
     [network, ADDRESS_LIMIT],
     [`${network} ${account.slice(0, MAX_ACCOUNT_LENGTH)}`, ACCOUNT_LIMIT],
   ]
-}
-
-/** IPv6 addresses are counted by /64 prefix, because one host usually controls a whole /64. */
-export function networkOf(address: string): string {
-  return parseIp(address)?.toByteArray().slice(0, 8).join('.') ?? address
 }

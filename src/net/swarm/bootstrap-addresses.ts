@@ -4,7 +4,7 @@
  */
 
 import { lookup } from 'node:dns/promises'
-import { isIP, isIPv4 } from 'node:net'
+import { isIP, isIPv4, isIPv6 } from 'node:net'
 import type { Log } from '../../base/ports.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
@@ -22,11 +22,23 @@ const SLOW_LOOKUP_MS = 1_000
 /** Limit per name. A headless Kubernetes service has one address per pod. */
 const MAX_ADDRESSES = 16
 
+/** The settings `links.host` and `links.tcp`, which decide whether a node dials IPv6 addresses. */
+export interface OwnLinks {
+  readonly host?: string
+  readonly tcp?: boolean | undefined
+}
+
+/** Returns the addresses of a name that the node dials. A node that listens on IPv4 prefers IPv4, so that its links can fall back to UDP. */
+export function addressesToDial(found: readonly string[], { host = '', tcp }: OwnLinks): string[] {
+  const usesIpv6 = tcp && (isIPv6(host) || !found.some(isIPv4))
+  return found.filter(usesIpv6 ? isIP : isIPv4)
+}
+
 export class BootstrapAddresses {
   readonly #entries: readonly Endpoint[]
   readonly #log: Log
   readonly #lookup: Lookup
-  readonly #allowsIpv6: boolean
+  readonly #own: OwnLinks
   /** The last good answer for each name. It stays in use while lookups fail. */
   readonly #resolved = new Map<string, readonly string[]>()
   /** The error of each name's last lookup, if it failed. */
@@ -40,9 +52,9 @@ export class BootstrapAddresses {
     entries: readonly Endpoint[],
     log: Log,
     lookup: Lookup = systemLookup,
-    allowsIpv6 = false,
+    own: OwnLinks = {},
   ) {
-    this.#allowsIpv6 = allowsIpv6
+    this.#own = own
     this.#entries = entries
     this.#log = log
     this.#lookup = lookup
@@ -78,7 +90,7 @@ export class BootstrapAddresses {
   }
 
   #isUsable(host: string): boolean {
-    return this.#allowsIpv6 ? isIP(host) !== 0 : isIPv4(host)
+    return this.#own.tcp ? isIP(host) !== 0 : isIPv4(host)
   }
 
   async #refresh(name: string, round: number): Promise<void> {
@@ -106,11 +118,9 @@ export class BootstrapAddresses {
       this.#fail(name, (error as NodeJS.ErrnoException).code ?? String(error))
       return
     }
-    // A host with both kinds of address is dialed over IPv4, so that its link can fall back to UDP.
-    const usable = results.some(isIPv4)
-      ? results.filter(isIPv4)
-      : results.filter((host) => this.#isUsable(host))
-    const addresses = [...new Set(usable)].sort().slice(0, MAX_ADDRESSES)
+    const addresses = [...new Set(addressesToDial(results, this.#own))]
+      .sort()
+      .slice(0, MAX_ADDRESSES)
     if (addresses.length === 0) {
       this.#fail(name, 'it has only IPv6 addresses, and links need IPv4 unless links.tcp is true')
       return

@@ -219,7 +219,7 @@ export class Connector {
     peer?: PeerIdentity,
   ): void {
     const { initiator: outbound, remoteHost: host, remoteKey } = lane
-    // An inbound TCP connection comes from a new port each time, so only its host tells the sender.
+    // An inbound TCP connection comes from a new port each time, so the sender is identified by its host alone.
     const address =
       lane.remoteAddress ?? (lane.route.type === 'tcp' && host ? { host, port: 0 } : undefined)
     this.#deps.onRejected({

@@ -1,7 +1,9 @@
 /**
  * Makes one attempt to link with a peer, or to improve its link, and chooses between TCP and UDP for it. `contacts.ts` decides when.
  *
- * With `links.tcp`, TCP gets a head start, and UDP is tried too if TCP has not succeeded by then, as in Happy Eyeballs (RFC 8305).
+ * With `links.tcp`, TCP gets a head start, and UDP is tried too if TCP has not succeeded by then. The order is reversed while
+ * TCP links to the peer keep failing (see `tcp-health.ts`).
+ *
  * A link never changes its transport. A better link replaces it, which the runtime sees as one link going down and another
  * coming up. So frames of the two transports are never interleaved.
  *
@@ -9,17 +11,18 @@
  * UDP works too: the *signal lane*. It carries no frames, and the link stays up without it.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { LinkFailure } from '../link.ts'
 import type { Connector, ConnectResult } from './connector.ts'
 import type { Contact, DialOutcome } from './contacts.ts'
-import { formatEndpoint } from './endpoint.ts'
+import { firstLane, preferringTcp, TCP_HEAD_START_MS, within } from './dial-race.ts'
+import { DIAL_TIMEOUT_MS, formatEndpoint } from './endpoint.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 import { createDialKeys, rendezvousKeys } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { isDialable } from './neighbors.ts'
 import type { Session, Sessions } from './session.ts'
-import { firstLane, type TcpDialer } from './tcp-transport.ts'
+import type { TcpHealth } from './tcp-health.ts'
+import type { TcpDialer } from './tcp-transport.ts'
 import type { UdpTransport } from './udp-transport.ts'
 
 type Failure = Omit<LinkFailure, 'atMs'>
@@ -29,11 +32,11 @@ interface LinkDialerDeps {
   readonly tcp: TcpDialer | undefined
   readonly connector: Connector
   readonly sessions: Sessions
+  readonly tcpHealth: TcpHealth
   onFailure(contact: Contact, failure: Failure): void
 }
 
-const TCP_HEAD_START_MS = 500
-/** Where UDP is blocked, its attempts take seconds. After this long, they go on in the background, and do not delay the next one over TCP. */
+/** Where UDP is blocked, an attempt over UDP takes seconds. After this long, the dialer leaves it running, so that TCP can be tried again. */
 const UDP_WAIT_MS = 250
 
 const NO_ANSWER: ConnectResult = {
@@ -43,7 +46,7 @@ const NO_ANSWER: ConnectResult = {
 
 export class LinkDialer {
   readonly #deps: LinkDialerDeps
-  /** The attempts over UDP that are in progress, by the peer's key. */
+  /** The attempts over UDP that are in progress, or whose rejection is not reported yet, by the peer's key. */
   readonly #udpAttempts = new Map<string, Promise<ConnectResult>>()
 
   constructor(deps: LinkDialerDeps) {
@@ -70,22 +73,39 @@ export class LinkDialer {
   async probe(address: Endpoint): Promise<Failure | undefined> {
     const { tcp, connector } = this.#deps
     const overTcp = tcp?.dial('rendezvous', rendezvousKeys().publicKey, address)
-    const lane = await firstLane([overTcp, this.#dialRendezvous(address)])
+    const lane = await preferringTcp(overTcp, () => this.#dialRendezvous(address))
     if (lane !== undefined) return connector.probe(lane)
     return { cause: 'no-answer', reason: `no answer at ${formatEndpoint(address)}` }
   }
 
   async #dialBoth(tcp: TcpDialer, contact: Contact): Promise<ConnectResult> {
     const { publicKey } = contact
+    const { tcpHealth, sessions } = this.#deps
+    if (tcpHealth.avoidsTcp(publicKey)) {
+      await within(DIAL_TIMEOUT_MS, this.#attemptOverUdp(contact))
+      if (sessions.withKey(publicKey) !== undefined) return { outcome: 'connected' }
+    }
     const overTcp = this.#dialTcp(tcp, contact)
     const early = await within(TCP_HEAD_START_MS, overTcp)
     if (early?.outcome === 'rejected') return early
-    const overUdp =
+    const overUdp = this.#attemptOverUdp(contact)
+    const tcpResult = await overTcp
+    const udpResult = await within(tcpResult === NO_ANSWER ? UDP_WAIT_MS : 0, overUdp)
+    if (udpResult !== undefined) this.#udpAttempts.delete(publicKey)
+    return tcpResult === NO_ANSWER ? (udpResult ?? NO_ANSWER) : tcpResult
+  }
+
+  /** Returns the peer's current attempt over UDP, or starts one. */
+  #attemptOverUdp(contact: Contact): Promise<ConnectResult> {
+    const { publicKey } = contact
+    const attempt =
       this.#udpAttempts.get(publicKey) ??
-      this.#dialUdp(contact).finally(() => this.#udpAttempts.delete(publicKey))
-    this.#udpAttempts.set(publicKey, overUdp)
-    const result = await overTcp
-    return result === NO_ANSWER ? ((await within(UDP_WAIT_MS, overUdp)) ?? result) : result
+      this.#dialUdp(contact).then((result) => {
+        if (result.outcome !== 'rejected') this.#udpAttempts.delete(publicKey)
+        return result
+      })
+    this.#udpAttempts.set(publicKey, attempt)
+    return attempt
   }
 
   async #dialTcp(tcp: TcpDialer, { publicKey, addresses }: Contact): Promise<ConnectResult> {
@@ -123,7 +143,7 @@ export class LinkDialer {
     return { outcome: 'failed' }
   }
 
-  /** Only the node that has dialed the link dials its signal lane, because the other node is known to be reachable. */
+  /** Only the node that has dialed the link dials its signal lane, because only that node knows an address at which its peer answers. */
   #needsSignalLane({ raft, signalLane }: Session): boolean {
     const canDial =
       this.#deps.udp && raft.initiator && raft.remoteAddress && isDialable(raft.remoteAddress)
@@ -142,7 +162,3 @@ export class LinkDialer {
     return this.#deps.udp?.dialer.dial(rendezvousKeys().publicKey, createDialKeys(), [address])
   }
 }
-
-/** Resolves like `promise`, or to undefined if that takes longer. */
-const within = <T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> =>
-  Promise.race([promise, sleep(timeoutMs, undefined, { ref: false })])

@@ -13,12 +13,12 @@ type ListenOptions = Pick<SwarmOptions, 'host' | 'port' | 'tcp'>
 export interface Listeners<Udp = OpenEndpoint> {
   /** The bound IP address and port. */
   readonly address: Endpoint
-  /** Undefined for a particular IPv6 address, because hyperswarm supports only IPv4. */
+  /** Undefined for any IPv6 address other than `::`, because hyperswarm supports only IPv4. */
   readonly udp: Udp | undefined
   readonly tcp: TcpListener | undefined
 }
 
-/** For port 0, the system picks a free TCP port, whose number may be in use for UDP. */
+/** For port 0, the system picks a free TCP port, whose number may be in use for UDP. The node then tries another port. */
 const ANY_PORT_ATTEMPTS = 8
 
 /** Binds the port, or a free one for port 0. Rejects with a message for the operator. */

@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { networkOf } from '../../base/ip.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
 const REQUEST = 0x03
@@ -127,7 +128,8 @@ export class HandshakeBudget {
   admits(host: string): boolean {
     const nowMs = performance.now()
     return (
-      this.#anyHost.take(nowMs, host) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
+      this.#anyHost.take(nowMs, networkOf(host)) ||
+      (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
     )
   }
 }

@@ -18,6 +18,7 @@ import {
   memberHello,
   type ProvedApplication,
 } from '../join-messages.ts'
+import { firstLane, preferringTcp } from './dial-race.ts'
 import { openLane } from './endpoint.ts'
 import { createDialingDht } from './guarded-dht.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
@@ -26,7 +27,7 @@ import { BETWEEN_PORTS, type Lane } from './lane.ts'
 import { WILDCARD_HOST } from './link-port.ts'
 import { isDialable } from './neighbors.ts'
 import { OutsideDht } from './outside-dht.ts'
-import { firstLane, TcpDialer } from './tcp-transport.ts'
+import { TcpDialer } from './tcp-transport.ts'
 
 /** Connections that a member serves at a time. */
 export const MAX_JOINERS = 32
@@ -125,21 +126,19 @@ export class RedemptionClient {
   readonly #dht = createDialingDht()
   readonly #tcp = new TcpDialer()
   #outside: OutsideDht | undefined
+  #closed = false
 
   /** Connects to `address`, and checks that the node there has one of `keys`. Never rejects. */
   async contact({ host, port }: Endpoint, keys: readonly Bytes[]): Promise<Contact> {
-    const resolved = await lookup(host, { order: 'ipv4first' }).catch(() => undefined)
+    const resolved = await lookup(host, { all: true }).catch(() => undefined)
     if (resolved === undefined) return { type: 'unresolved' }
     try {
-      const address = { host: resolved.address, port }
-      const { publicKey } = joinKeys()
-      const overUdp = isDialable(address)
-        ? this.#dht.connect(publicKey, { relayAddresses: [address] })
-        : undefined
-      const lane = await firstLane([
-        overUdp && openLane(overUdp, 'outbound', BETWEEN_PORTS, STEP_TIMEOUT_MS),
-        this.#tcp.dial('join', publicKey, address),
-      ])
+      const firstOfEachFamily = [4, 6].flatMap(
+        (version) => resolved.find(({ family }) => family === version) ?? [],
+      )
+      const lane = await firstLane(
+        firstOfEachFamily.map(({ address }) => this.#dial({ host: address, port })),
+      )
       return lane === undefined ? { type: 'silent' } : await identify(lane, keys)
     } catch {
       return { type: 'silent' }
@@ -162,8 +161,18 @@ export class RedemptionClient {
   }
 
   async close(): Promise<void> {
+    this.#closed = true
     this.#tcp.close()
     await Promise.all([this.#dht.destroy({ force: true }), this.#outside?.close()])
+  }
+
+  #dial(address: Endpoint): Promise<Lane | undefined> {
+    const { publicKey } = joinKeys()
+    return preferringTcp(this.#tcp.dial('join', publicKey, address), () => {
+      if (this.#closed || !isDialable(address)) return undefined
+      const stream = this.#dht.connect(publicKey, { relayAddresses: [address] })
+      return openLane(stream, 'outbound', BETWEEN_PORTS, STEP_TIMEOUT_MS)
+    }).catch(() => undefined)
   }
 }
 

@@ -42,6 +42,7 @@ import { type Listeners, openListeners } from './listeners.ts'
 import { ProbeServer } from './probe.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { CachedPeer, Rejection, SwarmOptions } from './swarm-options.ts'
+import { TcpHealth } from './tcp-health.ts'
 import { type Service, TcpDialer, type TcpListener } from './tcp-transport.ts'
 import { UdpTransport } from './udp-transport.ts'
 
@@ -66,7 +67,7 @@ export interface SwarmLinks extends Links {
 export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks> {
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
-  const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup, options.tcp)
+  const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup, options)
   // First, so that the lookup of `host` does not queue behind slow bootstrap names.
   const listeners = await openListeners(options)
   await addresses.start()
@@ -98,6 +99,7 @@ class HyperswarmLinks implements SwarmLinks {
   readonly #udp: UdpTransport | undefined
   readonly #tcpListener: TcpListener | undefined
   readonly #tcpDialer: TcpDialer | undefined
+  readonly #tcpHealth: TcpHealth
   readonly #sessions: Sessions
   readonly #contacts: Contacts
   readonly #discovery: PeerDiscovery
@@ -135,6 +137,7 @@ class HyperswarmLinks implements SwarmLinks {
         onFound: (publicKey, [seenAt]) => seenAt && this.#contacts.suggest(publicKey, seenAt),
         onPeerVerdict: () => this.#savePeers(),
       })
+    this.#tcpHealth = new TcpHealth(options.clock)
     this.#tcpListener = tcp
     this.#tcpDialer = tcp && new TcpDialer(address.host)
     for (const purpose of ['raft', 'bulk', 'rendezvous'] as const)
@@ -144,6 +147,7 @@ class HyperswarmLinks implements SwarmLinks {
     this.#dialer = new LinkDialer({
       udp: this.#udp,
       tcp: this.#tcpDialer,
+      tcpHealth: this.#tcpHealth,
       connector: this.#connector,
       sessions: this.#sessions,
       onFailure: ({ name }, failure) => this.#recordFailure(name, failure),
@@ -234,8 +238,8 @@ class HyperswarmLinks implements SwarmLinks {
   setBootstrap(entries: readonly string[]): void {
     const bootstrap = entries.map(parseEndpoint)
     this.#addresses.close()
-    const { log, lookup, tcp } = this.#options
-    this.#addresses = new BootstrapAddresses(bootstrap, log, lookup, tcp)
+    const { log, lookup } = this.#options
+    this.#addresses = new BootstrapAddresses(bootstrap, log, lookup, this.#options)
     void this.#addresses.start()
     void this.#discovery.probeAll(bootstrap)
   }
@@ -410,6 +414,7 @@ class HyperswarmLinks implements SwarmLinks {
   #onSessionEnd(session: Session, reason: string, wasUp: boolean): void {
     const { peer } = session
     this.#sessions.remove(session)
+    this.#tcpHealth.onSessionEnd(session)
     this.#recordFailure(peer.name, { cause: 'closed', reason })
     if (wasUp) {
       this.#options.log.warn({ peer: peer.name, reason }, 'link is down')

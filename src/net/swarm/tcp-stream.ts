@@ -1,10 +1,10 @@
 /**
- * A TCP connection in the form that a lane expects beneath its encryption, with limits for a peer that is not admitted yet.
+ * Adapts a TCP socket so that it can carry a lane's encrypted stream, and limits what a peer may send until it is admitted.
  *
  * The encrypted stream frames each message with a length of three bytes, and allocates that much as soon as it has read the
  * length. A stranger could thus make it allocate 16 MiB. So until the peer is admitted, this class reads the lengths itself, and
  * closes the connection if they add up to more than `receive-limits.ts` allows. It also passes on only one message per turn
- * of the event loop, because the handshake must have checked the peer's proof before the next, larger message counts.
+ * of the event loop. The handshake can thus check the peer's proof, which raises the limit, before the next message is counted against it.
  */
 
 import type { Socket } from 'node:net'
@@ -24,7 +24,7 @@ export class TcpStream extends Duplex implements Carrier {
   readonly remotePort: number
   /** Node cannot read the kernel's estimate, so this is the time from the first write to its answer, in milliseconds. */
   rtt = 0
-  /** The lane reports the progress of its handshake here. */
+  /** A lane calls these functions as it would call `ReceiveLimits` for a UDP stream. It calls `remove` once the peer is admitted. */
   readonly userData = {
     markAuthenticated: (): void => {
       this.#nextStep &&= 'admission'

@@ -9,7 +9,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, isIP, type Server, type Socket } from 'node:net'
 import NoiseStream from '@hyperswarm/secret-stream'
-import { isWildcard } from '../../base/ip.ts'
+import { isWildcard, networkOf } from '../../base/ip.ts'
 import { DIAL_TIMEOUT_MS, KEY_BYTES, openLane } from './endpoint.ts'
 import type { Endpoint, KeyPair } from './hyperswarm-types.ts'
 import { createDialKeys } from './identity.ts'
@@ -29,13 +29,19 @@ interface Handler {
   onLane(lane: Lane): void
 }
 
+interface Source {
+  readonly network: string
+  /** Whether one of the node's peers is known at the connection's address. */
+  readonly isKnown: boolean
+}
+
 /** Accepts lanes. The connections that are not admitted yet are limited in rate, number, bytes and time. */
 export class TcpListener {
   readonly budget = new HandshakeBudget()
   readonly #server: Server = createServer({ noDelay: true }, (socket) => this.#accept(socket))
   readonly #handlers = new Map<number | undefined, Handler>()
-  /** The connections that are not admitted yet, oldest first, each with whether it comes from a peer's host. */
-  readonly #handshakes = new Map<Socket, boolean>()
+  /** The connections that are not admitted yet, with the oldest first. */
+  readonly #handshakes = new Map<Socket, Source>()
 
   /** Returns the bound port. Rejects with the system's error. */
   async listen(address: Endpoint): Promise<number> {
@@ -64,7 +70,10 @@ export class TcpListener {
       return
     }
     if (this.#handshakes.size >= MAX_TCP_HANDSHAKES) this.#displaceOldest()
-    this.#handshakes.set(socket, this.budget.isKnownHost(host))
+    this.#handshakes.set(socket, {
+      network: networkOf(host),
+      isKnown: this.budget.isKnownHost(host),
+    })
     socket.on('close', () => this.#handshakes.delete(socket))
     socket.setTimeout(DIAL_TIMEOUT_MS, () => socket.destroy())
     socket.once('data', (chunk: Buffer) => {
@@ -75,10 +84,18 @@ export class TcpListener {
     })
   }
 
-  /** Idle connections must not keep a peer out, so an old one makes room, and a stranger's goes first. */
+  /** Closes the oldest connection of the stranger who has the most, so that a flood displaces its own connections, and not those of a peer or a joiner. */
   #displaceOldest(): void {
     const all = [...this.#handshakes]
-    const [socket] = all.find(([, isKnown]) => !isKnown) ?? (all[0] as [Socket, boolean])
+    const strangers = all.filter(([, { isKnown }]) => !isKnown)
+    const byNetwork = Map.groupBy(
+      strangers.length > 0 ? strangers : all,
+      ([, { network }]) => network,
+    )
+    const busiest = byNetwork
+      .values()
+      .reduce((most, next) => (next.length > most.length ? next : most))
+    const [socket] = busiest[0] as [Socket, Source]
     this.#handshakes.delete(socket)
     socket.destroy()
   }
@@ -108,7 +125,7 @@ export class TcpDialer {
     return socket && this.open(socket, service, publicKey)
   }
 
-  /** Does the first half of `dial`. Rejects with the system's error, or with an `AbortError` if nothing answers in time. */
+  /** Opens a TCP connection. Rejects with the system's error, or with an `AbortError` if nothing answers in time. */
   async connect({ host, port }: Endpoint): Promise<Socket> {
     if (this.#closed) throw new Error('the dialer is closed')
     const localAddress =
@@ -124,9 +141,9 @@ export class TcpDialer {
     }
   }
 
-  /** Does the second half of `dial`. */
+  /** Starts the encrypted stream on a connection. Resolves to undefined on failure. */
   async open(socket: Socket, service: Service, publicKey: Buffer): Promise<Lane | undefined> {
-    // Keys come from other nodes.
+    // The key comes from another node, and one of the wrong length would make the Noise library throw.
     if (publicKey.length !== KEY_BYTES) return void socket.destroy()
     socket.write(Uint8Array.of(SERVICES.indexOf(service)))
     const options = {
@@ -143,20 +160,4 @@ export class TcpDialer {
     this.#closed = true
     for (const socket of this.#sockets) socket.destroy(new Error('the dialer is closed'))
   }
-}
-
-/** Resolves to the first lane that opens, and closes the later ones. Resolves to undefined if none opens. */
-export function firstLane(
-  attempts: readonly (Promise<Lane | undefined> | undefined)[],
-): Promise<Lane | undefined> {
-  return new Promise((resolve) => {
-    let first: Lane | undefined
-    const settled = attempts.map(async (attempt) => {
-      const lane = await attempt
-      first ??= lane
-      if (lane !== first) lane?.close('another connection was faster')
-      else if (lane !== undefined) resolve(lane)
-    })
-    void Promise.all(settled).then(() => resolve(undefined))
-  })
 }

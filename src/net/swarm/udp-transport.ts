@@ -58,7 +58,7 @@ export class UdpTransport {
   }
 }
 
-/** A socket that is bound to one address does not follow the machine to another, and reports no error. */
+/** Warns if the machine loses the address to which the socket is bound. The socket would just stop working, without an error. */
 function warnIfUnbound({ dht, address: { host } }: OpenEndpoint, { log }: SwarmOptions): void {
   if (host === WILDCARD_HOST || host.startsWith('127.')) return
   dht.on('network-change', (interfaces) => {

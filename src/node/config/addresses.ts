@@ -35,7 +35,8 @@ export const hostPort = (host: string, port: number): string =>
 export const localAddress = (host: string, port: number): string =>
   hostPort(isWildcard(host) ? loopbackFor(host) : host, port)
 
-function loopbackFor(wildcard: string): string {
+/** Returns 127.0.0.1, unless the wildcard is `::` and the machine has no IPv4 at all. */
+export function loopbackFor(wildcard: string): string {
   const hasIpv4 = () =>
     Object.values(networkInterfaces())
       .flat()

@@ -106,6 +106,20 @@ const RULES: readonly Rule[] = [
       fix: 'use different ports for client, http and users',
     }
   },
+  (config) => {
+    const { client, http, links } = config
+    const overlaps = (host: string) => host === links.host || [host, links.host].some(isWildcard)
+    const isTaken = [client, http, usersListenerOf(config) ?? []]
+      .flat()
+      .some(({ host, port }) => port === links.port && overlaps(host))
+    if (!links.tcp || links.port === 0 || !isTaken) return undefined
+    const message = `TCP port ${links.port} is used twice in this file`
+    return {
+      path: ['links', 'port'],
+      message,
+      fix: 'with links.tcp, links need a port of their own',
+    }
+  },
   ({ backup }) => {
     if (backup.directory === undefined || backup.s3 === undefined) return undefined
     const fix = 'remove one of them; another node can back up to the other place'

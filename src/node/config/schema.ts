@@ -73,6 +73,8 @@ const cluster = z
 const linkAddress = z
   .string()
   .regex(/^.+:\d{1,5}$/, { error: 'must be host:port, like 127.0.0.1:24791' })
+  // An IPv6 address has many spellings, and a node must recognize its own in the list.
+  .overwrite((text) => text.replace(/^\[(.+)\]/, (_, host) => `[${canonicalHost(host) ?? host}]`))
 
 const links = z
   .strictObject({

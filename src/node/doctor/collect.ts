@@ -11,6 +11,7 @@ import { isWildcard } from '../../base/ip.ts'
 import { overlaps, VERSION_0_5, VERSIONS } from '../../base/versions.ts'
 import { sortedMembers } from '../../core/membership/identity.ts'
 import { decodeGreeting } from '../../net/node-profile.ts'
+import { addressesToDial, type OwnLinks } from '../../net/swarm/bootstrap-addresses.ts'
 import { formatEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
 import type { Endpoint } from '../../net/swarm/hyperswarm-types.ts'
 import { checkListeners } from '../../net/swarm/listeners.ts'
@@ -45,12 +46,12 @@ export async function collectFacts(config: NodeConfig, status: Status): Promise<
   const hosts = machineAddresses()
   const resolved = await Promise.all(
     entriesOf(config, node, process).map((entry) =>
-      resolve(entry, config.links.tcp && entry.origin !== 'links.dht'),
+      resolve(entry, entry.origin === 'links.dht' ? {} : config.links),
     ),
   )
   const ownHosts = isWildcard(config.links.host)
     ? undefined
-    : await resolveHost(config.links.host, config.links.tcp)
+    : await resolveHost(config.links.host, config.links)
   const isOwn = ({ host, port }: Endpoint): boolean =>
     port === config.links.port &&
     (Array.isArray(ownHosts) ? ownHosts.includes(host) : isLoopback(host) || hosts.includes(host))
@@ -142,9 +143,9 @@ interface Target extends Entry {
   readonly endpoint: Endpoint | string
 }
 
-async function resolve(entry: Entry, allowsIpv6: boolean): Promise<Target[]> {
+async function resolve(entry: Entry, own: OwnLinks): Promise<Target[]> {
   const { host, port } = parseEndpoint(entry.entry)
-  const hosts = port > 0 && port < 65_536 ? await resolveHost(host, allowsIpv6) : 'PORT'
+  const hosts = port > 0 && port < 65_536 ? await resolveHost(host, own) : 'PORT'
   if (typeof hosts === 'string') return [{ ...entry, address: entry.entry, endpoint: hosts }]
   return hosts.map((ip) => ({
     ...entry,
@@ -154,11 +155,11 @@ async function resolve(entry: Entry, allowsIpv6: boolean): Promise<Target[]> {
 }
 
 /** Returns the addresses that the node would dial, or the reason why there are none. */
-async function resolveHost(host: string, allowsIpv6: boolean): Promise<string[] | string> {
+async function resolveHost(host: string, own: OwnLinks): Promise<string[] | string> {
   const resolving = lookup(host, { all: true }).then(
     (found) => {
       const all = found.map(({ address }) => address)
-      const addresses = allowsIpv6 && !all.some(isIPv4) ? all : all.filter(isIPv4)
+      const addresses = addressesToDial(all, own)
       return addresses.length === 0 ? 'IPV6' : addresses.slice(0, MAX_ADDRESSES)
     },
     (error: NodeJS.ErrnoException) => error.code ?? 'ENOTFOUND',

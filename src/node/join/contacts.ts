@@ -1,7 +1,7 @@
 /** Chooses the members and addresses that a ticket names. */
 
 import { readFileSync } from 'node:fs'
-import { isIPv4 } from 'node:net'
+import { isIPv4, isIPv6 } from 'node:net'
 import { join } from 'node:path'
 import type { TicketContacts } from '../../api/membership/deps.ts'
 import { MAX_TICKET_ADDRESSES } from '../../api/membership/ticket.ts'
@@ -84,8 +84,13 @@ function dhtOf({ links: { dht }, secret }: InvitingNode, roster: Roster): Ticket
 
 function ownHosts(host: string): readonly string[] {
   if (!isWildcard(host)) return [host]
-  if (host === '::') return [...machineAddresses().slice(0, MAX_OWN_ADDRESSES), '::1']
-  return [...machineAddresses().filter(isIPv4).slice(0, MAX_OWN_ADDRESSES), '127.0.0.1']
+  const families = host === '::' ? [isIPv4, isIPv6] : [isIPv4]
+  const own = families.flatMap((isOfFamily) =>
+    machineAddresses()
+      .filter(isOfFamily)
+      .slice(0, MAX_OWN_ADDRESSES / families.length),
+  )
+  return [...own, host === '::' ? '::1' : '127.0.0.1']
 }
 
 function boundPort(data: string): number {

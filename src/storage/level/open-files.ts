@@ -12,6 +12,8 @@ import { Fifo } from '../../base/fifo.ts'
 interface OpenFile {
   readonly fd: Promise<number>
   reads: number
+  /** Set once the file is to be closed after its last read. */
+  closing?: PromiseWithResolvers<void>
 }
 
 /** Tries to begin an operation, and returns false if that has to wait for a read to end. */
@@ -43,9 +45,10 @@ export class OpenFiles {
   close(path: string): Promise<void> {
     return new Promise((resolve) =>
       this.#enqueue(() => {
-        const isIdle = !this.#files.get(path)?.reads
-        if (isIdle) resolve(this.#closeIdle(path))
-        return isIdle
+        const file = this.#files.get(path)
+        if (file?.reads) file.closing ??= Promise.withResolvers()
+        resolve(file?.closing?.promise ?? this.#closeIdle(path))
+        return true
       }),
     )
   }
@@ -87,6 +90,7 @@ export class OpenFiles {
       throw error
     } finally {
       file.reads -= 1
+      if (file.reads === 0) file.closing?.resolve(this.#closeIdle(path))
       this.#startWaiting()
     }
   }

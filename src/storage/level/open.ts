@@ -20,7 +20,10 @@ interface OpenOptions extends LevelStoreOptions {
   readonly log: Log
   /** See `ShardStore`. */
   readonly valueRange?: KeyRange | undefined
+  requiredFreeBytes?(): number
 }
+
+const SPACE_CHECK_MS = 5000
 
 export interface OpenStore {
   readonly store: Store
@@ -39,7 +42,16 @@ export async function openShardStore(
     if (options.shard === 0) await placeLogs(level, options, options.shardOf)
     const { store, close } = recoverShard(level, options, options.shard)
     store.startReclaiming()
-    return { store, close: () => close().then(() => level.close()) }
+    // Another shard or program can fill the disk while this shard is idle. The call makes the store notice that.
+    const spaceCheck =
+      options.valueRange && setInterval(() => store.stats(), SPACE_CHECK_MS).unref()
+    return {
+      store,
+      close() {
+        clearInterval(spaceCheck)
+        return close().then(() => level.close())
+      },
+    }
   })
 }
 

@@ -44,14 +44,14 @@ interface LargeValuesOptions {
   /** Its values must be records. No other store may write or read them. */
   readonly range: KeyRange
   readonly limits: ValueLimits
-  /** The free space below which the node rejects writes. */
-  readonly minFreeBytes?: number
+  /** Returns the free space below which the node rejects writes. A reload of the config can change it. */
+  requiredFreeBytes?(): number
   mark?(name: Mark): void
 }
 
 /** A file stays if this share of it is live. */
 const MIN_LIVE_SHARE = 3 / 4
-/** A file can be deferred if this share of it is live. Freeing a byte then moves at most half a byte, instead of three. */
+/** A file can be deferred if this share of it is live. The files that are not deferred then have at least two dead bytes for each byte that moves. */
 const MIN_DEFERRED_LIVE_SHARE = 1 / 3
 /** Deferred garbage may be as large as this share of the space that is left for writes. */
 const MAX_DEFERRED_SPACE_SHARE = 1 / 8
@@ -203,7 +203,8 @@ export class LargeValues implements SizedStore {
 
   #hasRoomFor(garbageBytes: number, freeBytes: number): boolean {
     return (
-      garbageBytes <= (freeBytes - (this.#options.minFreeBytes ?? 0)) * MAX_DEFERRED_SPACE_SHARE
+      garbageBytes <=
+      (freeBytes - (this.#options.requiredFreeBytes?.() ?? 0)) * MAX_DEFERRED_SPACE_SHARE
     )
   }
 

@@ -260,3 +260,11 @@ test("a user's calls may take a quarter of the thread's queue, and those of all 
   queued.add('a', 8 * MIB)
   assert.deepEqual([queued.fits('b', 4 * MIB), queued.fits('b', 4 * MIB + 1)], [true, false])
 })
+
+test('a slice takes up to 30 ms while many actors are busy, so that they share its commit', () => {
+  const { context, scheduler, order, region } = setUp()
+  for (let i = 0; i < 200; i++) scheduler.addItem(new ActiveActor(`k/${i}`), 0)
+  region('a', jobs(20, 7000), 1)
+  context.runTasks()
+  assert.equal(order.length, 4)
+})

@@ -114,6 +114,7 @@ describe('the diagnosis of a peer', () => {
       { ...SILENT, answersTcp: true },
       /^error udp-blocked: .*this machine's firewall/,
     ],
+    ['blocked TCP', { type: 'no-connection', error: undefined }, /^error tcp-blocked: .*allow TCP/],
     ['silence', SILENT, /^error no-reply: /],
     ['another program', { ...PONG, node: undefined }, /^error not-plasma: /],
     [
@@ -182,6 +183,17 @@ describe('the diagnosis of a peer', () => {
   it('blames the other side for blocked UDP if other addresses answer', () => {
     const given = facts([at('b', { ...SILENT, answersTcp: true }), at('c', answer('c'))])
     assert.match(about('b', given), /^error udp-blocked: .*has a link to it either.*on that side/)
+  })
+
+  it('says why a link has fallen back to UDP, and is silent if the peer has dialed over TCP', () => {
+    const target = {
+      ...at('b', answer('b')),
+      tcpFailure: { type: 'no-connection', error: 'ECONNREFUSED' },
+    } as const
+    const over = (transport: 'udp' | 'tcp') =>
+      about('b', facts([target], running(link('b', { path: 'direct', transport }))))
+    assert.match(over('udp'), /warning port-closed: .*falls back to UDP/)
+    assert.doesNotMatch(over('tcp'), /warning/)
   })
 
   it('trusts a link over a silent address', () => {

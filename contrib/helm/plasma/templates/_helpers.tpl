@@ -18,17 +18,17 @@ cluster: { name: {{ quote .Release.Name }} }
 node: ${POD_NAME}
 data: /var/lib/plasma/data
 access: iam
-client: { host: 0.0.0.0, port: 2379, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
-http: { host: 0.0.0.0, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
+client: { host: {{ quote .Values.listenHost }}, port: 2379, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
+http: { host: {{ quote .Values.listenHost }}, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
 {{- if .Values.config.users }}
-users: { host: 0.0.0.0, port: 2381 }
+users: { host: {{ quote .Values.listenHost }}, port: 2381 }
 {{- end }}
 {{- if .Values.backups.claim }}
 backup: { directory: /backups }
 {{- end }}
 tls: { cert: /etc/plasma-tls/tls.crt, key: /etc/plasma-tls/tls.key, ca: /etc/plasma-tls/ca.crt }
 links:
-  host: 0.0.0.0
+  host: {{ quote .Values.listenHost }}
   port: 24791
   bootstrap:
     {{- range until (int .Values.replicas) }}

@@ -21,6 +21,9 @@ spec:
   selector: {{- include "plasma.labels" . | nindent 4 }}
   ports:
     - { name: links, port: 24791, protocol: UDP }
+    {{- if (.Values.config.links).tcp }}
+    - { name: links-tcp, port: 24791 }
+    {{- end }}
 {{- if .Values.config.users }}
 ---
 # Separate, so that exposing it exposes no other port.

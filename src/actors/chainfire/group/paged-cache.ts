@@ -108,7 +108,7 @@ export class PagedCache {
   }
 
   #evictOldest(): void {
-    // A new iterator first skips all entries that were deleted from the map, so each one is used for many evictions.
+    // A new iterator first skips all entries that were deleted from the map, so one iterator finds the pairs for many evictions.
     if (this.#oldest.length === 0) this.#oldest = this.#pairs.keys().take(256).toArray().reverse()
     this.delete(must(this.#oldest.pop(), 'PAGES-I1: a page that is not free belongs to a pair'))
   }

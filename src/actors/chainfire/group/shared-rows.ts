@@ -1,5 +1,5 @@
 /**
- * Keeps the rows that a bulk read has fetched, but used only a small part of, for a few seconds.
+ * When a bulk read uses only a small part of a row, this class keeps the row for a few seconds.
  *
  * Small versions share a row with those that were written at the same time. A list in pages, or a watcher that needs the
  * previous values of many deleted keys, reads versions in key order instead. It would thus fetch each row once for every

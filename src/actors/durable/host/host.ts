@@ -60,6 +60,8 @@ import type { UserUsage } from './user-usage.ts'
 import { WakeIndex } from './wake-index.ts'
 
 const MAX_INSPECTED_ACTORS = 100
+/** One busy actor delays the reply to other actors' outcomes by at most this long, which is well below their sender's timeout. */
+const MAX_OUTCOME_WAIT_MS = 1000
 
 const MAILBOX_FULL: CallOutcome = {
   type: 'rejected',
@@ -210,10 +212,13 @@ export class Host {
         run: (actor) => actor.transact((tx) => applyReport(tx, report)),
       }),
     )
-    // No attempt waits for the reply to its outcome. On a busy thread, an early reply would have most outcomes sent again,
+    // The reply to an outcome is not urgent. On a busy thread, an early reply would have most outcomes sent again,
     // and each copy that came after its original would cost a load, to find that its task is gone.
     const waitsForAll = reports.every(({ afterMs }) => afterMs === undefined)
-    this.#serve({ caller, parts, shared: this.#reports, waitsForAll })
+    this.#serve(
+      { caller, parts, shared: this.#reports, waitsForAll },
+      waitsForAll ? MAX_OUTCOME_WAIT_MS : Infinity,
+    )
   }
 
   /**

@@ -15,10 +15,10 @@ import type { ActiveActor } from './active-actor.ts'
 /** A slice ends before a work item that would probably make it longer than this. */
 const SLICE_US = 10_000
 /**
- * A region runs nothing while it commits a slice's work. When many actors wait, slices are therefore longer, by this much for
- * each busy actor and up to the maximum. Those actors have to wait for several slices in any case.
+ * A region runs nothing while it commits a slice's work. When many actors wait, a slice may therefore take this long for
+ * each busy actor, up to the maximum. Those actors have to wait for several slices in any case.
  */
-const SLICE_US_PER_ACTOR = 200
+const SLICE_US_PER_ACTOR = 400
 const MAX_SLICE_US = 30_000
 /** A work item counts as at least this long, so that virtual time also advances in the simulator. */
 const MIN_ITEM_US = 10
@@ -111,7 +111,10 @@ export class Scheduler {
   fits(costUs: number): boolean {
     const usedUs = this.#context.stopwatchUs() - this.#sliceStartUs
     const handlers = this.#sliceHandlers
-    const sliceUs = Math.min(MAX_SLICE_US, SLICE_US + SLICE_US_PER_ACTOR * this.#busyActors)
+    const sliceUs = Math.min(
+      MAX_SLICE_US,
+      Math.max(SLICE_US, SLICE_US_PER_ACTOR * this.#busyActors),
+    )
     return handlers === 0 || (handlers < this.#limits.sliceHandlers && usedUs + costUs < sliceUs)
   }
 

@@ -9,7 +9,6 @@
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-
 import { keysOf, needsTimestamp } from '../../../core/flaredb/region/evaluate/task.ts'
 import type { Evaluator, EvaluatorEffect } from '../../../core/flaredb/region/evaluator.ts'
 import { containsPut } from '../../../core/flaredb/region/limits.ts'

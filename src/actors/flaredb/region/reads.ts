@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, concatBytes, equalBytes } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { pack } from '../../../base/msgpack.ts'
 import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
@@ -281,7 +281,11 @@ export class Reads {
     request.caller.replyNow(result)
     if (!hasCachedPage || verifier?.type !== 'reader') return
     const onDisk = { reader: verifier.reader, usesScanCache: false, hasCachedPage: false }
-    this.#startScan({ ...scan, ...onDisk, request: { ...request, caller: expecting(result) } })
+    this.#startScan({
+      ...scan,
+      ...onDisk,
+      request: { ...request, caller: expecting(scan.query, result) },
+    })
   }
 
   /** Rejects the request and returns false if its epoch is no longer current. */
@@ -297,14 +301,23 @@ export class Reads {
 }
 
 /** Returns a caller that throws if a scan on disk succeeds with another result than `cached`. */
-function expecting(cached: QueryResult): ReadCaller {
-  const expected = pack(cached).slice()
+function expecting(query: VersionQuery, cached: QueryResult): ReadCaller {
   return {
-    replyNow: (stored) =>
+    replyNow(stored) {
+      if (stored.op !== 'scan' || cached.op !== 'scan' || query.op !== 'scan') return
+      // A scan that has to skip very many old versions ends early, and only the disk has old versions.
+      const endedEarly = stored.next !== undefined && stored.rows.count < query.limit
+      const [onDisk, inCache] = [
+        concatBytes(...stored.rows.parts),
+        concatBytes(...cached.rows.parts),
+      ]
       assert(
-        stored.op !== 'scan' || equalBytes(pack(stored), expected),
+        endedEarly
+          ? equalBytes(onDisk, inCache.subarray(0, onDisk.length))
+          : equalBytes(pack(stored).slice(), pack(cached)),
         'SCAN-CACHE-I1: the cache and the disk must give the same result',
-      ),
+      )
+    },
     rejectNow: () => {},
   }
 }

@@ -5,13 +5,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { networkOf } from '../../../base/ip.ts'
 import type { Clock } from '../../../base/ports.ts'
-import {
-  ADDRESS_LIMIT,
-  networkOf,
-  type RateLimit,
-  RateLimiter,
-} from '../../../core/iam/rate-limiter.ts'
+import { ADDRESS_LIMIT, type RateLimit, RateLimiter } from '../../../core/iam/rate-limiter.ts'
 import type { Peer } from '../../../rpc/transport.ts'
 
 /** For one user at one address. A login behind a guess must not outlast a client's timeout. */

@@ -190,7 +190,8 @@ export class Evaluator {
     const task = this.#tasks.get(taskId)
     if (task === undefined || !task.awaitingTimestamp) return
     task.awaitingTimestamp = false
-    // A pipelined write commits as low as it can, which leaves the timestamps up to `ts` for the writes behind it.
+    // A write that can be pipelined keeps its first timestamp, unless that is too old for computing an expiry. It then commits
+    // just above the write before it, and leaves the timestamps up to `ts` for the writes behind it.
     if (task.staleTs || !task.canPipeline) task.ts = ts
     task.staleTs = false
     task.timestampCount += 1
@@ -468,6 +469,11 @@ export class Evaluator {
     // Without its latches, the versions that the task had loaded may have changed.
     task.loader = this.#newLoader(task.command)
     task.staleTs = dependsOnTime(task.command)
+    // A newer write of the same session may have overtaken the task, and given up on it. The task must see that write's result.
+    if (task.canPipeline) {
+      this.#pipelining.remove(task.command)
+      task.canPipeline = this.#pipelining.admit(task.command)
+    }
     if (this.#latches.acquire(task)) this.#evaluate(task)
   }
 

@@ -4,7 +4,7 @@
  * shares when it trims the log.
  */
 
-import { networkOf } from '../rate-limiter.ts'
+import { networkOf } from '../../../base/ip.ts'
 import { subjectOf } from '../token/claims.ts'
 import { type AuditRecord, isMoved } from './record.ts'
 

@@ -71,8 +71,8 @@ test('a linearizable get does not share the batch of a serializable one', async 
   )
 })
 
-async function startFromDisk() {
-  const { cluster, leader, group } = await start()
+async function startFromDisk(limits: Partial<GroupLimits> = {}) {
+  const { cluster, leader, group } = await start(limits)
   // The restart finds the rows on disk, and applies no entry that would cache them.
   await cluster.ask(leader, group, { kind: 'defragment' })
   cluster.crash(leader)
@@ -81,8 +81,19 @@ async function startFromDisk() {
   return { cluster, leader, group }
 }
 
-test('large values are cached only if they are read often', async (t) => {
-  const { cluster, leader, group } = await startFromDisk()
+test('recent values of a few kilobytes are read without the disk', async (t) => {
+  const { cluster, router } = await start()
+  const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
+  const { kvs } = unwrap(await cluster.resolve(router.range(range('k', { rangeEnd: bytes('l') }))))
+  assert.deepEqual(
+    kvs.map(({ value }) => text(value)),
+    KEYS.toSorted().map(largeValue),
+  )
+  assert.equal(getMany.mock.callCount(), 0)
+})
+
+test('values that are too large for the paged cache are cached only if they are read often', async (t) => {
+  const { cluster, leader, group } = await startFromDisk({ largeValuePageBytes: 16 })
   const { mock } = t.mock.method(MemoryStore.prototype, 'getMany')
   const rowsRead = async (keys: readonly string[]): Promise<number> => {
     mock.resetCalls()
@@ -105,6 +116,27 @@ test('previous values that several shards request at once are read from disk onc
     assert.deepEqual(
       reply.ok && reply.value.map((kv) => kv && text(kv.value)),
       KEYS.map(largeValue),
+    )
+  }
+  assert.equal(getMany.mock.callCount(), 1)
+})
+
+test('a list in pages fetches a row once, although each page needs only some of its versions', async (t) => {
+  const { cluster, leader, router, group } = await start()
+  const pages = ['a', 'b', 'c', 'd']
+  const puts = KEYS.flatMap((key) => pages.map((page) => opPut(page + key, page)))
+  unwrap(await cluster.resolve(router.write({ op: 'txn', request: txn([], puts) })))
+  await cluster.ask(leader, group, { kind: 'defragment' })
+  cluster.crash(leader)
+  cluster.start(leader)
+  await cluster.leader()
+  const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
+  for (const page of pages) {
+    const request = range(page, { rangeEnd: bytes(`${page}z`) })
+    const { kvs } = unwrap(await cluster.resolve(cluster.router(leader).range(request)))
+    assert.deepEqual(
+      kvs.map(({ value }) => text(value)),
+      KEYS.map(() => page),
     )
   }
   assert.equal(getMany.mock.callCount(), 1)

@@ -115,6 +115,26 @@ describe('writes to one key', () => {
     assert.equal(valueAt(fixture), 'second')
   })
 
+  it('are not overwritten by an abandoned write that has waited for a reservation', () => {
+    const fixture = new RegionFixture()
+    const [session, owner, earlierTs] = [
+      fixture.oracle.next(),
+      fixture.oracle.next(),
+      fixture.oracle.next(),
+    ]
+    const keys = [put('k', '').key]
+    fixture.run({ op: 'reserve', owner, keys, holdMs: 1000 })
+    fixture.submit(
+      putOnce('abandoned', { session, sequence: 1, ackedBelow: 1 }),
+      fixture.oracle.next(),
+      { waitMs: 500, priority: undefined },
+    )
+    fixture.submit({ op: 'release', owner, keys })
+    fixture.submit(putOnce('current', { session, sequence: 2, ackedBelow: 2 }), earlierTs)
+    fixture.settle()
+    assert.equal(valueAt(fixture), 'current')
+  })
+
   it('are not overwritten by an earlier write that their client has given up', () => {
     const fixture = new RegionFixture()
     const session = fixture.oracle.next()

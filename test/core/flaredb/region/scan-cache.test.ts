@@ -159,3 +159,10 @@ test('a page that was read before the cache was cleared is not cached', () => {
   region.scan({}, { duringRead: () => region.cache.clear() })
   assert.equal(region.budget.bytes, 0)
 })
+
+test('one pass over cold data in pages copies few of them, although the cache has room', () => {
+  const region = new CachedRegion(100_000_000).load(1000)
+  for (let from: string | undefined = ''; from !== undefined; )
+    from = region.scan({ from: keyBytes(from), limit: 50 }).next
+  assert.ok(region.pages.filled < region.pages.stored / 6, JSON.stringify(region.pages))
+})

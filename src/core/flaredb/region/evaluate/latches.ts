@@ -13,9 +13,9 @@
  * The last put does not overtake the compare-and-swap, so a stream of puts cannot starve other commands. A task queues
  * for all its keys at once, so tasks cannot deadlock. `pipelining.ts` decides which commands may be pipelined.
  *
- * LATCHES-I1: the first waiter of a key cannot take its latch, and `blocked` counts the keys that a task waits for.
+ * LATCHES-I1: no key's first waiter waits for a latch that it could take, and `blocked` counts the keys that a task waits for.
  *
- * LATCHES-I2: a key has at most one holder. While its pipeline is not empty, that holder can be pipelined too.
+ * LATCHES-I2: a key has at most one holder. While its pipeline is not empty, the holder must be a task with `canPipeline`.
  *
  * LATCHES-I3: the writes of a pipeline have ascending commit timestamps, so each leaves its own version, and the last
  * one in the log is the newest.

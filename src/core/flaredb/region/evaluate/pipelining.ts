@@ -5,16 +5,17 @@
  * That is safe if the previous write changes nothing that the command looks at. An unconditional write does not look at
  * values, but it does look up its idempotency key in the session table. A retry that followed its own first attempt
  * would not find that attempt's result there, and would be applied a second time. So this file remembers the
- * idempotency keys of the open pipelined writes, and makes a command that depends on one of them wait as usual.
+ * idempotency keys of the *open* writes, which were admitted here and have not ended yet. A command that depends on one
+ * of them waits as usual.
  */
 
 import { ChurnMap } from '../../../../base/churn-map.ts'
 import type { IdempotencyKey, RegionCommand, Timestamp } from '../types.ts'
 
-/** What the open pipelined writes of one session will record in the session table. */
+/** What the open writes of one session will record in the session table. */
 interface OpenWrites {
   readonly sequences: Set<number>
-  /** The client has given up on lower sequence numbers, so a late copy of such a write must not be applied after these. */
+  /** The client has given up on lower sequence numbers, so a late copy of such a write must not be applied after the open ones. */
   ackedBelow: number
 }
 

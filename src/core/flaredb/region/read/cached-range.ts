@@ -8,7 +8,7 @@ import { isPutOrDelete, newVersion, type RegionWrite, type VersionRow } from '..
 export type VersionWrite = Extract<RegionWrite, { row: 'version' | 'drop' }>
 
 /** The memory of the objects around one row or one range, as measured on V8. */
-const OVERHEAD_BYTES = 600
+const OVERHEAD_BYTES = 700
 /** A range that inserts have grown beyond this is evicted. Later scans cache the parts that they need. */
 const MAX_RANGE_BYTES = 4 * 1024 * 1024
 /** Keeping a range current for this many writes costs about as much as reading it from disk again. */
@@ -57,7 +57,7 @@ export class CachedRange {
     this.#bytes += cachedBytes(key, version) - (cached === undefined ? 0 : cachedBytes(key, cached))
   }
 
-  /** Follows an applied write. A write that the range already reflects changes nothing. */
+  /** Updates the range for an applied write. A write that the range already reflects changes nothing. */
   apply(key: KeyText, write: VersionWrite): void {
     this.#unreadWrites += 1
     if (write.row === 'version' && isPutOrDelete(write.version)) {

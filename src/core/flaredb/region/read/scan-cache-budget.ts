@@ -5,7 +5,7 @@
  *
  * Caching a page means copying its rows, which is wasted if nobody scans them again. Fills are therefore paid for with
  * *credit*. A page from disk earns a small fraction of one fill. So a backup, or scans of more data than fits, copy few of
- * their pages, and displace the popular ranges only slowly. While there is free memory, a page from the cache earns a whole
+ * their pages, and displace the popular ranges only slowly. While there is free memory, a full page from the cache earns a whole
  * fill, so a cache that is proving useful grows quickly.
  */
 
@@ -15,8 +15,6 @@ import type { CachedRange } from './cached-range.ts'
 
 const CREDIT_PER_MISS = 1 / 32
 const MAX_CREDIT = 16
-/** Above this share of the limit, a fill would probably evict another range. */
-const NEARLY_FULL = 7 / 8
 
 interface Charge {
   bytes: number
@@ -29,6 +27,8 @@ export class ScanCacheBudget {
   readonly #charges = new ChurnMap<CachedRange, Charge>()
   #bytes = 0
   #credit = MAX_CREDIT
+  /** True from the first eviction for lack of memory until half of the memory is free again. */
+  #isFull = false
 
   /** A limit of 0 turns the caches off. */
   constructor(limitBytes: number) {
@@ -40,9 +40,10 @@ export class ScanCacheBudget {
     return this.#bytes
   }
 
-  /** Records that a page came from a cache. */
+  /** Records that a full page came from a cache. */
   onHit(): void {
-    if (this.#bytes < NEARLY_FULL * this.#limitBytes) this.#earn(1)
+    if (this.#bytes < this.#limitBytes / 2) this.#isFull = false
+    if (!this.#isFull) this.#earn(1)
   }
 
   /** Records that a page must be read from disk, and returns whether it may be cached. */
@@ -66,6 +67,7 @@ export class ScanCacheBudget {
     charge.bytes = range.bytes
     if (range.bytes > this.#limitBytes) this.evict(range)
     while (this.#bytes > this.#limitBytes) {
+      this.#isFull = true
       const [oldest] = this.#charges.keys()
       this.evict(must(oldest, 'the memory in use belongs to a range'))
     }

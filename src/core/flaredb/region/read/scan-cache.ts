@@ -35,7 +35,7 @@ interface Bounds {
   readonly to: KeyText
 }
 
-/** A page that is being read from disk in order to be cached. It may lack the writes that are applied meanwhile. */
+/** The writes that are applied to a span while its page is read from disk. The page may lack them, so they are added when it is cached. */
 interface Fill extends Bounds {
   readonly writes: (readonly [KeyText, VersionWrite])[]
   writtenBytes: number
@@ -77,7 +77,8 @@ export class ScanCache {
     }
     const isComplete = span.reverse ? this.#walkBack(from, to, visit) : this.#walk(from, to, visit)
     if (!isComplete && rows.length === 0) return undefined
-    this.#budget.onHit()
+    // A scan in pages finds the few rows that its previous page has read ahead, which does not show that caching is useful.
+    if (isComplete || rows.length === span.rows) this.#budget.onHit()
     return { rows, more: !isComplete }
   }
 
@@ -166,7 +167,7 @@ export class ScanCache {
     if (fill.writtenBytes > MAX_FILL_WRITE_BYTES) this.#fills.delete(fill)
   }
 
-  /** The new range replaces the ranges inside it, and gives way to those that overlap its ends. */
+  /** The new range replaces the ranges inside it, and is trimmed where other ranges overlap its ends. */
   #addRange(span: VersionSpan, page: VersionPage, fill: Fill): void {
     const known = boundsKnownFrom(span, page)
     const from = this.#rangeBefore(known.from)?.to ?? known.from
