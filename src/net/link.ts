@@ -67,7 +67,7 @@ export interface LinkPeer {
   readonly transport?: 'udp' | 'tcp'
   /** The member that relays the link. */
   readonly relay?: NodeName
-  /** The round-trip time between the two ends, while connected. Where only TCP works, it is that of the link's handshake. */
+  /** The round-trip time between the two ends, while connected. The time is measured over UDP, so it is absent where only TCP works. */
   readonly rttMs?: number
   /** The `host:port` at which the peer was last seen. */
   readonly address?: string

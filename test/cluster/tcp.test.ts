@@ -62,7 +62,7 @@ for (const [missing, restrict] of Object.entries(NETWORKS)) {
     assert.equal(init.code, 0, init.stderr)
     const [first] = [a, b, c].map((machine) => machine.start())
     await prints(a, /version/, 'flare', 'put', 'before', 'the kill')
-    await prints(b, /("transport": ?"tcp".*){2}/s, 'status')
+    await prints(b, /(direct over TCP.*){2}/s, 'status')
 
     await first?.stop('SIGKILL')
     await prints(b, /version/, 'flare', 'put', 'after', 'the kill')

@@ -211,13 +211,16 @@ function pathGauges({
   path,
   relay = '',
   transport = 'udp',
-  rttMs = 0,
+  rttMs,
 }: LinkStats): Sample[] {
   if (!connected) return []
-  return [
-    [`plasma_link_info{To="${name}",path="${path}",relay="${relay}",transport="${transport}"}`, 1],
-    [`plasma_link_round_trip_seconds{To="${name}"}`, rttMs / 1000],
+  const info: Sample = [
+    `plasma_link_info{To="${name}",path="${path}",relay="${relay}",transport="${transport}"}`,
+    1,
   ]
+  return rttMs === undefined
+    ? [info]
+    : [info, [`plasma_link_round_trip_seconds{To="${name}"}`, rttMs / 1000]]
 }
 
 export const HELP: Readonly<Record<string, string>> = {

@@ -35,8 +35,8 @@ interface StreamLimits {
 export interface Carrier {
   readonly remoteHost: string
   readonly remotePort: number
-  /** The round-trip time in milliseconds. */
-  readonly rtt: number
+  /** The smoothed round-trip time in milliseconds. Node cannot read that of a TCP connection. */
+  readonly rtt?: number
   userData: StreamLimits | null
   on(event: 'data', listener: (chunk: Buffer) => void): this
 }

@@ -284,7 +284,8 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   #describePath({ peer, raft, isTcp, signalLane }: Session): Partial<LinkPeer> {
-    if (isTcp) return { transport: 'tcp', path: 'direct', rttMs: (signalLane ?? raft).rttMs }
+    if (isTcp)
+      return { transport: 'tcp', path: 'direct', ...(signalLane && { rttMs: signalLane.rttMs }) }
     return { transport: 'udp', ...this.#udp?.traversal.describe(peer.publicKey, raft) }
   }
 

@@ -22,8 +22,7 @@ export const remoteHostOf = ({ remoteAddress = '' }: Socket): string =>
 export class TcpStream extends Duplex implements Carrier {
   readonly remoteHost: string
   readonly remotePort: number
-  /** Node cannot read the kernel's estimate, so this is the time from the first write to its answer, in milliseconds. */
-  rtt = 0
+
   /** A lane calls these functions as it would call `ReceiveLimits` for a UDP stream. It calls `remove` once the peer is admitted. */
   readonly userData = {
     markAuthenticated: (): void => {
@@ -44,8 +43,6 @@ export class TcpStream extends Duplex implements Carrier {
   #missingBytes = 0
   /** The first bytes of a length that has not arrived in full. */
   #partialLength: Buffer | undefined
-  #firstWriteMs: number | undefined
-  #isAnswered = false
 
   /** `socket` must be connected. */
   constructor(socket: Socket, onAdmitted: () => void = () => {}) {
@@ -66,7 +63,6 @@ export class TcpStream extends Duplex implements Carrier {
 
   /** The messages that were written while the socket was busy leave in one system call. */
   override _writev(chunks: { chunk: Buffer }[], done: (error?: Error | null) => void): void {
-    this.#firstWriteMs ??= performance.now()
     this.#socket.cork()
     for (const [index, { chunk }] of chunks.entries())
       this.#socket.write(chunk, index === chunks.length - 1 ? done : undefined)
@@ -92,10 +88,6 @@ export class TcpStream extends Duplex implements Carrier {
   }
 
   #beginMessage(bytes: Buffer, step: Step): void {
-    if (this.#firstWriteMs !== undefined && !this.#isAnswered) {
-      this.rtt = Math.floor(performance.now() - this.#firstWriteMs)
-      this.#isAnswered = true
-    }
     this.#missingBytes = LENGTH_BYTES + bytes.readUIntLE(0, LENGTH_BYTES)
     this.#announcedBytes += this.#missingBytes
     const excess = excessBefore(step, this.#announcedBytes / RAW_BYTES_PER_BYTE)
