@@ -106,7 +106,10 @@ describe('links across NAT', NEEDS_LAB, () => {
     assert.match(stdout, /n3 +n1 +direct +\d\d+ ms +11\.0\./)
     assert.match(stdout, /n3 +n4 +relayed through n[12] +\d\d+ ms/)
     const { body } = await cluster.monitoringPage(2, '/metrics')
-    assert.match(body, /^plasma_link_info\{To="n4",path="relayed",relay="n[12]"\} 1$/m)
+    assert.match(
+      body,
+      /^plasma_link_info\{To="n4",path="relayed",relay="n[12]",transport="udp"\} 1$/m,
+    )
     assert.ok(Number(/^plasma_link_round_trip_seconds\{To="n1"\} (.*)/m.exec(body)?.[1]) > 0.01)
   })
 

@@ -72,7 +72,7 @@ for (const [missing, restrict] of Object.entries(NETWORKS)) {
     await prints(a, /the kill/, 'flare', 'get', 'after')
 
     const ticket = (await b.run('invite')).stdout.trim()
-    const joiner = d.host.spawn(process.execPath, [PLASMA, 'join', ticket, ...clientHost], options)
+    const joiner = d.host.spawn(process.execPath, [PLASMA, 'join', ticket], options)
     await joiner.waitForLine(/"role":"voter","msg":"joined"/, 60_000)
   })
 }

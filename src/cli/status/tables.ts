@@ -126,7 +126,7 @@ export function linksTable(statuses: readonly NodeStatus[]): string {
   if (links.length === 0) return ''
   const rows = links.map((link) => {
     const state = link.connected
-      ? [describePath(link), formatRtt(link.rttMs)]
+      ? [describePath(link), link.rttMs === undefined ? '' : formatRtt(link.rttMs)]
       : [colors.red('down'), '']
     return [link.node, link.name, ...state, link.address]
   })

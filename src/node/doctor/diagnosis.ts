@@ -162,7 +162,9 @@ function peerVerdicts(name: string, facts: Facts): Verdict[] {
 }
 
 function linkedVerdict(link: LinkPeer): Verdict {
-  const text = `the link is ${describePath(link)}, with a round trip of ${formatRtt(link.rttMs)}`
+  const roundTrip =
+    link.rttMs === undefined ? '' : `, with a round trip of ${formatRtt(link.rttMs)}`
+  const text = `the link is ${describePath(link)}${roundTrip}`
   if (link.path !== 'relayed') return ok('linked', text)
   const fix = 'for a direct link, make the UDP port links.port of one of the two nodes reachable'
   return { ...ok('linked', text), fix }

@@ -79,4 +79,4 @@ export function describePath({ path = 'direct', relay, transport }: LinkPeer): s
 }
 
 /** Round trips are measured in whole milliseconds. */
-export const formatRtt = (rttMs = 0): string => (rttMs < 1 ? '<1 ms' : `${rttMs} ms`)
+export const formatRtt = (rttMs: number): string => (rttMs < 1 ? '<1 ms' : `${rttMs} ms`)

@@ -217,8 +217,8 @@ plasma_actor_timers_total{kind="cart",outcome="threw"} 1`)
   it('a link has a path and a round trip while it is up', () => {
     const metrics = parseMetrics(
       [
-        'plasma_link_info{To="n2",path="punched",relay=""} 1',
-        'plasma_link_info{To="n3",path="relayed",relay="n2"} 1',
+        'plasma_link_info{To="n2",path="punched",relay="",transport="udp"} 1',
+        'plasma_link_info{To="n3",path="relayed",relay="n2",transport="udp"} 1',
         'plasma_link_round_trip_seconds{To="n2"} 0.02',
         'plasma_link_round_trip_seconds{To="n3"} 0.05',
       ].join('\n'),
