@@ -39,7 +39,7 @@ export const configPath = (directory: string, name: string): string =>
 /** The config as far as it is known before the ticket is redeemed. Throws `ConfigError`. */
 export function draftConfig(local: LocalSettings, name: string): NodeConfig {
   const { directory, ports, host, certificate, sets } = local
-  const listener = (port: number) => ({ host: host ?? '127.0.0.1', port })
+  const listener = (port: number) => ({ host: host ?? loopbackFor('::'), port })
   const hasTls = certificate !== undefined || sets.some((set) => set.startsWith('tls.'))
   const values = {
     ...PLACEHOLDER,
