@@ -51,7 +51,7 @@ export function noConnection(address: string, { error: code }: NoConnection): Ve
     return error(
       'port-closed',
       `the host is up, but nothing listens on TCP ${address}`,
-      'start the node there with links.tcp set to true; if it runs so, compare its links.host and links.port with this address, and look for a firewall that rejects TCP',
+      'set links.tcp to true on that node, and start or restart it; if you already have, compare its links.host and links.port with this address, and look for a firewall that rejects TCP',
     )
   if (code === undefined || code === 'EPERM' || code === 'EACCES')
     return error(
