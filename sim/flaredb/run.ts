@@ -182,7 +182,8 @@ export class FlareSuite implements Suite {
       yield* this.#eventual?.finalReads() ?? []
       const { scheduler } = this.#world
       if (this.#schedule.workload.until?.mark === 'driver.source-destroyed') yield this.#merged()
-      yield new ContentionChecker(scheduler, this.#calls, this.#keys.lists, () => this.#anyRouter())
+      const contention = { lists: this.#keys.lists, hasClusterTime: time !== undefined }
+      yield new ContentionChecker(scheduler, this.#calls, contention, () => this.#anyRouter())
       const { flare } = this.#schedule.cluster
       if (flare?.locations) yield* new PlacementPhases(this.#world, flare).phases()
       // The replicas and subscribers must catch up with those transactions too.

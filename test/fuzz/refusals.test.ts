@@ -198,7 +198,8 @@ async function assertQuiet(t: TestContext, cluster: TestCluster, work: () => Pro
   const { length } = child.lines
   await work()
   await child.stop()
-  const isRoutine = (line: string): boolean => /^\{"level":[123]0,/.test(line)
+  // Any turn can be slow on a busy machine.
+  const isRoutine = (line: string): boolean => /^\{"level":[123]0,|"msg":"slow turn"/.test(line)
   assert.deepEqual(
     child.lines.slice(length).filter((line) => !isRoutine(line)),
     [],

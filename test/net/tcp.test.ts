@@ -145,7 +145,7 @@ describe('the TCP port', { timeout: 60_000 }, () => {
     }
     await done
     assert.deepEqual(
-      allocations.calls.filter((call) => call.arguments[0] > 100_000),
+      allocations.calls.map((call) => call.arguments[0]).filter((bytes) => bytes > 100_000),
       [],
     )
   })
@@ -178,6 +178,6 @@ describe('the TCP port', { timeout: 60_000 }, () => {
     t.mock.method(performance, 'now', () => 0)
     for (let i = 0; i < MAX_REQUESTS_PER_HOST; i++)
       assert.ok(await dialer.dial('raft', key, address))
-    assert.equal(await dialer.dial('raft', key, address), undefined)
+    assert.ok((await dialer.dial('raft', key, address)) === undefined)
   })
 })

@@ -5,6 +5,7 @@
  */
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import { physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
 import type { Violation } from '../../engine/report.ts'
@@ -27,23 +28,27 @@ interface Contender {
   /** Why each attempt of the current transaction was aborted. */
   aborts: string[]
   firstStartTs: Timestamp | undefined
+  /** Whether the oracle's time has stood still since the transaction's first attempt. */
+  isTimeFrozen: boolean
 }
 
 export class ContentionChecker {
   readonly deadlineUs: number
   readonly #scheduler: Scheduler
   readonly #calls: FlareCall[]
+  readonly #hasClusterTime: boolean
   readonly #contenders: Contender[] = []
 
   /** Appends its transactions to `calls`, so that the other checkers see them. */
   constructor(
     scheduler: Scheduler,
     calls: FlareCall[],
-    lists: readonly string[],
+    { lists, hasClusterTime }: { lists: readonly string[]; hasClusterTime: boolean },
     connect: () => FlareRouter | undefined,
   ) {
     this.#scheduler = scheduler
     this.#calls = calls
+    this.#hasClusterTime = hasClusterTime
     this.deadlineUs = scheduler.nowUs + TIMEOUT_US
     const cycle = lists.map((key, i) => [
       ...new Set([key, lists[(i + 1) % lists.length] as string]),
@@ -52,7 +57,7 @@ export class ContentionChecker {
     for (const [index, keys] of [hot, hot, ...cycle, lists, lists.toReversed()].entries()) {
       const router = connect()
       if (router === undefined) continue
-      const state = { committed: 0, aborts: [], firstStartTs: undefined }
+      const state = { committed: 0, aborts: [], firstStartTs: undefined, isTimeFrozen: false }
       this.#contenders.push({ name: `contender${index}`, router, keys, ...state })
     }
     for (const contender of this.#contenders) this.#begin(contender)
@@ -62,9 +67,14 @@ export class ContentionChecker {
     return this.#contenders.every(hasStopped)
   }
 
+  /**
+   * The lock of a dead client expires by the oracle's time. A real cluster always has cluster time, which keeps that time advancing.
+   * In a run without it, the oracle can wait minutes for its node's clock, and only safety is promised meanwhile.
+   */
   violations(): Violation[] {
     return this.#contenders
       .filter(({ committed }) => committed < TXNS_PER_CLIENT)
+      .filter(({ isTimeFrozen }) => this.#hasClusterTime || !isTimeFrozen)
       .map(({ name, keys, aborts }) => ({
         invariant: 'liveness',
         message: `${name} could not commit ${keys.join(' ')}: ${aborts.length} attempts were aborted: ${[...new Set(aborts)].join('; ')}`,
@@ -92,6 +102,8 @@ export class ContentionChecker {
 
   #attempt(contender: Contender, call: TxnCall, startTs: Timestamp): void {
     const { name, router, keys, firstStartTs } = contender
+    contender.isTimeFrozen =
+      firstStartTs !== undefined && physicalMs(firstStartTs) === physicalMs(startTs)
     router.get('', keys.map(bytesOf), startTs, (found) => {
       if (!found.ok) {
         this.#begin(contender)

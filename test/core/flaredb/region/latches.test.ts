@@ -129,7 +129,8 @@ describe('writes to one key', () => {
       fixture.oracle.next(),
       { waitMs: 500, priority: undefined },
     )
-    fixture.submit({ op: 'release', owner, keys })
+    // Both commands arrive before the evaluator wakes the waiting write.
+    fixture.evaluator.submit(1000, { op: 'release', owner, keys }, undefined)
     fixture.submit(putOnce('current', { session, sequence: 2, ackedBelow: 2 }), earlierTs)
     fixture.settle()
     assert.equal(valueAt(fixture), 'current')
