@@ -19,13 +19,16 @@ export function flareHistories(calls: readonly FlareCall[], keys: number): Expor
   return [...registerHistories('flaredb', registers), ...(appends.length > 0 ? [lists] : [])]
 }
 
-/** A compare-and-set compares versions, which a register does not have, so it counts as a write if it has succeeded. */
+/** A compare-and-set compares versions, which a register does not have, so it counts as a write if it has succeeded. So does a transaction that overwrites the key. */
 function callsOn(key: string, call: FlareCall): RegisterCall[] {
   const { invokeUs, returnUs } = call
-  if (call.type === 'write' && call.key === key) {
-    const action = { type: 'write', value: call.value } as const
+  if (call.type === 'write' || call.type === 'txn') {
+    const write = (call.type === 'txn' ? call.writes : [call]).find((each) => each.key === key)
+    if (write === undefined) return []
+    const action = { type: 'write', value: write.value } as const
     if (isIndeterminate(call)) return [{ invokeUs, returnUs: undefined, action }]
-    return call.outcome && 'version' in call.outcome ? [{ invokeUs, returnUs, action }] : []
+    const isWritten = call.outcome && ('version' in call.outcome || 'commitTs' in call.outcome)
+    return isWritten ? [{ invokeUs, returnUs, action }] : []
   }
   if (call.type !== 'get' || call.readTs !== undefined || !call.keys.includes(key)) return []
   const value = call.rows?.find((row) => row.key === key)?.value
