@@ -340,7 +340,8 @@ export class FlareSuite implements Suite {
         ...(this.#eventual?.history ?? []),
         ...(this.#modeChange?.history ?? []),
       ],
-      histories: () => flareHistories(calls, this.#sim.schedule.workload.keys),
+      histories: () =>
+        flareHistories([...calls, ...this.#probes.calls], this.#sim.schedule.workload.keys),
       served: servedCalls(calls),
       indeterminate: calls.filter(
         (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),
