@@ -196,23 +196,24 @@ export class LevelStore implements SizedStore {
       }
     } finally {
       // The caller gets the page at once, and does not wait for these further trips to the thread pool.
-      void release(iterator, bytes > MAX_RETAINED_BYTES ? range.to : undefined)
+      void release(iterator, bytes > MAX_RETAINED_BYTES ? range.to : undefined).catch(() => {
+        // The database is closing, and closes its iterators itself.
+      })
     }
   }
 }
 
-/** Closes an iterator. With the `end` of its range, first makes it drop its rows by an empty read. Never rejects. */
+/** Closes an iterator. With the `end` of its range, first makes it drop its rows by an empty read. */
 async function release(
   iterator: LevelIterator<Database, Bytes, Bytes>,
   end: Bytes | undefined,
 ): Promise<void> {
   try {
-    await using closing = iterator
     if (end === undefined) return
-    closing.seek(end)
-    await closing.nextv(1)
-  } catch {
-    // The database is closing, and closes its iterators itself.
+    iterator.seek(end)
+    await iterator.nextv(1)
+  } finally {
+    await iterator.close()
   }
 }
 
