@@ -9,14 +9,13 @@ import { join, resolve } from 'node:path'
 import colors from 'picocolors'
 import { must } from '../../base/assert.ts'
 import { findFreePorts, parseFirstPort, portsOf } from '../../local/ports.ts'
-import { formatEndpoint } from '../../net/swarm/endpoint.ts'
-import { checkListeners as checkLinkPort } from '../../net/swarm/listeners.ts'
 import { canonicalHost } from '../../node/config/addresses.ts'
 import { type NodeConfig, usersListenerOf } from '../../node/config/schema.ts'
 import { readTlsFiles } from '../../node/config/tls-files.ts'
 import { checkJoinable, createJoinedDirectory } from '../../node/disk/data-directory.ts'
 import { createPrivateFiles } from '../../node/disk/permissions.ts'
 import { NodeError } from '../../node/error.ts'
+import { checkLinkPort } from '../../node/join/link-port.ts'
 import { type JoinRecord, PendingJoin } from '../../node/join/pending-join.ts'
 import {
   idOfTicket,
@@ -198,9 +197,5 @@ async function checkListeners(config: NodeConfig): Promise<void> {
   })) {
     await claimPort(purpose, await resolveListenHost(purpose, host), port)
   }
-  // The cluster may turn out to use TCP, and the ticket is spent by then.
-  if ((await checkLinkPort({ ...links, tcp: true })) === undefined) return
-  throw new NodeError(
-    `links: cannot listen on UDP ${formatEndpoint(links)}, or on the same TCP port; change --host or --port`,
-  )
+  await checkLinkPort(links)
 }
