@@ -1,4 +1,4 @@
-/** Links over TCP: the choice of transport, and what a stranger can make the TCP port hold. */
+/** Links over TCP: the choice of transport, and what an unauthenticated peer can make the TCP port hold. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -134,7 +134,7 @@ describe('the TCP port', { timeout: 60_000 }, () => {
     await Promise.all([closed(openSocket()), closed(slow)])
   })
 
-  it('allocates nothing for a stranger who announces a large message', async (t) => {
+  it('allocates nothing for an unauthenticated peer that announces a large message', async (t) => {
     const socket = (await listen(t)).openSocket().setNoDelay()
     const allocations = t.mock.method(Buffer, 'allocUnsafe').mock
     const done = closed(socket)

@@ -2,7 +2,7 @@
  * Adapts a TCP socket so that it can carry a lane's encrypted stream, and limits what a peer may send until it is admitted.
  *
  * The encrypted stream frames each message with a length of three bytes, and allocates that much as soon as it has read the
- * length. A stranger could thus make it allocate 16 MiB. So until the peer is admitted, this class reads the lengths itself, and
+ * length. An unauthenticated peer could thus make it allocate 16 MiB. So until the peer is admitted, this class reads the lengths itself, and
  * closes the connection if they add up to more than `receive-limits.ts` allows. It also passes on only one message per turn
  * of the event loop. The handshake can thus check the peer's proof, which raises the limit, before the next message is counted against it.
  */

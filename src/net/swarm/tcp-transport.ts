@@ -84,12 +84,12 @@ export class TcpListener {
     })
   }
 
-  /** Closes the oldest connection of the stranger who has the most, so that a flood displaces its own connections, and not those of a peer or a joiner. */
+  /** Closes the oldest connection of the unknown host that has the most, so that a flood displaces its own connections, and not those of a peer or a joiner. */
   #displaceOldest(): void {
     const all = [...this.#handshakes]
-    const strangers = all.filter(([, { isKnown }]) => !isKnown)
+    const fromUnknownHosts = all.filter(([, { isKnown }]) => !isKnown)
     const byNetwork = Map.groupBy(
-      strangers.length > 0 ? strangers : all,
+      fromUnknownHosts.length > 0 ? fromUnknownHosts : all,
       ([, { network }]) => network,
     )
     const busiest = byNetwork

@@ -1,4 +1,4 @@
-/** One range of the scan cache: the newest put or delete of each of its keys. See `scan-cache.ts`. */
+/** A cached range holds the newest put or delete of each key between two bounds. See `scan-cache.ts`. */
 
 import { concatBytes, type KeyText } from '../../../../base/bytes.ts'
 import { OrderedMap } from '../../../../base/ordered-map.ts'
