@@ -201,4 +201,4 @@ export const YCSB_ROWS: readonly Row[] = [
   ycsbRow(E, 'uniform'),
 ]
 
-export const LARGE_YCSB_ROWS: readonly Row[] = [ycsbRow(A, 'large'), ycsbRow(E, 'large')]
+export const LARGE_YCSB_ROWS: readonly Row[] = [A, C, E].map((mix) => ycsbRow(mix, 'large'))

@@ -28,8 +28,10 @@ export class OrderedMap<V> {
     return this.#size
   }
 
-  get firstKey(): string | undefined {
-    return this.#firstKeys[0]
+  /** The smallest key and its value, or undefined if the map is empty. */
+  get firstEntry(): readonly [string, V] | undefined {
+    const chunk = this.#chunks[0]
+    return chunk && [chunk.keys[0] as string, chunk.values[0] as V]
   }
 
   /** Returns a copy of all keys, in order. */
@@ -86,10 +88,12 @@ export class OrderedMap<V> {
   }
 
   delete(key: string): boolean {
-    const chunkIndex = this.#chunkOf(key)
+    // A map is often emptied from its first key on, which needs no search.
+    const isFirst = key === this.#firstKeys[0]
+    const chunkIndex = isFirst ? 0 : this.#chunkOf(key)
     const chunk = this.#chunks[chunkIndex]
     if (chunk === undefined) return false
-    const position = lowerBound(chunk.keys, key)
+    const position = isFirst ? 0 : lowerBound(chunk.keys, key)
     if (chunk.keys[position] !== key) return false
     unshare(chunk)
     removeAt(chunk.keys, position)

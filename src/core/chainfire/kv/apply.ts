@@ -3,7 +3,7 @@
  * changes the key index and the lessor. It corresponds to etcd's `server/etcdserver/txn` package.
  */
 
-import { assert, must, unreachable } from '../../../base/assert.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'
 import type { KeyHistory } from '../mvcc/key-index.ts'
@@ -252,7 +252,7 @@ class WriteTxn {
       : request
     const create = history.alive ? history.create : this.#main
     const previousRevision = history.alive ? history.main : 0
-    const lease = request.ignoreLease ? lessor.leaseOf(text) : request.lease
+    const lease = request.ignoreLease ? history.lease : request.lease
     const revisionId = { main: this.#main, sub: this.#changes++ }
     const kv: KeyValue = {
       key: request.key,
@@ -263,7 +263,7 @@ class WriteTxn {
       lease,
     }
     index.push(history, revisionId.main, revisionId.sub, create, kv.version)
-    lessor.attach(text, lease)
+    lessor.attach(text, history, lease)
     budget.spend(COST.write, text.length + value.length)
     this.#state.onVersion({ row: 'put', revisionId, kv }, { type: 'put', kv, previousRevision })
     return NO_PREVIOUS
@@ -283,11 +283,11 @@ class WriteTxn {
 
   /** Deletes the keys of a lease in key order. */
   *deleteKeysOf(id: bigint): Sliced<void> {
-    const { index, lessor, budget } = this.#state
-    for (let key = lessor.firstKeyOf(id); key !== undefined; key = lessor.firstKeyOf(id)) {
+    const { lessor, budget } = this.#state
+    for (let entry = lessor.firstEntryOf(id); entry; entry = lessor.firstEntryOf(id)) {
       if (budget.exhausted) yield
       budget.spend(COST.operation)
-      this.#delete(key, must(index.get(key), 'a key attached to a lease is in the index'))
+      this.#delete(...entry)
     }
   }
 
@@ -312,7 +312,7 @@ class WriteTxn {
     const kv = deletedKv(key, this.#main)
     const previousRevision = history.main
     state.index.push(history, revisionId.main, revisionId.sub, 0, 0)
-    state.lessor.attach(text, 0n)
+    state.lessor.attach(text, history, 0n)
     state.budget.spend(COST.write, key.length)
     state.onVersion({ row: 'tombstone', revisionId, key }, { type: 'delete', kv, previousRevision })
   }

@@ -174,7 +174,7 @@ function write(kv: KeyValue, revisionId: RevisionId, target: ImportTarget): bool
   if (history === undefined || !(isPut || history.alive)) return false
   const previousRevision = history.alive ? history.main : 0
   index.push(history, revisionId.main, revisionId.sub, isPut ? kv.createRevision : 0, kv.version)
-  lessor.attach(text, isPut ? kv.lease : 0n)
+  lessor.attach(text, history, isPut ? kv.lease : 0n)
   target.onVersion(
     isPut ? { row: 'put', revisionId, kv } : { row: 'tombstone', revisionId, key: kv.key },
     { type: isPut ? 'put' : 'delete', kv, previousRevision },
@@ -200,7 +200,7 @@ function setLease(id: bigint, ttl: number, target: ImportTarget, changes: LeaseC
 
 /** A lease stays while it has keys, because their deletion has a revision of the source. */
 function removeLease(id: bigint, lessor: Lessor, changes: LeaseChanges): void {
-  if (!lessor.has(id) || lessor.firstKeyOf(id) !== undefined) return
+  if (!lessor.has(id) || lessor.firstEntryOf(id) !== undefined) return
   lessor.remove(id)
   changes.leaseWrites.push({ row: 'lease-drop', id })
   changes.leaseEvents.push({ type: 'revoked', id })

@@ -386,7 +386,7 @@ export class KvMachine {
     // A running import may be ahead by any number of revisions, and its history skips versions.
     if (this.isImporting) this.#index.checkInvariants(Infinity, Infinity)
     else this.#index.checkInvariants(newest, this.#import === undefined ? 0 : this.#compactRevision)
-    this.#lessor.checkInvariants()
+    this.#lessor.checkInvariants(this.#index)
   }
 
   #assertNext({ index, term }: EntryPosition): void {
@@ -463,11 +463,11 @@ export class KvRestore {
     const { main, sub } = revisionId
     if (kv === undefined) {
       this.#index.push(history, main, sub, 0, 0)
-      this.#lessor.attach(key, 0n)
+      this.#lessor.attach(key, history, 0n)
     } else {
       this.#index.push(history, main, sub, kv.createRevision, kv.version)
       // If the lease was revoked, a tombstone for this key follows.
-      this.#lessor.attach(key, this.#lessor.has(kv.lease) ? kv.lease : 0n)
+      this.#lessor.attach(key, history, this.#lessor.has(kv.lease) ? kv.lease : 0n)
     }
   }
 

@@ -218,7 +218,7 @@ class RangeScan {
       version: history.versionAt(slot),
       operation,
       keysOnly,
-      lease: keysOnly ? knownLease(view.lessor, key, history, slot) : undefined,
+      lease: keysOnly ? knownLease(history, slot) : undefined,
       value: sortTarget === 'value' ? ownBytes(readSlot(history, slot, view).value) : EMPTY,
       position: 0,
     }

@@ -1,7 +1,7 @@
 /** The part of a transaction that changes nothing: it evaluates compares and validates operations. */
 
 import { unreachable } from '../../../base/assert.ts'
-import { compareBytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { compareBytes, keyText } from '../../../base/bytes.ts'
 import type { KeyHistory } from '../mvcc/key-index.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/keys.ts'
 import { COST, type Sliced, walkIndex } from './slices.ts'
@@ -83,11 +83,11 @@ function checkRangeRevision(revision: number, view: StoreView): KvError | undefi
 function* evaluateCompare(compare: Compare, view: StoreView): Sliced<boolean> {
   let anyKey = false
   const span = spanOf(compare.key, compare.rangeEnd)
-  const allMatch = yield* walkIndex(view.index, span, view.budget, (key, history) => {
+  const allMatch = yield* walkIndex(view.index, span, view.budget, (_, history) => {
     const slot = history.liveSlotAt(view.revision)
     if (slot < 0) return true
     anyKey = true
-    return satisfies(compare, compareSlot(compare.operand, key, history, slot, view))
+    return satisfies(compare, compareSlot(compare.operand, history, slot, view))
   })
   return allMatch && (anyKey || compareMissingKey(compare))
 }
@@ -101,7 +101,6 @@ function compareMissingKey(compare: Compare): boolean {
 
 function compareSlot(
   operand: Compare['operand'],
-  key: KeyText,
   history: KeyHistory,
   slot: number,
   view: StoreView,
@@ -114,7 +113,7 @@ function compareSlot(
     case 'mod':
       return compareNumbers(history.mainAt(slot), operand.value)
     case 'lease': {
-      const known = knownLease(view.lessor, key, history, slot)
+      const known = knownLease(history, slot)
       return compareNumbers(known ?? readSlot(history, slot, view).lease, operand.value)
     }
     case 'value':

@@ -3,7 +3,6 @@
  * view also has a reader that fetches them.
  */
 
-import type { KeyText } from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'
 import type { KeyHistory, KeyIndex } from '../mvcc/key-index.ts'
 import { type Budget, COST } from './slices.ts'
@@ -33,10 +32,6 @@ export function readSlot(history: KeyHistory, slot: number, { read, budget }: Re
   return kv
 }
 
-/** The lease of a version, if it is the newest: the lessor does not know those of older ones. */
-export const knownLease = (
-  lessor: Lessor,
-  key: KeyText,
-  history: KeyHistory,
-  slot: number,
-): bigint | undefined => (slot === history.slots - 1 ? lessor.leaseOf(key) : undefined)
+/** The lease of a version, if it is the newest: the index does not know those of older ones. */
+export const knownLease = (history: KeyHistory, slot: number): bigint | undefined =>
+  slot === history.slots - 1 ? history.lease : undefined

@@ -2,7 +2,7 @@
  * The replicated half of etcd's lessor: the leases and their attached keys. Expiry is in clock.ts.
  *
  * - LEASE-I1: a key is attached to at most one lease, and that lease exists.
- * - LEASE-I2: the key-to-lease and lease-to-keys maps agree.
+ * - LEASE-I2: a lease lists exactly those keys whose histories name it.
  * - LEASE-I3: the remaining TTL never exceeds the granted TTL.
  */
 
@@ -10,6 +10,7 @@ import { assert, must } from '../../../base/assert.ts'
 import type { KeyText } from '../../../base/bytes.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import type { LeaseRecord } from '../kv/types.ts'
+import type { KeyHistory, KeyIndex } from '../mvcc/key-index.ts'
 
 /** Keys in order, divided into short lists. */
 export type KeyLists = readonly (readonly KeyText[])[]
@@ -17,7 +18,7 @@ export type KeyLists = readonly (readonly KeyText[])[]
 interface Lease {
   record: LeaseRecord
   /** `NO_KEYS` until a key is attached: an empty map is larger than the rest of a lease. */
-  keys: OrderedMap<true>
+  keys: OrderedMap<KeyHistory>
   /** The result of `copyKeysOf`, until the keys change. */
   copy: KeyLists | undefined
 }
@@ -29,11 +30,10 @@ interface Capture {
   readonly changed: Map<bigint, LeaseRecord>
 }
 
-const NO_KEYS = new OrderedMap<true>()
+const NO_KEYS = new OrderedMap<KeyHistory>()
 
 export class Lessor {
   readonly #leases = new Map<bigint, Lease>()
-  readonly #leaseOf = new Map<KeyText, bigint>()
   readonly #captures = new Set<Capture>()
   /** The earlier records of the leases that the unfinished entry has changed. */
   readonly #beforeEntry = new Map<bigint, LeaseRecord>()
@@ -86,12 +86,13 @@ export class Lessor {
   }
 
   /** The attached keys, in order. */
-  keysOf(id: bigint): Pick<OrderedMap<true>, 'walk'> {
+  keysOf(id: bigint): Pick<OrderedMap<KeyHistory>, 'walk'> {
     return this.#leases.get(id)?.keys ?? NO_KEYS
   }
 
-  firstKeyOf(id: bigint): KeyText | undefined {
-    return this.#leases.get(id)?.keys.firstKey
+  /** Returns the first attached key with its history, which saves a revoke from looking each key up in the index. */
+  firstEntryOf(id: bigint): readonly [KeyText, KeyHistory] | undefined {
+    return this.#leases.get(id)?.keys.firstEntry
   }
 
   /** Returns the attached keys as they are now. A list is copied only when it changes. */
@@ -100,11 +101,6 @@ export class Lessor {
     if (lease === undefined) return []
     lease.copy ??= lease.keys.shareKeys()
     return lease.copy
-  }
-
-  /** Returns 0n if the key has no lease. */
-  leaseOf(key: KeyText): bigint {
-    return this.#leaseOf.get(key) ?? 0n
   }
 
   add(record: LeaseRecord): void {
@@ -134,21 +130,15 @@ export class Lessor {
   }
 
   /** Detaches a key from its current lease and attaches it to `id`, unless that is 0n. */
-  attach(key: KeyText, id: bigint): void {
-    if (id === 0n && this.#leaseOf.size === 0) return
-    const previous = this.#leaseOf.get(key)
-    if (previous === id) return
-    if (previous !== undefined) {
-      mutableKeys(this.#leases.get(previous)).delete(key)
-      this.#leaseOf.delete(key)
-    }
-    if (id === 0n) return
-    mutableKeys(this.#leases.get(id)).add(key, true)
-    this.#leaseOf.set(key, id)
+  attach(key: KeyText, history: KeyHistory, id: bigint): void {
+    if (history.lease === id) return
+    if (history.lease !== 0n) mutableKeys(this.#leases.get(history.lease)).delete(key)
+    if (id !== 0n) mutableKeys(this.#leases.get(id)).add(key, history)
+    history.lease = id
   }
 
   /** Throws if an invariant is violated. */
-  checkInvariants(): void {
+  checkInvariants(index: KeyIndex): void {
     let attached = 0
     for (const [id, lease] of this.#leases) {
       assert(lease.record.id === id, 'LEASE-I1: a lease is stored under the wrong ID')
@@ -157,14 +147,22 @@ export class Lessor {
         'LEASE-I3: the remaining TTL exceeds the granted TTL',
       )
       for (const key of lease.keys.keys())
-        assert(this.#leaseOf.get(key) === id, 'LEASE-I2: the maps disagree')
+        assert(
+          index.get(key)?.lease === id,
+          'LEASE-I2: a key does not name the lease that lists it',
+        )
       attached += lease.keys.size
     }
-    assert(attached === this.#leaseOf.size, 'LEASE-I1: a key is attached to a missing lease')
+    let leased = 0
+    index.walk('', undefined, (_, history) => {
+      if (history.lease !== 0n) leased++
+      return true
+    })
+    assert(attached === leased, 'LEASE-I1: a key is attached to a missing lease')
   }
 }
 
-function mutableKeys(lease: Lease | undefined): OrderedMap<true> {
+function mutableKeys(lease: Lease | undefined): OrderedMap<KeyHistory> {
   const existing = must(lease, 'a key is attached only to an existing lease')
   if (existing.keys === NO_KEYS) existing.keys = new OrderedMap()
   existing.copy = undefined
