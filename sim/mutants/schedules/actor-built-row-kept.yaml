@@ -1,7 +1,7 @@
 # Most seeds deploy version 2 within 10 s, and only n1 gets it. The slow disks prolong each rebuild.
 schedule: 1
 name: a region moves between the code of two indexes
-seed: 1
+seed: 5
 cluster: { flare: { split-size: 64MiB } }
 workload: { actors: true, clients: 4, duration: 17s, think-time: 1s }
 timeline:

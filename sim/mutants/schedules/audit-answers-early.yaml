@@ -1,6 +1,6 @@
 schedule: 1
 name: audit-answers-early
-seed: 14
+seed: 15
 cluster: { nodes: 1, iam: true }
 workload: { clients: 1, watchers: 0, operations: 5, duration: 15s }
 timeline:

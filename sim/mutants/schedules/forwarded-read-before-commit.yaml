@@ -1,6 +1,6 @@
 schedule: 1
 name: forwarded-read-before-commit
-seed: 23
+seed: 27
 cluster: { joining-nodes: 1, shards: 2, fidelity: adversarial }
 clocks:
   n1: { skew: -341ms, drift: -142ppm }

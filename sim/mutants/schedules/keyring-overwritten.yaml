@@ -1,6 +1,6 @@
 schedule: 1
 name: keyring-overwritten
-seed: 13
+seed: 18
 cluster: { iam: true }
 workload: { clients: 1, watchers: 0, operations: 5 }
 timeline:

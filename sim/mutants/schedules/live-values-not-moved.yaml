@@ -1,6 +1,6 @@
 schedule: 1
 name: live-values-not-moved
-seed: 2
+seed: 8
 cluster: { nodes: 5, joining-nodes: 1, fidelity: adversarial, compact-entries: 20 }
 clocks:
   n1: { skew: 1.816s, drift: 234ppm }

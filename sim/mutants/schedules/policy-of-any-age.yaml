@@ -2,7 +2,7 @@
 # cut off one change apart, so that one of them keeps the binding. Both also miss revoked credentials.
 schedule: 1
 name: nodes miss the last revocation
-seed: 1
+seed: 2
 cluster: { nodes: 5, iam: true }
 workload: { clients: 1, watchers: 0, operations: 5 }
 timeline:

@@ -1,7 +1,7 @@
 # The group throws while its writes wait for a slow disk.
 schedule: 1
 name: an actor restarts with writes in flight
-seed: 1
+seed: 2
 cluster: { nodes: 3 }
 workload: { clients: 12, watchers: 0, keys: 4, duration: 8s, think-time: 200ms }
 timeline:

@@ -4,6 +4,10 @@
  *
  * A command is proposed at most once, and a rejected command has had no effect. If leadership
  * or time runs out, a command that may be in the log fails as `undetermined`.
+ *
+ * Some commands are answered without an entry, such as a failed compare-and-swap or the deletion of an empty range. Such an
+ * answer is a read of this peer's state. Like any read, it waits until the leadership is confirmed, because a leader that
+ * has been replaced without knowing it lacks its successor's writes.
  */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
@@ -40,6 +44,8 @@ interface PendingCommand {
   readonly deadlineMs: number
   /** When the command began to wait for locks. */
   waitStartUs: number | undefined
+  /** False for the region's own commands, and once a committed entry of the command has proved the leadership. */
+  needsConfirmation: boolean
 }
 
 type Request = Omit<RegionMessage<'write'>, 'kind'>
@@ -108,7 +114,7 @@ export class Commands {
 
   onWrite(request: Request, caller: CommandCaller): void {
     const admitted = this.#admit(request, caller)
-    if (admitted !== undefined) this.#submit(admitted, caller)
+    if (admitted !== undefined) this.#submit(admitted, this.#addPending(caller))
   }
 
   /**
@@ -135,7 +141,7 @@ export class Commands {
     const { command, epoch } = request
     const replica = this.#replica
     if (replica.isEventual && command.op === 'check-txn' && this.#check(epoch) === undefined) {
-      caller.replyNow(ROLLED_BACK)
+      this.#reply(this.#addPending(caller), ROLLED_BACK)
       return undefined
     }
     // During a mode change, transactions that already hold locks may still finish.
@@ -157,8 +163,9 @@ export class Commands {
   submitInternal(command: RegionCommand, caller = IGNORE_OUTCOME): void {
     const { epoch } = this.#replica.descriptor
     const error = this.#check(epoch)
+    const request = { command, epoch, timestamp: undefined, wait: undefined }
     if (error === undefined)
-      this.#submit({ command, epoch, timestamp: undefined, wait: undefined }, caller)
+      this.#submit(request, this.#addPending(caller, { needsConfirmation: false }))
     else caller.rejectNow(error)
   }
 
@@ -185,7 +192,10 @@ export class Commands {
     const { context } = this.#replica
     const seconds = (context.stopwatchUs() - proposal.startUs) / 1e6
     context.meter.observe('plasma_region_commit_seconds', seconds)
-    if (proposal.term === term) this.#leadership.evaluator?.onApplied(proposal.taskId, outcome)
+    if (proposal.term !== term) return
+    const pending = this.#pending.get(proposal.taskId)
+    if (pending !== undefined) pending.needsConfirmation = false
+    this.#leadership.evaluator?.onApplied(proposal.taskId, outcome)
   }
 
   /** Fails all pending commands after `Leadership.stop`, which returned `closed`. */
@@ -234,15 +244,15 @@ export class Commands {
     return oversized && addsVersions(command) ? AWAITING_SPLIT : undefined
   }
 
-  #addPending(caller: CommandCaller): number {
+  #addPending(caller: CommandCaller, { needsConfirmation = true } = {}): number {
     const { context, options } = this.#replica
     const taskId = ++this.#lastTaskId
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
-    this.#pending.set(taskId, { caller, deadlineMs, waitStartUs: undefined })
+    this.#pending.set(taskId, { caller, deadlineMs, waitStartUs: undefined, needsConfirmation })
     return taskId
   }
 
-  #submit(request: Request, caller: CommandCaller): void {
+  #submit(request: Request, taskId: number): void {
     const { options } = this.#replica
     const { command, timestamp } = request
     // A wait must end before the command's deadline, which would make it undetermined.
@@ -251,7 +261,6 @@ export class Commands {
       ...request.wait,
       waitMs: Math.min(request.wait.waitMs, maxWaitMs),
     }
-    const taskId = this.#addPending(caller)
     if (timestamp === undefined && needsTimestamp(command)) {
       this.#timestamps.add({ taskId, submit: { ...request, wait } })
     } else {
@@ -309,7 +318,7 @@ export class Commands {
         this.#propose(evaluator, effect)
         return
       case 'reply':
-        this.#takeCaller(taskId)?.replyNow(effect.result)
+        this.#reply(taskId, effect.result)
         return
       case 'reject':
         this.#reject(taskId, effect.error)
@@ -351,6 +360,21 @@ export class Commands {
     } else {
       evaluator.onDropped(taskId, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
     }
+  }
+
+  #reply(taskId: number, result: CommandResult): void {
+    const pending = this.#pending.get(taskId)
+    if (!pending?.needsConfirmation) {
+      this.#takeCaller(taskId)?.replyNow(result)
+      return
+    }
+    this.#replica.raftPeer.leaseRead({
+      deadlineMs: pending.deadlineMs,
+      canRetry: () => this.#leadership.checkServing() === undefined,
+      onReady: () => this.#takeCaller(taskId)?.replyNow(result),
+      onFailure: () =>
+        this.#reject(taskId, this.#leadership.checkServing() ?? { reason: 'not-ready' }),
+    })
   }
 
   #reject(taskId: number, error: RegionError): void {

@@ -469,7 +469,8 @@ export class Evaluator {
     // Without its latches, the versions that the task had loaded may have changed.
     task.loader = this.#newLoader(task.command)
     task.staleTs = dependsOnTime(task.command)
-    // A newer write of the same session may have overtaken the task, and given up on it. The task must see that write's result.
+    // While the task waited, a newer write of its session may have overtaken it, with an `ackedBelow` that rules the
+    // task out. The task must then wait until that write is applied, so decide again whether it can be pipelined.
     if (task.canPipeline) {
       this.#pipelining.remove(task.command)
       task.canPipeline = this.#pipelining.admit(task.command)
