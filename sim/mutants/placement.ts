@@ -34,7 +34,7 @@ export const PLACEMENT: readonly Mutant[] = [
   mutant(
     'placement-region-leader-strays',
     'the leader of a region stays in the preferred zone',
-    edit('core/flaredb/placement/rules.ts', 'preferred.length > 0 ? preferred : able', 'able'),
+    edit('core/flaredb/placement/rules.ts', '[preferred, withSpace]', '[withSpace]'),
   ),
   mutant(
     'tolerance-counts-stopped',

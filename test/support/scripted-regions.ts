@@ -27,8 +27,8 @@ import {
   type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
-  type RegionError,
   type RegionQuery,
+  type RegionWriteError,
   type ResultRow,
   type RoutedRegion,
   regionId,
@@ -53,10 +53,10 @@ export type ScriptedRequest =
   | MessageOf<DriverRequests>
   | MessageOf<OracleProtocol, 'get-timestamps'>
 
-type Result = AskResult<unknown, RegionError | DriverError>
+type Result = AskResult<unknown, RegionWriteError | DriverError>
 
 const reply = (value: unknown): Result => ({ ok: true, value })
-const reject = (error: RegionError | DriverError): Result => ({
+const reject = (error: RegionWriteError | DriverError): Result => ({
   ok: false,
   reason: 'rejected',
   error,
@@ -89,7 +89,7 @@ export interface ScriptedRegion {
 
 /** A request times out after `request-lost` and `reply-lost`, but only the latter applies it. */
 export type Fault =
-  | RegionError
+  | RegionWriteError
   | 'unreachable'
   | 'overloaded'
   | 'failed'

@@ -51,7 +51,10 @@ export interface RegionOptions {
   readonly versionCacheBytes: number
   /** The size of the scan caches of all leaders on a thread. */
   readonly scanCacheBytes: number
-  /** Repeats every scan that has used the cache on disk, and throws if the results differ. The simulator sets it. */
+  /**
+   * If true, each scan that has used the scan cache is repeated on disk, and the region throws if the results differ.
+   * The simulator sets this option.
+   */
   readonly verifiesScanCache: boolean
   /** Idle ticks after which a region becomes quiescent. */
   readonly quiesceTicks: number

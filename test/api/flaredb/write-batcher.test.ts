@@ -176,3 +176,14 @@ test('writes with idempotency keys are resent one by one after a lost reply', ()
   assert.deepEqual(fixture.commands, ['bd', 'b', 'd', 'b', 'd'])
   assert.deepEqual(fixture.statuses('b', 'd'), ['written', 'written'])
 })
+
+test('a lookup is repeated if the placement driver loses its leadership meanwhile', () => {
+  const cluster = new ScriptedRegions('m')
+  const faults = [{ reason: 'undetermined' } as const]
+  cluster.intercept = (to) => (to.kind === 'placement-driver' ? faults.pop() : undefined)
+  const results: boolean[] = []
+  const router = FlareRouter.create(cluster, { node, timeoutMs: TIMEOUT_MS })
+  router.get('', [key('a')], undefined, ({ ok }) => results.push(ok))
+  cluster.run(cluster.nowMs() + 1000)
+  assert.deepEqual([results, faults], [[true], []])
+})

@@ -36,7 +36,8 @@ export class GroupLeaders {
         const corrupt = status.value.alarms.flatMap(
           ({ type, node }) => (type === 'CORRUPT' && node) || [],
         )
-        const isPreferred = (node: NodeName) => view.isInLeaderZone(node) && !corrupt.includes(node)
+        const isPreferred = (node: NodeName) =>
+          view.attractsLeaders(node) && !corrupt.includes(node)
         this.#state.ask(member, { kind: 'get-view' }, (result) => {
           if (result.ok) this.#check(group, result.value, isPreferred)
         })

@@ -109,6 +109,9 @@ function validate(schema: Schema<object>, request: object): Failure | undefined 
 
 function toOutcome<T>(result: AskResult<T, DriverError>, idempotent: boolean): Outcome<T> {
   if (result.ok) return result
+  // A driver that loses its leadership rejects all waiting requests as undetermined, including lookups that change nothing.
+  if (idempotent && result.reason === 'rejected' && result.error.reason === 'undetermined')
+    return UNAVAILABLE
   if (result.reason === 'rejected')
     return errorOutcome(REASONS[result.error.reason], result.error.text)
   const maybeApplied = result.reason === 'timeout' || result.reason === 'failed'

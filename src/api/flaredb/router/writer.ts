@@ -44,6 +44,8 @@ const UNDETERMINED = errorOutcome(
   'undetermined',
   'the result of this write is unknown, so it may have been applied; read before writing again',
 )
+/** The error of an undetermined write contains these words if a full disk or quota has ended its retries. */
+export const RETRY_REFUSED = 'its retry was refused'
 const EVENTUAL_UNDETERMINED = errorOutcome(
   'undetermined',
   'no replica replied in time, so this write may have been applied; it is safe to retry',
@@ -118,7 +120,13 @@ class BatchProgress<Op extends { readonly key: Bytes }, Result> {
 
   fail(items: readonly Item<Op>[], failure: Failure): void {
     const { problem } = anyMaybeApplied(items) ? this.#undetermined : failure
-    this.complete(items, { type: 'failed', problem })
+    // The user must also learn of a refusal that waiting will not end.
+    const isRefused =
+      problem !== failure.problem && ['no-space', 'quota'].includes(failure.problem.reason)
+    const text = isRefused
+      ? `${problem.text}; ${RETRY_REFUSED}: ${failure.problem.text}`
+      : problem.text
+    this.complete(items, { type: 'failed', problem: { ...problem, text } })
   }
 }
 

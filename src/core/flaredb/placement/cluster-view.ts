@@ -126,7 +126,7 @@ export class ClusterView {
 
   /** Returns the stores that are up and live, have free space, and have no peer of the region. */
   candidates(descriptor: RegionDescriptor | undefined): readonly StoreRecord[] {
-    this.#available ??= this.liveStores().filter((store) => this.#hasSpace(store))
+    this.#available ??= this.liveStores().filter((store) => this.hasSpace(store.name))
     if (descriptor === undefined) return this.#available
     return this.#available.filter(
       ({ name }) => !descriptor.peers.some((peer) => peer.store === name),
@@ -152,7 +152,12 @@ export class ClusterView {
     return leaderZone !== undefined && store !== undefined && zoneOf(store) === leaderZone
   }
 
-  #hasSpace({ name }: StoreRecord): boolean {
+  /** Whether leaders should move to the node. A leader whose disk is nearly full would soon reject writes. */
+  attractsLeaders(name: NodeName): boolean {
+    return this.isInLeaderZone(name) && this.hasSpace(name)
+  }
+
+  hasSpace(name: NodeName): boolean {
     return (this.cluster.lastHeartbeat(name)?.load.freeBytes ?? 0) >= this.limits.minFreeBytes
   }
 

@@ -228,7 +228,7 @@ const leaderZone: Rule = {
     if (view.isInLeaderZone(leader)) return noOperator(`its leader is in zone ${zone}`)
     const reason = `leaders should be in zone ${zone}`
     const successor = bestSuccessor(region, view, 'leaders')
-    if (successor !== undefined && view.isInLeaderZone(successor.store))
+    if (successor !== undefined && view.attractsLeaders(successor.store))
       return { type: 'transfer', to: successor.peer, reason }
     return (
       moveIntoLeaderZone(region, view, reason) ??
@@ -353,13 +353,17 @@ const lacksCode = (store: NodeName, { descriptor }: RegionInfo, { cluster }: Clu
 
 const NO_SUCCESSOR = 'no other replica is eligible to lead'
 
-/** Returns the eligible follower whose store has the least of a measure. Only the preferred zone is eligible, if it can lead at all. */
+/**
+ * Returns the eligible follower whose store has the least of a measure. Only stores with free space are eligible, and among
+ * those only the preferred zone, unless that would leave no replica that can lead.
+ */
 function bestSuccessor(region: RegionInfo, view: ClusterView, measure: 'leaders' | 'busyMs') {
   const able = votersOf(region).filter(
     (peer) => canLead(peer, view) && !lacksCode(peer.store, region, view),
   )
-  const preferred = able.filter(({ store }) => view.isInLeaderZone(store))
-  return (preferred.length > 0 ? preferred : able)
+  const withSpace = able.filter(({ store }) => view.hasSpace(store))
+  const preferred = withSpace.filter(({ store }) => view.isInLeaderZone(store))
+  return ([preferred, withSpace].find((peers) => peers.length > 0) ?? able)
     .filter(({ store }) => store !== region.leader)
     .sort((a, b) => view.load(a.store)[measure] - view.load(b.store)[measure] || a.peer - b.peer)[0]
 }

@@ -51,6 +51,7 @@ export interface ModelStore {
   incarnation: string
   readonly labels: readonly StoreLabel[]
   alive: boolean
+  isFull?: boolean
 }
 
 export interface ModelRegion {
@@ -115,9 +116,9 @@ export class ModelCluster {
 
   /** Sends the heartbeats of all live stores and of the regions that they lead. */
   sendHeartbeats(): void {
-    for (const { name, incarnation, labels, alive } of this.stores.values()) {
-      if (alive)
-        applyStoreHeartbeat(this.state, { name, incarnation, labels, load: LOAD }, this.nowMs)
+    for (const { name, incarnation, labels, alive, isFull } of this.stores.values()) {
+      const load = isFull ? { ...LOAD, freeBytes: 0 } : LOAD
+      if (alive) applyStoreHeartbeat(this.state, { name, incarnation, labels, load }, this.nowMs)
     }
     for (const {
       descriptor,

@@ -335,3 +335,17 @@ test('a removal that was planned before two replicas failed does not cost the ma
     /needs this replica/,
   )
 })
+
+test('no leader moves to a full store, whether for balance or for the preferred zone', () => {
+  for (const leaderZone of [undefined, 'c']) {
+    const cluster = new ModelCluster({ leaderZone })
+    const names = ['a', 'b', 'c'].map((zone) => cluster.store(zone, zone))
+    for (let id = 1; id <= 6; id++) cluster.region(id, names)
+    const leadersOnC = (isFull: boolean): number => {
+      for (const store of cluster.stores.values()) store.isFull = isFull && store.name === 'c'
+      for (let round = 0; round < 100; round++) cluster.round()
+      return [...cluster.regions.values()].filter(({ leader }) => leader === 'c').length
+    }
+    assert.deepEqual([leadersOnC(true), leadersOnC(false)], [0, leaderZone ? 6 : 2])
+  }
+})
