@@ -290,7 +290,7 @@ export const DURABLE = [
   mutant(
     'actor-backlog-not-read',
     'a new host finds the actors that wait for a place',
-    edit('actors/durable/host/host.ts', '    this.#backlog.start()\n', ''),
+    edit('actors/durable/host/wake-index.ts', '    this.#options.backlog.start()\n', ''),
   ),
   mutant(
     'actor-inline-task-stays',

@@ -10,7 +10,13 @@ import { parseJson, strictJson } from '../base/json.ts'
 import { propertiesOf } from '../base/properties.ts'
 import { messageOf } from '../core/durable/causes.ts'
 import { abbreviate } from '../core/durable/limits.ts'
-import { checkSaved } from '../core/durable/saved-limits.ts'
+import {
+  checkSavedName,
+  checkSavedSize,
+  type SavedSize,
+  sizeAfterSave,
+  sizeOfSaved,
+} from '../core/durable/saved-limits.ts'
 import type { SavedValues } from '../core/durable/types.ts'
 import type { Secrets } from './secrets.ts'
 
@@ -42,6 +48,8 @@ export class Progress {
   readonly #committed: Map<string, string>
   /** The latest value of each name as JSON text, including values that are not committed yet. */
   readonly #latest: Map<string, string>
+  /** The size of `#latest`. */
+  #size: SavedSize
   /**
    * The saves that have not begun, by name. A later value replaces a waiting value of the same name, so a loop cannot
    * fill the memory.
@@ -65,6 +73,7 @@ export class Progress {
   constructor(saved: SavedValues, idempotencyKey: string, commit: Commit, secrets: Secrets) {
     this.#committed = new Map(saved)
     this.#latest = new Map(saved)
+    this.#size = sizeOfSaved(saved)
     this.#idempotencyKey = idempotencyKey
     this.#commit = commit
     this.#secrets = secrets
@@ -77,6 +86,7 @@ export class Progress {
 
   async #save(name: string, value: unknown): Promise<void> {
     const json = this.#encode(name, value)
+    this.#size = this.#sizeAfter(name, json)
     this.#latest.set(name, json)
     const saving = this.#waiting.get(name) ?? this.#last.then(() => this.#commitLatest(name))
     if (!this.#waiting.has(name)) this.#last = saving.catch(() => {})
@@ -113,13 +123,17 @@ export class Progress {
     await this.#save(name, await run(uuidOf(`${this.#idempotencyKey}/${name}`)))
   }
 
+  #sizeAfter(name: string, json: string): SavedSize {
+    return sizeAfterSave(this.#size, name, json, this.#latest.get(name))
+  }
+
   #encode(name: string, value: unknown): string {
     try {
       const json = strictJson(value, 'value')
       const secret = this.#secrets.findIn(`${JSON.stringify(name)} ${json}`)
       const error = secret
         ? `it contains the secret ${secret}; leave that part out`
-        : checkSaved(this.#latest, name, json)
+        : (checkSavedName(name) ?? checkSavedSize(this.#sizeAfter(name, json)))
       if (error === undefined) return json
       throw new Error(error)
     } catch (error) {

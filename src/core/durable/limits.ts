@@ -39,6 +39,8 @@ export const MAX_STREAM_BYTES = 512 * KIB
 export const MAX_SAVED_VALUES = 1000
 export const MAX_SAVED_BYTES = 1_000_000
 export const MAX_SAVED_NAME_BYTES = 200
+/** The most entries in a record's `savedSizes`. For an effect without an entry, a save reads all its values. */
+export const MAX_SAVED_SIZE_ENTRIES = 128
 export const MAX_STATE_BYTES = 256 * KIB
 /** Pending timers per actor. */
 export const MAX_TIMERS = 256

@@ -38,6 +38,7 @@ import {
   MAX_REPLY_BYTES,
   MAX_RESULTS,
   MAX_ROW_BYTES,
+  MAX_SAVED_SIZE_ENTRIES,
   MAX_SENDS,
   MAX_SESSION_RESULTS,
   MAX_STACK_BYTES,
@@ -308,6 +309,8 @@ export const actorRecord = recordCodec(
     inlineTask: added(task),
     /** True if the region's counts include this record. See `counts.ts`. */
     isCounted: added(bool),
+    /** The number and size of each effect's saved values. The effect that saved last is at the end. See `saved.ts`. */
+    savedSizes: added(list(struct({ task: count, count, bytes: count }), MAX_SAVED_SIZE_ENTRIES)),
   }),
 )
 
@@ -343,6 +346,7 @@ export const NEW_RECORD: ActorRecord = {
   eventWatermark: undefined,
   inlineTask: undefined,
   isCounted: undefined,
+  savedSizes: undefined,
 }
 
 /** What a deletion keeps, or leaves to `dropCollections`, `eraseHistory` and `endGeneration`. */
@@ -360,6 +364,7 @@ export const DELETED: Omit<ActorRecord, NotReset> = {
   timers: [],
   failures: [],
   indexed: undefined,
+  savedSizes: undefined,
 }
 
 export const eventRecord = recordCodec(struct({ name: nameSchema, data: text(MAX_EVENT_BYTES) }))
@@ -435,7 +440,7 @@ export function recordBytes(record: ActorRecord): number {
   const { timers, outbox, failures, sessions, collections, taskIndexes, sweepFrom = '' } = record
   let bytes =
     256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + taskIndexes.length)
-  bytes += 2 * sweepFrom.length
+  bytes += 2 * sweepFrom.length + 64 * (record.savedSizes?.length ?? 0)
   for (const { name } of taskIndexes) bytes += Math.max(0, name.length - MAX_NAME_LENGTH)
   if (record.inlineTask) bytes += 256 + 3 * textLengthOf(record.inlineTask)
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)

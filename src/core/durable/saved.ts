@@ -2,15 +2,27 @@
  * Stores the values that an attempt of an effect saves, so that later attempts can resume from them. They are rows of a
  * hidden collection (`own-collections.ts`), keyed by task and name. Once the effect has its result, a separate task
  * deletes them, so that the deletions count towards no handler's limits.
+ *
+ * A save must check the limits on all values of its effect. Reading them all for each save would take quadratic time, so
+ * the actor's record keeps their total size in `savedSizes`. An entry there is always exact, but it may be missing.
  */
 
+import { VERSION_0_5 } from '../../base/versions.ts'
+
 import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
-import { MAX_COLLECTIONS, MAX_SAVED_VALUES } from './limits.ts'
+import { MAX_COLLECTIONS, MAX_SAVED_SIZE_ENTRIES, MAX_SAVED_VALUES } from './limits.ts'
 import { OwnCollection } from './own-collections.ts'
 import type { TimedTaskStore } from './own-tasks.ts'
 import { addOwnTask } from './own-tasks.ts'
 import { type ActorRecord, isBeforeDeletion, rowRecord, type Task } from './record.ts'
-import { checkSaved, NOTHING_SAVED } from './saved-limits.ts'
+import {
+  checkSavedName,
+  checkSavedSize,
+  NOTHING_SAVED,
+  type SavedSize,
+  sizeAfterSave,
+  sizeOfSaved,
+} from './saved-limits.ts'
 import { readTask, removeTask } from './tasks.ts'
 import type { ActorRows, ActorTransaction } from './transaction.ts'
 import type { SavedValues } from './types.ts'
@@ -30,29 +42,45 @@ export interface SavedValue {
 
 const ROW = /^\{"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
 
-function readRows(record: ActorRecord, rows: ActorRows, task: number) {
-  const found = new Map<string, SavedValue & { readonly attempt: number }>()
+function decodeRow(row: string) {
+  const [, attempt, number, json = ''] = ROW.exec(row) ?? []
+  return { json, attempt: Number(attempt), number: Number(number) }
+}
+
+function readValues(record: ActorRecord, rows: ActorRows, task: number): SavedValues {
+  const found = new Map<string, string>()
   if (savedRows.count(record) === 0) return found
   const { from: start } = savedRows.range(rows.actor, record)
   const { from, to } = prefixRange([task])
   const range = { from: start + from, to: start + to, limit: MAX_SAVED_VALUES, reverse: false }
   rows.scan(range, (row, value) => {
     const [, name = ''] = decodeRowKey(row.slice(start.length)) as string[]
-    const [, attempt, number, json = ''] = ROW.exec(rowRecord.decode(value).json) ?? []
-    found.set(name, { name, json, attempt: Number(attempt), number: Number(number) })
+    found.set(name, decodeRow(rowRecord.decode(value).json).json)
   })
   return found
 }
 
-const valuesOf = (found: ReturnType<typeof readRows>): SavedValues =>
-  new Map(Array.from(found.values(), ({ name, json }) => [name, json]))
+/** Returns the size of an effect's saved values. It reads the values only if the record does not have their size. */
+const readSize = ({ record, rows }: ActorTransaction, task: number): SavedSize =>
+  record.savedSizes?.find((each) => each.task === task) ??
+  sizeOfSaved(readValues(record, rows, task))
+
+/**
+ * Sets an effect's entry in the record's `savedSizes`, or removes the entry if `size` is undefined. No entry is written
+ * until the cluster has the version of Plasma 0.5.
+ */
+function storeSize(tx: ActorTransaction, task: number, size: SavedSize | undefined): void {
+  const sizes = (tx.record.savedSizes ?? []).filter((each) => each.task !== task)
+  if (size && tx.host.hasClusterVersion(VERSION_0_5)) sizes.push({ task, ...size })
+  tx.update({ savedSizes: sizes.length > 0 ? sizes.slice(-MAX_SAVED_SIZE_ENTRIES) : undefined })
+}
 
 /** Tells whether a task may have saved values, which must be read before its next attempt. */
 export const mayHaveSaved = (record: ActorRecord, task: Task): boolean =>
   task.attempts > 0 && savedRows.count(record) > 0
 
 export const readSaved = ({ record, rows }: ActorTransaction, task: Task): SavedValues =>
-  mayHaveSaved(record, task) ? valuesOf(readRows(record, rows, task.id)) : NOTHING_SAVED
+  mayHaveSaved(record, task) ? readValues(record, rows, task.id) : NOTHING_SAVED
 
 /** Stores a value for the task's present attempt. Returns an error message if the value cannot be saved. */
 export function addSaved(
@@ -63,16 +91,21 @@ export function addSaved(
   const { record: before, rows } = tx
   // A deleted actor keeps no data.
   if (isBeforeDeletion(before, task.id)) return undefined
-  const found = readRows(before, rows, task.id)
-  const old = found.get(name)
+  const nameError = checkSavedName(name)
+  if (nameError !== undefined) return nameError
+  const sizeBefore = readSize(tx, task.id)
+  const key = encodeRowKey([task.id, name])
+  const oldRow = savedRows.get(before, rows, key)
+  const old = oldRow === undefined ? undefined : decodeRow(oldRow)
   if (old?.attempt === task.attempts && old.number > number) return undefined
-  const error = checkSaved(valuesOf(found), name, json)
+  const size = sizeAfterSave(sizeBefore, name, json, old?.json)
+  const error = checkSavedSize(size)
   if (error !== undefined) return error
   if (!savedRows.hasSpaceIn(before))
     return `saved values need a collection, and the actor has ${MAX_COLLECTIONS} already`
-  const key = encodeRowKey([task.id, name])
   const row = `{"attempt":${task.attempts},"number":${number}${json && `,"value":${json}`}}`
   tx.record = savedRows.add(old ? savedRows.remove(before, rows, key) : before, rows, key, row)
+  storeSize(tx, task.id, size)
   return undefined
 }
 
@@ -87,9 +120,10 @@ export function forget(tx: ActorTransaction, task: Task): void {
   const effect = Number(task.input)
   const { isRepeated, found } = tx.readTogether((rows) => ({
     isRepeated: readTask({ record, rows }, effect) !== undefined,
-    found: readRows(record, rows, effect),
+    found: readValues(record, rows, effect),
   }))
   removeTask(tx, task)
+  storeSize(tx, effect, undefined)
   for (const name of isRepeated ? [] : found.keys())
     tx.record = savedRows.remove(tx.record, tx.rows, encodeRowKey([effect, name]))
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
+import { BUSY, RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { matcherActor } from '../../../src/actors/durable/matcher/protocol.ts'
 import {
   declareEffect,
@@ -15,6 +15,8 @@ import {
   z,
 } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
+import { MAX_SAVED_BYTES } from '../../../src/core/durable/limits.ts'
+import { rowRecord } from '../../../src/core/durable/record.ts'
 import type {
   Assignment,
   QueueStatus,
@@ -452,6 +454,70 @@ test('on a node, a save is committed when it resolves, and rejects once the atte
   assert.equal(running[2]?.saved('n'), 7)
   await advance(6000)
   assert.deepEqual([(await results()).length, await savedCount()], [1, 0])
+})
+
+test('a save does not read the earlier values, and the limits hold through a restart', async (t) => {
+  const { world, start, take, report } = setUp()
+  await start('a', 'x')
+  const attempt = await take()
+  const save = (name: string, length: number) =>
+    report(attempt, 'save', JSON.stringify('.'.repeat(length)), { name })
+  const decode = t.mock.method(rowRecord, 'decode')
+  for (let i = 0; i < 100; i++) assert.equal(await save(`${i}`, 10), 'ok')
+  assert.equal(decode.mock.callCount(), 0)
+
+  const large = Math.floor(0.4 * MAX_SAVED_BYTES)
+  for (const name of ['a', 'a', 'a', 'b']) assert.equal(await save(name, large), 'ok')
+  await world.restartAll()
+  assert.match(await save('c', large), /the saved values would have/)
+  assert.deepEqual([await save('a', 0), await save('c', large)], ['ok', 'ok'])
+})
+
+test('after a split, both parts hand out their backlogs before their rebuilds have ended', async (t) => {
+  const { world, start, take } = setUp()
+  for (const key of 'xa') await start(key, key)
+  const { scan } = RegionClient.prototype
+  // The left part's rebuild reads nothing, and the right part's stalls after its first page.
+  t.mock.method(
+    RegionClient.prototype,
+    'scan',
+    function (this: RegionClient, ...[range, done]: Parameters<typeof scan>) {
+      if (range.from === '' || range.from === 'album/z') done({ ok: false, problem: BUSY })
+      else if (range.from !== this.from) scan.call(this, range, done)
+      else
+        scan.call(this, range, (page) =>
+          done(page.ok ? { ...page, value: { ...page.value, next: 'album/z' } } : page),
+        )
+    },
+  )
+  await world.splitAt('album/m')
+  assert.deepEqual([(await take()).input, (await take()).input].sort(), ['a', 'x'])
+})
+
+test('a rebuild looks for the backlog beside a running attempt first, and then reads the rest', async (t) => {
+  const { world, start, take, report, advance } = setUp()
+  for (let i = 10; i < 70; i++) await start(`n${i}`)
+  for (const key of ['x1', 'x2', 'n69']) await start(key, key)
+  const running = await take()
+  const { scan } = RegionClient.prototype
+  // Each page of the right part's rebuild has two rows, and is read only when the test allows it.
+  let pages = 0
+  t.mock.method(
+    RegionClient.prototype,
+    'scan',
+    function (this: RegionClient, ...[range, done]: Parameters<typeof scan>) {
+      if (this.from === '' || range.to.includes('\0')) scan.call(this, range, done)
+      else if (pages-- > 0) scan.call(this, { ...range, limit: 2 }, done)
+      else done({ ok: false, problem: BUSY })
+    },
+  )
+  await world.splitAt('album/m')
+  assert.equal(await report(running, 'complete', '""'), 'ok')
+  pages = 10
+  await advance(1000)
+  assert.equal((await take()).input, 'x2')
+  pages = Infinity
+  assert.equal((await take()).input, 'n69')
 })
 
 test('a result of once that cannot be saved ends the effect, instead of repeating the work', async () => {

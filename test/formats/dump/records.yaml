@@ -479,6 +479,7 @@ deployments:
           key: { (added): text 2048 }
           lost: { (added): count }
       isCounted: { (added): bool }
+      savedSizes: { (added): { (list 128): { task: count, count: count, bytes: count } } }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"

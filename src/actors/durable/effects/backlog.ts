@@ -61,12 +61,17 @@ export class Backlog implements BlockedActors {
       retryMs: RETRY_MS,
       visit: ({ rows: [first], next }) => {
         if (first === undefined) return next
-        const { partition } = parseBacklogRow(keyText(first.key))
-        this.#partition(partition).readFrom(keyText(first.key))
-        return partitionRange(start, partition).to
+        const entry = keyText(first.key)
+        this.onStored(entry)
+        return partitionRange(start, parseBacklogRow(entry).partition).to
       },
       onEnd: () => (this.#isScanning = false),
     })
+  }
+
+  /** Tells a partition about a stored entry that it may not have read. */
+  onStored(entry: KeyText): void {
+    this.#partition(parseBacklogRow(entry).partition).readFrom(entry)
   }
 
   /**

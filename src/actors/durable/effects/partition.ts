@@ -37,7 +37,7 @@ const MISSING = { concurrency: 16 }
 
 export interface PartitionOptions {
   readonly context: HostContext
-  readonly region: Pick<RegionClient, 'from' | 'scan'>
+  readonly region: Pick<RegionClient, 'from' | 'scan' | 'contains'>
   readonly environment: () => HostEnvironment
   readonly code: UserCode
   readonly effects: EffectRunner
@@ -260,8 +260,12 @@ export class Partition implements WaitingPartition, OfferedPartition {
     this.#rest = undefined
     region.scan({ from, to, limit: this.#headRows, reverse: false }, (page) => {
       if (!page.ok) return context.createTimer(() => end(from)).start(RETRY_MS)
-      for (const { key, value } of page.value.rows)
-        this.#head.set(keyText(key), decodeBacklog(value))
+      for (const { key, value } of page.value.rows) {
+        const entry = keyText(key)
+        // A split leaves the entries of the other part's actors behind, until the rebuild deletes them.
+        if (region.contains(parseBacklogRow(entry).actor))
+          this.#head.set(entry, decodeBacklog(value))
+      }
       end(page.value.next)
     })
   }

@@ -155,14 +155,16 @@ export class Census {
   }
 
   *#blocked(): Generator<Count> {
-    const { backlog, environment } = this.#options
+    const { backlog, environment, region } = this.#options
     for (const partition of backlog.partitions.values()) {
       const { range, effect } = partition
       let total = 0
       const visit: Count['visit'] = ({ key, value }) => {
-        const ageMs = environment.nowMs - parseBacklogRow(keyText(key)).sinceMs
+        const { actor, sinceMs } = parseBacklogRow(keyText(key))
+        // After a split, the other part counts its own actors.
+        if (!region.contains(actor)) return
         total += decodeBacklog(value)
-        this.#addWaiting(effect.name, 1, ageMs)
+        this.#addWaiting(effect.name, 1, environment.nowMs - sinceMs)
       }
       if (range !== undefined) yield { range, visit, onEnd: () => (partition.counted = total) }
     }

@@ -60,7 +60,10 @@ import type { UserUsage } from './user-usage.ts'
 import { WakeIndex } from './wake-index.ts'
 
 const MAX_INSPECTED_ACTORS = 100
-/** One busy actor delays the reply to other actors' outcomes by at most this long, which is well below their sender's timeout. */
+/**
+ * The longest time for which a request that reports effects' outcomes waits for a busy actor, before the host answers
+ * for the other actors. This is well below the sender's timeout.
+ */
 const MAX_OUTCOME_WAIT_MS = 1000
 
 const MAILBOX_FULL: CallOutcome = {
@@ -149,6 +152,7 @@ export class Host {
     const isCounted = decodeCounts(options.storedCounts).version > 0
     this.#index = new WakeIndex({
       ...parts,
+      backlog: this.#backlog,
       indexedVersion: header && isCounted ? numberRecord.decode(header.value) : 0,
       onIndexed: () => this.#onIndexed(),
     })
@@ -212,8 +216,9 @@ export class Host {
         run: (actor) => actor.transact((tx) => applyReport(tx, report)),
       }),
     )
-    // The reply to an outcome is not urgent. On a busy thread, an early reply would have most outcomes sent again,
-    // and each copy that came after its original would cost a load, to find that its task is gone.
+    // A report without `afterMs` is an effect's outcome, whose reply is not urgent. On a busy thread, an early reply
+    // would leave out most outcomes, and the sender would repeat them. Each copy that came after its original would
+    // then cost a load, only to find that its task is gone.
     const waitsForAll = reports.every(({ afterMs }) => afterMs === undefined)
     this.#serve(
       { caller, parts, shared: this.#reports, waitsForAll },
@@ -275,7 +280,6 @@ export class Host {
 
   #onIndexed(): void {
     this.leases.onIndexed()
-    this.#backlog.start()
     this.#builder.step()
   }
 

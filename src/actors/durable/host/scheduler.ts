@@ -15,8 +15,9 @@ import type { ActiveActor } from './active-actor.ts'
 /** A slice ends before a work item that would probably make it longer than this. */
 const SLICE_US = 10_000
 /**
- * A region runs nothing while it commits a slice's work. When many actors wait, a slice may therefore take this long for
- * each busy actor, up to the maximum. Those actors have to wait for several slices in any case.
+ * When many actors are busy, a slice may exceed `SLICE_US`: it gets this much time per busy actor, up to
+ * `MAX_SLICE_US`. Longer slices need fewer commits, during which a region runs nothing. They add little latency,
+ * because those actors have to wait for several slices in any case.
  */
 const SLICE_US_PER_ACTOR = 400
 const MAX_SLICE_US = 30_000

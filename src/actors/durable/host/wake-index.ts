@@ -6,7 +6,11 @@
  * The index is stored at the region's start key, so after a split or merge it is *rebuilt* from the actors' records.
  * The region's header row names the epoch version for which the index is complete. The same scan rebuilds the presence
  * index and the backlog, and completes the region's counts. A rebuild takes seconds in a large region, so the existing
- * entries are used meanwhile.
+ * entries are used meanwhile, and each restored entry is used as soon as it is committed.
+ *
+ * With increasing keys, such as order numbers, the actors with waiting effects come after all finished ones, where a scan
+ * in key order would reach them last. But they are next to the actors whose attempts are running, and those are loaded as
+ * soon as an attempt reports. So the scan jumps ahead to such actors, and reads the ranges that it has skipped afterwards.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
@@ -27,10 +31,11 @@ import { backlogEntries, encodeBacklog } from '../../../core/durable/tasks.ts'
 import { isAttended } from '../../../core/durable/waits.ts'
 import type { ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../runtime/index.ts'
+import type { Backlog } from '../effects/backlog.ts'
 import type { ActiveActor, WorkItem } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
-import { type AddWork, lower, scanPages } from './scan.ts'
+import { type AddWork, lower, type Scan, scanPages } from './scan.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
 const MAX_SLEEP_MS = 5000
@@ -38,6 +43,7 @@ const RETRY_MS = 200
 const MIN_PAGE_ROWS = 4
 /** Limits the total size of the keys that one step of a rebuild writes. */
 const REBUILD_BYTES = 128 * 1024
+const MAX_BUSY_ACTORS = 256
 
 export interface WakeIndexOptions {
   readonly context: Context
@@ -46,6 +52,7 @@ export interface WakeIndexOptions {
   /** The epoch version for which the index is complete, from the header. 0 forces a rebuild. */
   readonly indexedVersion: number
   submit(item: WorkItem): void
+  readonly backlog: Pick<Backlog, 'start' | 'onStored'>
   /** Is called once the wake-up index, the presence index and the backlog are complete. */
   onIndexed(): void
 }
@@ -60,6 +67,8 @@ export class WakeIndex {
   /** Where the page that is being handled begins. */
   #polled: KeyText | undefined
   #pageRows = MIN_PAGE_ROWS
+  /** Some of the actors with tasks that were loaded during the rebuild. */
+  readonly #busyActors = new Set<KeyText>()
 
   constructor(options: WakeIndexOptions) {
     this.#options = options
@@ -74,11 +83,12 @@ export class WakeIndex {
   }
 
   /**
-   * Starts to wake actors. It first commits the header, so that no write of an earlier host can add an entry after the
-   * scan has passed.
+   * Starts to wake actors, and to dispatch the backlog. It first commits the header, so that no write of an earlier host
+   * can add an entry after the scan has passed.
    */
   start(): void {
     this.#write(this.#header(this.indexedVersion), () => {
+      this.#options.backlog.start()
       if (this.#isComplete) this.#options.onIndexed()
       else this.#rebuild()
       this.#sleep()
@@ -90,7 +100,9 @@ export class WakeIndex {
    * scan.
    */
   onLoaded({ row, record }: Pick<ActiveActor, 'row' | 'record'>): void {
-    if (this.#isComplete || record.wakeMs === undefined) return
+    if (this.#isComplete) return
+    if (record.tasks > 0 && this.#busyActors.size < MAX_BUSY_ACTORS) this.#busyActors.add(row)
+    if (record.wakeMs === undefined) return
     this.#options.submit({
       actor: row,
       bytes: 0,
@@ -182,19 +194,36 @@ export class WakeIndex {
   }
 
   #rebuild(): void {
-    const { context, region, environment } = this.#options
+    const { context, region } = this.#options
     context.mark('durable.index-rebuilt')
+    this.#repairRanges([{ from: region.from, to: region.to }])
+  }
+
+  /** Repairs the ranges one after another, and then ends the rebuild. An empty `to` is unbounded. */
+  #repairRanges([range, ...later]: readonly Pick<Scan, 'from' | 'to'>[]): void {
+    if (range === undefined) {
+      this.#endRebuild()
+      return
+    }
+    const visit: Scan['visit'] = (page, addWork) => {
+      const { next, hasBacklog } = this.#repairPage(page, addWork)
+      if (next === undefined || hasBacklog) return next
+      const isAhead = (row: KeyText) => row > next && (range.to === '' || row < range.to)
+      const busy = this.#busyActors.values().filter(isAhead).reduce(lower, undefined)
+      if (busy !== undefined) later.push({ from: next, to: busy })
+      return busy ?? next
+    }
     scanPages(this.#options, {
-      from: region.from,
-      to: region.to,
-      limit: environment.limits.pageRows,
+      ...range,
+      limit: this.#options.environment.limits.pageRows,
       retryMs: RETRY_MS,
-      visit: (page, addWork) => this.#repairPage(page, addWork),
-      onEnd: () => this.#endRebuild(),
+      visit,
+      onEnd: () => this.#repairRanges(later),
     })
   }
 
-  #repairPage({ rows, next }: ScanPage, addWork: AddWork): KeyText | undefined {
+  /** Returns the key at which the next page begins, and whether this page has restored an entry of the backlog. */
+  #repairPage({ rows, next }: ScanPage, addWork: AddWork) {
     const writes: RowWrites = new Map()
     let bytes = 0
     for (const row of rows) {
@@ -204,9 +233,22 @@ export class WakeIndex {
       }
       bytes += this.#repair(row, writes, addWork)
     }
+    const restored = [...writes].flatMap(([row, value]) => (value === undefined ? [] : row))
+    const { wake = [], backlog = [] } = Object.groupBy(
+      restored,
+      (row) => parseRow(keyBytes(row)).type,
+    )
     // `addWork()` makes the scan wait, and returns the callback that ends the wait.
-    this.#write(writes, addWork())
-    return next && skipRows(next, this.#options.region.from)
+    const done = addWork()
+    this.#write(writes, () => {
+      for (const row of wake) this.onAdded(row)
+      for (const row of backlog) this.#options.backlog.onStored(row)
+      done()
+    })
+    return {
+      next: next && skipRows(next, this.#options.region.from),
+      hasBacklog: backlog.length > 0,
+    }
   }
 
   /**
@@ -251,6 +293,7 @@ export class WakeIndex {
     const { version } = region.descriptor.epoch
     const onWritten = (): void => {
       this.indexedVersion = version
+      this.#busyActors.clear()
       onIndexed()
       this.onAdded(wakeRange(region.from).from)
     }
