@@ -358,3 +358,12 @@ test('a restore says what it repeats, can pause, and charges under the same keys
   shop.assertPaid('kept', 3)
   shop.assertPaid('lost', 2)
 })
+
+test("a parent's status shows that its child waits for a paused effect", async () => {
+  await plasma('effect', 'pause', 'charge')
+  await client.actors.call('day', 'monday', 'start')
+  await becomes("the child's pause is not shown", async () => {
+    const [{ awaitedRuns }] = await plasma('workflow', 'status', 'day', 'monday')
+    return awaitedRuns[0]?.kind === 'order' && awaitedRuns[0].waits[0]?.isPaused === true
+  })
+})

@@ -27,8 +27,11 @@ import {
 } from './session.ts'
 
 const REUSE = ['never', 'unless-completed', 'always']
-/** The types of steps that wait for one. */
+/** The types of steps that wait for another actor. */
 const OTHER_ACTORS = ['request', 'child', 'result', 'limit']
+/** The types of steps that wait for the end of another run. */
+const OTHER_RUNS = ['child', 'result']
+const MAX_AWAITED_RUNS = 30
 const PROGRESS_MS = 1000
 
 export function defineCommand(workflow: Command): void {
@@ -189,14 +192,44 @@ async function status(session: Session, kind: string, key: string) {
   if (run.status === 'none') return notFound(session, kind, key)
   const { steps, notes } = await journalOf({ call: (name, at) => actors.call(kind, key, name, at) })
   const failing = await failingOf(session, kind, key, steps)
-  out.result({ kind, key, ...run, steps, notes, failing }, describe(kind, key, run))
+  const awaitedRuns = await awaitedRunsOf(session, run)
+  out.result({ kind, key, ...run, steps, notes, failing, awaitedRuns }, describe(kind, key, run))
   for (const line of factsOf(run)) out.print(escapeText(line))
+  for (const each of awaitedRuns) out.print(`  ${describe(each.kind, each.key, each)}`)
   for (const { step, attempts, error } of failing.slice(0, TERMINAL_LIMIT))
     out.print(escapeText(`step "${step}": attempts: ${attempts}, last error: ${error}`))
   for (const note of notes.map(describeNote))
     out.print(escapeText([note.heading, ...note.notes].join(': ')))
   if (!out.json) printSteps(out, steps)
   return EXIT.ok
+}
+
+/**
+ * Returns the runs that a run waits for, then the runs that those wait for, and so on. A parent cannot know what holds
+ * up its child, such as a paused effect, so this asks the child. A run is left out if the caller may not read it or
+ * its workflow is not deployed. Any other failed read ends the list.
+ */
+async function awaitedRunsOf(session: Session, parent: RunStatus) {
+  const targetsOf = ({ waits }: RunStatus) =>
+    waits.flatMap(({ type, target }) => (target && OTHER_RUNS.includes(type) ? target : []))
+  const targets = new Set(targetsOf(parent))
+  const runs = []
+  // The iterator also visits the targets that the loop adds.
+  for (const target of targets.values().take(MAX_AWAITED_RUNS)) {
+    const slash = target.indexOf('/')
+    const [kind, key] = [target.slice(0, slash), target.slice(slash + 1)]
+    try {
+      const run = await statusOf(session, await kindOf(session, kind), key)
+      runs.push({ kind, key, ...run })
+      for (const next of targetsOf(run)) targets.add(next)
+    } catch (error) {
+      if (!(error instanceof ActorError)) throw error
+      printNotice(`cannot show ${escapeText(`${target}: ${error.message}`)}`)
+      // Each further run of an unavailable region would cost another timeout.
+      if (error.code !== 'denied' && error.code !== 'not-found') break
+    }
+  }
+  return runs
 }
 
 function factsOf({ error, view, parent, unread = {}, waits }: RunStatus): string[] {

@@ -27,25 +27,26 @@ export const startJob = (action, kind, options) =>
     options,
   )
 
-/** Those that have ended do not change. @type {Map<string, Job>} */
-const ended = new Map()
+/**
+ * The ended jobs of the list that was read last, by ID. A job that has ended does not change, so it is not read again.
+ * @type {Map<string, Job>}
+ */
+let ended = new Map()
 
 /** @param {string} id @returns {Promise<Job>} */
-async function jobOf(id) {
-  const job = ended.get(id) ?? { id, ...(await call(id, 'status')) }
-  if (job.endedMs) ended.set(id, job)
-  return job
-}
+const jobOf = async (id) => ended.get(id) ?? { id, ...(await call(id, 'status')) }
 
 /** @returns {Promise<Job[]>} */
 async function readJobs() {
   const { keys } = await get(['kinds', KIND, 'actors'])
   const unlessDenied = (/** @type {unknown} */ error) =>
     codeOf(error) === 'denied' ? [] : Promise.reject(error)
-  const jobs = keys
+  const reads = keys
     .slice(0, SHOWN_JOBS)
     .map((/** @type {string} */ id) => jobOf(id).catch(unlessDenied))
-  return (await Promise.all(jobs)).flat()
+  const jobs = (await Promise.all(reads)).flat()
+  ended = new Map(jobs.filter((job) => job.endedMs).map((job) => [job.id, job]))
+  return jobs
 }
 
 /** @param {{ view: import('./view.js').View }} props */

@@ -1,10 +1,12 @@
 /** The status of a workflow's run, and what an operator can do to it. */
 
 import { html } from 'htm/preact'
+import { get } from './actor-api.js'
 import { CallForm } from './call-form.js'
 import { formatDate, formatSpan, indented } from './display.js'
 import { isPaused, usePauses, useQueues } from './effects-view.js'
-import { badge, exception, Section } from './parts.js'
+import { badge, exception, problem, Section } from './parts.js'
+import { useRead } from './read.js'
 import { RetryForm } from './retry-form.js'
 import { actorLink } from './view.js'
 
@@ -64,9 +66,35 @@ export const stacksOf = ({ causes = [] }) =>
     )
     .join('\n')
 
+/** @typedef {{ pauses: ReturnType<typeof usePauses>, queues: ReturnType<typeof useQueues> }} Effects */
+
+/** Each awaited run is polled, so a page shows at most this many. */
+const MAX_AWAITED_RUNS = 12
+
 /** @param {{ run: Run }} props */
-function Waits({ run: { waitingFor = [], awaited = [], heldBy = {} } }) {
-  const [pauses, queues] = [usePauses(), useQueues()]
+function Waits({ run }) {
+  return describeWaits(run, { pauses: usePauses(), queues: useQueues() }, MAX_AWAITED_RUNS)
+}
+
+/**
+ * Shows a run that another run waits for, because whatever holds up a child also holds up its parent.
+ * @param {{ target: string, effects: Effects, maxRuns: number }} props
+ */
+function AwaitedRun({ target, effects, maxRuns }) {
+  const slash = target.indexOf('/')
+  const id = { kind: target.slice(0, slash), key: target.slice(slash + 1) }
+  const { value, error } = useRead(() => get(['actors', id.kind, id.key, 'state']), [target])
+  const run = value?.state
+  return html`<div class="awaited">
+    <p>${actorLink(id)} ${run?.status && badge(run.status)} ${run?.error?.message}</p>
+    ${problem(error)}${run && describeWaits(run, effects, maxRuns)}
+  </div>`
+}
+
+/** @param {Run} run @param {Effects} effects @param {number} maxRuns */
+function describeWaits({ waitingFor = [], awaited = [], heldBy = {} }, effects, maxRuns) {
+  const { pauses, queues } = effects
+  const runsPerStep = Math.floor(maxRuns / waitingFor.length)
   return waitingFor.map((step, i) => {
     const [type, target, chosen] = awaited[i] ?? []
     const effect = type === 'run' ? `${target}` : ''
@@ -75,9 +103,11 @@ function Waits({ run: { waitingFor = [], awaited = [], heldBy = {} } }) {
       (each) => each.queue === queue && each.unserved.includes(effect),
     )
     const holders = heldBy[`${target}`]?.flatMap((each) => [' ', actorLink(each)])
+    const showsRun = (type === 'child' || type === 'result') && runsPerStep > 0
     return html`<p>waits for ${step}${typeof target === 'number' && ` until ${formatDate(target)}`}
       ${effect && isPaused(pauses, effect, queue) && html` ${badge('paused')}`}
       ${lacksWorker && html`<span class="error">; the task queue "${queue}" has no worker for this effect</span>`}
-      ${holders && ['; the permits are held by', holders]}</p>`
+      ${holders && ['; the permits are held by', holders]}</p>
+      ${showsRun && html`<${AwaitedRun} key=${target} target=${target} effects=${effects} maxRuns=${runsPerStep - 1} />`}`
   })
 }
