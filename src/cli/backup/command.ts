@@ -124,16 +124,17 @@ async function* withProgress(chunks: AsyncIterable<BackupChunk>): AsyncGenerator
   const startMs = performance.now()
   let renderedMs = Number.NEGATIVE_INFINITY
   let received = 0
+  let share = 0
   try {
     for await (const { bytes, remainingBytes } of chunks) {
       received += bytes.length
       const nowMs = performance.now()
       if (nowMs - renderedMs >= RENDER_INTERVAL_MS) {
         renderedMs = nowMs
+        // The node only estimates what remains, and may say 0 too early. The bar stands still if the estimate rises.
+        if (remainingBytes > 0) share = Math.max(share, received / (received + remainingBytes))
         const rate = formatSize((1000 * received) / (nowMs - startMs))
-        render?.(
-          ` ${barOf(received / (received + remainingBytes))}  ${formatSize(received)}, ${rate}/s`,
-        )
+        render?.(` ${barOf(share)}  ${formatSize(received)}, ${rate}/s`)
       }
       yield bytes
     }

@@ -136,6 +136,11 @@ export class BackupSchedule {
         await this.#removeIncompleteFiles(prefix, name)
         return
       }
+      // A gateway in front of a bucket can report success for an upload that it has dropped.
+      if (!(await destination.list()).includes(name))
+        throw new NodeError(
+          'the storage has accepted the backup, but does not list it; check any proxy in between',
+        )
       this.#lastMs = startMs
       log.info({ file, bytes: saved.bytes, ms: nowMs() - startMs }, 'scheduled backup saved')
       await this.#removeOldFiles(prefix, name)

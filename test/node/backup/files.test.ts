@@ -20,6 +20,7 @@ import { defectOf } from '../../../src/formats/backup/defects.ts'
 import type { BackupRecord } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
 import { directoryDestination } from '../../../src/node/backup/directory-destination.ts'
+import { encrypting, generateKeyPair } from '../../../src/node/backup/encryption.ts'
 import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
 
@@ -133,6 +134,33 @@ test('the schedule and its age survive a restart', async (t) => {
   assert.deepEqual(await tickAfter(HOUR_MS - 1000), [3599, 0])
   assert.deepEqual(await tickAfter(1000), [0, 0])
   assert.deepEqual(readdirSync(directory), [named('000100'), named('010100')])
+})
+
+test('a backup that the storage accepts but drops is a failure, and deletes no older one', async (t) => {
+  const directory = tempDirectory(t)
+  const inDirectory = (directory: string) =>
+    directoryDestination({ directory, recipients: [], data: tmpdir(), reservedBytes: () => 0 })
+  const destination = inDirectory(directory)
+  const { tickAfter } = scheduleIn(directory, { destination, keep: 1 })
+  for (const ms of [0, 60_000]) await tickAfter(ms)
+  destination.save = inDirectory(tempDirectory(t)).save
+  assert.deepEqual(await tickAfter(HOUR_MS), [3600, 1])
+  assert.deepEqual(readdirSync(directory), [named('000100')])
+})
+
+test('an encrypted backup fails if a write has failed while the source was idle', {
+  timeout: 30_000,
+}, async () => {
+  const { recipient } = await generateKeyPair()
+  const failed = Promise.withResolvers<void>()
+  const write = async () => {
+    setImmediate(failed.resolve)
+    throw new Error('the disk is full')
+  }
+  await assert.rejects(
+    encrypting([recipient], write, () => failed.promise),
+    /the disk is full/,
+  )
 })
 
 test('retention deletes only its own files, and only after a good backup', async (t) => {
