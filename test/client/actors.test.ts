@@ -189,6 +189,14 @@ describe('the actor client', () => {
     assert.deepEqual(ids(), ['1/1', '1/2', '2/2', '1/1'])
   })
 
+  it('repeats an undetermined call although its signal has aborted', async () => {
+    const { client } = scripted('undetermined', 'denied', SEVEN)
+    const abort = new AbortController()
+    const error = await failure(client.call('counter', 'ada', 'add', 1, { signal: abort.signal }))
+    abort.abort()
+    assert.equal(await error.retry(), 7)
+  })
+
   it('never acknowledges an undetermined call, so that it can be repeated', async () => {
     const { client, ada, calls, ids } = scripted('undetermined', 'denied', SEVEN)
     const error = await failure(ada.add(1))

@@ -39,7 +39,7 @@ import { JoinedActor } from './actor-connection.ts'
 import { checkIdempotencyKey, checkKey, checkName, encodeValue, kindOf } from './arguments.ts'
 import type { CallId, PlainCall } from './caller.ts'
 import { Caller, parseCallId } from './caller.ts'
-import { awaitReply } from './deferred-reply.ts'
+import { awaitReply, withoutAbortedSignal } from './deferred-reply.ts'
 import { invalid, notApplied } from './error.ts'
 import { Follower } from './follower.ts'
 import { requestWithRetries, sleep } from './retries.ts'
@@ -358,7 +358,10 @@ export class ActorClient {
 
   async #call(plain: PlainCall, options: CallOptions, repeats: CallId | undefined) {
     const { isQuery = false, waitMs = this.#timeoutMs, signal } = options
-    const retryOf = (id: CallId) => (): Promise<unknown> => this.#call(plain, options, id)
+    const retryOf = (id: CallId) => (): Promise<unknown> => {
+      const again = withoutAbortedSignal(options)
+      return unlessAborted(again.signal, () => this.#call(plain, again, id))
+    }
     const delivery = { isQuery, repeats, signal, retryOf }
     const { request, answer } = await this.#caller.deliver(plain, delivery)
     if ('reply' in answer) return answer.reply

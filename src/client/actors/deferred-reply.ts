@@ -21,6 +21,11 @@ export interface Wait {
 /** How long the client tries to withdraw a wait. If the client fails, the actor's host withdraws the wait. */
 const WITHDRAWAL_MS = 2000
 
+/** Returns a call's options for a retry. An aborted signal is left out, because it would end the retry at once. */
+export const withoutAbortedSignal = <T extends { readonly signal?: AbortSignal | undefined }>(
+  options: T,
+): T => (options.signal?.aborted ? { ...options, signal: undefined } : options)
+
 export async function awaitReply(
   transport: ActorTransport,
   follower: Follower,
@@ -43,7 +48,7 @@ export async function awaitReply(
       `${call} has run, but its reply cannot be retrieved: ${cause.message}`,
       {
         cause,
-        retry: () => awaitReply(transport, follower, given),
+        retry: () => awaitReply(transport, follower, withoutAbortedSignal(given)),
       },
     )
   try {

@@ -39,7 +39,7 @@ export class ActorError extends Error {
 
   /**
    * Sends an `undetermined` call again, so that it is applied once in total, and returns its reply. It rejects with this
-   * error if that is not possible.
+   * error if that is not possible. If the call's `signal` has already aborted, the retry ignores that signal.
    */
   retry(): Promise<unknown> {
     return this.#retry?.() ?? Promise.reject(this)

@@ -86,6 +86,11 @@ export class Calls {
     }
   }
 
+  /** See `Endpoints.loginCheck`. */
+  loginCheck(): ReturnType<Endpoints['loginCheck']> {
+    return this.#endpoints.loginCheck()
+  }
+
   get isClosed(): boolean {
     return this.#endpoints.isClosed
   }

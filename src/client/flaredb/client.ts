@@ -15,7 +15,7 @@ import {
   transact,
 } from './transaction.ts'
 
-/** The options of FlareDB's `connect`. The inherited options `user` and `onWarning` are ignored. */
+/** The options of FlareDB's `connect`. The inherited option `onWarning` is ignored. */
 export interface FlareOptions extends ConnectOptions {
   /**
    * Tags writes for deduplication, so that they can be retried after a lost response. Default:
@@ -40,8 +40,8 @@ export class FlareClient {
   readonly #calls: Calls
   readonly #sessions: Sessions | undefined
 
-  constructor({ endpoints, tls, token, timeoutMs = 10_000, sessions = true }: FlareOptions) {
-    this.#calls = new Calls(new Endpoints({ endpoints, tls, token, timeoutMs }))
+  constructor({ endpoints, tls, token, user, timeoutMs = 10_000, sessions = true }: FlareOptions) {
+    this.#calls = new Calls(new Endpoints({ endpoints, tls, token, user, timeoutMs }))
     this.admin = new Admin(this.#calls)
     this.#sessions = sessions ? new Sessions(() => this.timestamp()) : undefined
   }

@@ -99,6 +99,7 @@ export class Watch implements AsyncIterable<Change> {
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
     const { signal, timeoutMs = RECONNECT_TIMEOUT_MS } = this.#options
     let lastResponseMs = Date.now()
+    let needsNewLogin = this.#calls.loginCheck()
     const hasEnded = () => signal?.aborted || this.#calls.isClosed
     while (!hasEnded()) {
       const { stream, failOver, failure } = this.#calls.stream(
@@ -112,11 +113,13 @@ export class Watch implements AsyncIterable<Change> {
         for await (const { changes, resolved } of responsesOf(stream, this.#idleTimeoutMs)) {
           yield { changes: changes.map(changeOf), resolved }
           lastResponseMs = Date.now()
+          needsNewLogin = this.#calls.loginCheck()
           this.#resolved = resolved
         }
       } catch (error) {
         if (hasEnded()) return
-        if (!canResume(error) || Date.now() - lastResponseMs > timeoutMs) {
+        const mayResume = canResume(error) || needsNewLogin(failure(error as ServiceError))
+        if (!mayResume || Date.now() - lastResponseMs > timeoutMs) {
           throw error instanceof StreamSilent
             ? new FlareError('unavailable', 'the watch timed out: no node responded')
             : flareErrorOf(failure(error as ServiceError), false)
