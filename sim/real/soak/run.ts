@@ -17,9 +17,11 @@ import { SERVE_TIMEOUT_MS } from '../suite.ts'
 import { Workload } from '../workload.ts'
 import { deployActors, writeProject } from './actors.ts'
 import { backUp, compact, crashActors, expireLease, killActors } from './chores.ts'
+import { hotKeys } from './hot-keys.ts'
 import { Journal } from './journals.ts'
 import { formatLevel } from './level.ts'
 import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
+import { Reloads } from './reloads.ts'
 import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
 import { soakSchedule } from './schedule.ts'
@@ -28,14 +30,16 @@ import { Workers } from './workers.ts'
 
 const SAMPLES = 240
 const MIN_SAMPLE_US = 2_000_000
-/** No divisor of a round, so that the chores meet every kind of fault. */
+/** The interval of each chore. It does not divide the length of a round, so that the chores meet every kind of fault. */
 const CHORE_US = 47_000_000
 const JOURNAL_US = 500_000
 const JOBS = 8
+/** The only node that links over UDP. So `LASTING_NODE`, on which leaks show, has links of both transports. */
+const NODE_WITHOUT_TCP = 'n2'
 /** Stored replies and their old versions accumulate for 30 minutes, which must end within the middle third. */
 const JUDGED_US = 3_600_000_000
 
-/** Short enough that remains are collected many times within a run. */
+/** Returns a retention time that is short enough for finished work to be collected many times within a run. */
 const retentionSecondsOf = (durationUs: number): number =>
   Math.ceil(Math.min(120, Math.max(3, durationUs / 30e6)))
 
@@ -55,14 +59,17 @@ export async function runSoak(
   output.message(`${schedule.name}: drawing ${join(out, 'soak.svg')}`)
   const issuer = await startIssuer()
   const urls = new Map<string, string>()
-  const site = { out, issuer, ports: () => [...urls.values()] }
+  const reloads = new Reloads()
+  const site = { out, issuer, reloads, ports: () => [...urls.values()] }
   const suite = storeSuite(schedule, {
-    sets: [
+    setsOf: (node) => [
+      `links.tcp=${node !== NODE_WITHOUT_TCP}`,
       `debug.retentionSeconds=${retentionSecondsOf(durationUs)}`,
       'users.port=0',
       ...issuer.sets,
     ],
     onLine(node, line) {
+      reloads.onLine(node, line)
       appendFileSync(log, `${node} ${line}\n`)
       if (line.includes('"msg":"ready"')) urls.set(node, `http://${JSON.parse(line).users}`)
     },
@@ -85,11 +92,12 @@ interface Site {
   readonly out: string
   readonly issuer: Issuer
   readonly ports: Ports
+  readonly reloads: Reloads
 }
 
 /** The schedule's own clients use FlareDB. This adds the rest. */
 async function play(playing: Playing, durationUs: number, site: Site, output: Output) {
-  const { out, issuer, ports } = site
+  const { out, issuer, ports, reloads } = site
   const { schedule, cluster, clock, history, injector, goesOn } = playing
   const { directory } = cluster.local
   const endpoints = cluster.members.map(({ local }) => local.endpoint)
@@ -105,6 +113,7 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     ...Array.from({ length: JOBS }, (_, i) => jobs(patient, `job-${i}`)),
     ...['a', 'b'].map((key) => room(endpoints, key)),
     items(patient),
+    hotKeys(endpoints),
     ...['a', 'b'].map((name) => orders(patient, name)),
     attackers(ports, issuer),
     honestUser(ports, issuer),
@@ -122,6 +131,7 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     compact: () => compact(client),
     backup: () => backUp(client, directory, history),
     'lease-expiry': () => expireLease(client),
+    reload: () => reloads.reload(cluster),
     'kill-worker': () => workers.replace(),
     ...(process.platform === 'linux' && {
       'kill-actors': () => killActors(cluster),
