@@ -1,6 +1,6 @@
 /**
- * Records when clients called the nodes and what they got, and checks that without any knowledge
- * of the nodes' state. So it serves real nodes as well as simulated ones.
+ * Records when clients called the nodes and what they got, and checks that this history is linearizable. The check needs
+ * no knowledge of the nodes' state, so it works for real nodes as well as simulated ones.
  */
 
 import { ActorError } from '../../src/client/actors/error.ts'
@@ -52,7 +52,7 @@ interface Put {
 }
 
 export class CallHistory {
-  /** The calls of `request` while the timeline ran, for the diagram. */
+  /** The calls that were made through `request()` while the timeline ran. The diagram shows them. */
   readonly requests: TimedCall[] = []
   /** The calls that were made while the timeline ran. */
   readonly calls: ServiceCall[] = []
@@ -63,7 +63,7 @@ export class CallHistory {
   /** Chainfire's acknowledged puts, by key and value. */
   readonly #puts = new Map<string, Put>()
   readonly #ignored = new Set<string>()
-  /** The calls in flight share this object. See `onLoadStopped`. */
+  /** Holds the time at which the load stops. Each call keeps the object that was current when the call began. */
   #load = { stoppedUs: Number.POSITIVE_INFINITY }
 
   constructor(clock: Clock) {
@@ -75,8 +75,8 @@ export class CallHistory {
   }
 
   /**
-   * A call that is in flight now and then fails counts towards an outage only until now. Once no further writes are made, a
-   * call that hangs on one node says nothing about the service.
+   * Notes that the clients have stopped making new calls. If a call in flight fails later, it counts towards an outage
+   * only until now. Otherwise a call that hangs on one node would look like an outage, because no other write succeeds.
    */
   onLoadStopped(): void {
     this.#load.stoppedUs = this.#clock.nowUs
@@ -95,7 +95,7 @@ export class CallHistory {
     throw error
   }
 
-  /** Makes a call in the terms of a schedule, and adds it to the history of its key. */
+  /** Runs `send`, which performs `request`, and adds the call to the history of the request's key. */
   async request(
     { client, node, ...labels }: Labels & { readonly client: string; readonly node: string },
     request: ScriptedRequest,
@@ -127,7 +127,7 @@ export class CallHistory {
     return registerHistories(service, this.#registers)
   }
 
-  /** Rejects only with errors that do not come from the cluster. */
+  /** Runs `send`, and records its times and outcome. Rejects only with errors that do not come from the cluster. */
   async call<T>(write: boolean, send: () => Promise<T>, labels: Labels = {}): Promise<Outcome<T>> {
     const { nowUs: invokeUs, hasEnded } = this.#clock
     const load = this.#load
@@ -184,7 +184,7 @@ export class CallHistory {
     this.#puts.set(`${key} ${value}`, { revision: outcome.value, call })
   }
 
-  /** Adds violations, and returns the keys on which the search for an order gave up. */
+  /** Checks the history and adds to `violations`. Returns the keys on which the search for an order gave up. */
   check(): string[] {
     this.#checkRevisions()
     const undecided: string[] = []
@@ -222,7 +222,7 @@ export class CallHistory {
   }
 }
 
-/** The model of a register has neither leases nor transactions. */
+/** Returns the writes that make their keys uncheckable, because a register has neither leases nor transactions. */
 function writesBeyondRegisters(request: ScriptedRequest): readonly { readonly key: string }[] {
   if (request.kind === 'txn') return [...request.success, ...request.failure]
   return request.kind === 'put' && request.lease !== undefined ? [request] : []

@@ -31,11 +31,11 @@ export class ScriptedClients {
     return this.#unfinished === 0
   }
 
-  /** Resolves when the call has ended. The node is resolved when the call is sent. */
+  /** Queues a call, and resolves when it has ended. `resolveNode` picks the node only when the call is sent. */
   call(step: Step, call: ScriptedCall, resolveNode: () => string): Promise<void> {
     this.#unfinished++
     const ended = Promise.resolve(this.#queues.get(call.client)).then(async () => {
-      await this.#pauses.get(call.client)
+      await this.#resumed(call.client)
       const problem = await this.#make(call, resolveNode()).catch(({ message }: Error) => message)
       this.#unfinished--
       if (problem === undefined) return
@@ -56,6 +56,13 @@ export class ScriptedClients {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#pauses.set(client, Promise.all([this.#pauses.get(client), promise]))
     return resolve
+  }
+
+  /** Waits for the end of the client's pauses, including those that begin meanwhile. */
+  async #resumed(client: string): Promise<void> {
+    const pauses = this.#pauses.get(client)
+    await pauses
+    if (this.#pauses.get(client) !== pauses) await this.#resumed(client)
   }
 
   async #make(call: ScriptedCall, node: string): Promise<string | undefined> {

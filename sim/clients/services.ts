@@ -38,7 +38,7 @@ export interface ServiceDeps {
   /** Returns the nodes that accept connections for a service. If none does, it returns any node. */
   nodesFor(service: Service): readonly string[]
   zoneOf(node: string): string | undefined
-  /** Rejects with an error that the service's history understands, unless the service has answered. */
+  /** Sends a request. If the service does not answer, this rejects with an error that `mayHaveApplied` knows. */
   send(node: string, service: Service, request: ScriptedRequest): Promise<Observation>
   sleep(us: number): Promise<void>
 }

@@ -1,7 +1,7 @@
 /** `plasma sim seed` and `plasma sim run`. They use the main thread, so that a debugger can attach. */
 
 import { writeFile } from 'node:fs/promises'
-import { describeLimits } from '../engine/configs.ts'
+import { describeAssumptions } from '../engine/configs.ts'
 import { Counters, MIN_COVERAGE_SEEDS, requiredMarks } from '../engine/coverage.ts'
 import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
 import { recordRun } from '../engine/failure/repeat.ts'
@@ -67,7 +67,7 @@ export async function runFiles(paths: readonly string[], flags: RunFlags): Promi
   const files = paths.map((path) => ({ path, schedule: readSchedule(path, suite) }))
   let worst: number = EXIT.pass
   for (const { path, schedule } of files) {
-    for (const line of describeLimits(schedule.cluster.configured ?? []))
+    for (const line of describeAssumptions(schedule.cluster.configured ?? []))
       new Output(flags).message(line)
     if (flags.real) {
       worst = Math.max(worst, await runOneReal(suite, schedule, flags))

@@ -13,7 +13,7 @@ import {
 } from '../configured/scenarios.ts'
 import { importActors } from '../configured/suite.ts'
 import { formatSurvival, type Row, rowOf, shortfallOf } from '../configured/survival.ts'
-import { type ConfiguredNode, describeLimits } from '../engine/configs.ts'
+import { type ConfiguredNode, describeAssumptions } from '../engine/configs.ts'
 import { RunAborted } from '../engine/failure/shrink.ts'
 import { DURATION, suggest } from '../engine/faults/fields.ts'
 import { formatSchedule } from '../engine/faults/format.ts'
@@ -52,7 +52,9 @@ export async function runSurvive(path: string, flags: SurviveFlags): Promise<num
   )
   // A broken file must be reported once, and not by every thread.
   await importActors(base.cluster)
-  for (const line of describeLimits(base.cluster.configured ?? [])) output.message(line)
+  for (const line of describeAssumptions(base.cluster.configured ?? [])) output.message(line)
+  if (flags.real && base.network?.length)
+    output.message('not modelled: network (real nodes all run on this machine)')
   const fileOf = (name: string): string => join(flags.out, `${name}.yaml`)
   makeDirectory(flags.out)
   for (const { name, schedule } of scenarios)
@@ -87,13 +89,21 @@ export async function runSurvive(path: string, flags: SurviveFlags): Promise<num
   return requirements.some(({ shortfalls }) => shortfalls.length > 0) ? EXIT.expectation : EXIT.pass
 }
 
-function baseSchedule(path: string, { latency, loss, seed }: SurviveFlags): Schedule {
+function baseSchedule(path: string, { latency, loss, seed, real }: SurviveFlags): Schedule {
   const hasNetwork = latency !== undefined || loss !== undefined
+  if (real && hasNetwork)
+    throw new UsageError(
+      '--real runs all nodes on this machine, so it cannot add --latency or --loss',
+    )
   if (statSync(path, { throwIfNoEntry: false })?.isFile()) {
     const written = readSchedule(path)
-    if (written.cluster.configured === undefined || hasNetwork)
+    if (written.cluster.configured === undefined)
       throw new UsageError(
-        `${path} must set cluster.config, and its network replaces --latency and --loss`,
+        `${path} must set cluster.config; add that, or give a directory of configs`,
+      )
+    if (hasNetwork)
+      throw new UsageError(
+        `--latency and --loss do not apply to a schedule file; set network in ${path}`,
       )
     const workload = { ...written.workload, clients: 1 }
     return {
@@ -131,7 +141,8 @@ function parseRequirement(words: string, scenarios: readonly Scenario[]): Requir
   if (requirement === undefined)
     throw new UsageError(`unknown requirement ${words}; use one of ${REQUIREMENTS.join(', ')}`)
   const nodes = scenarios[0]?.schedule.cluster.configured ?? []
-  // Without a label named zone, a node's first label counts as its zone. Beside real zones, that is a mistake.
+  // Without a label named zone, a node's first label counts as its zone. But if other nodes do have that label, it was
+  // probably forgotten.
   const hasZone = ({ config }: ConfiguredNode) =>
     config.flare.labels.some((label) => label.startsWith('zone='))
   const unlabelled = nodes.find((node) =>
@@ -153,7 +164,7 @@ function parseMaxOutage({ maxOutage, require }: SurviveFlags): number | undefine
   return us / 1000
 }
 
-/** What is required always runs, or it would be met without a test. */
+/** Returns the scenarios that `--only` selects, plus the required ones, which would otherwise be met without a test. */
 function select(
   all: readonly Scenario[],
   only: readonly string[] | undefined,

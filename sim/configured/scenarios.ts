@@ -8,12 +8,12 @@ import { replicasFor } from '../../src/core/membership/replication.ts'
 import { CALL_TIMEOUT_MS } from '../clients/services.ts'
 import {
   type ClusterSpec,
+  electionTimeoutFactor,
   type Fault,
   labelsOf,
   nodeNames,
   type Schedule,
   type Step,
-  slownessOf,
   zoneOfNode,
 } from '../engine/faults/schedule.ts'
 
@@ -31,7 +31,7 @@ export type Requirement = (typeof REQUIREMENTS)[number]
 export interface Scenario {
   /** For example `lose-zone-a`. It is also the name of the schedule's file. */
   readonly name: string
-  /** It is undefined for the run without faults. */
+  /** The requirement that this scenario tests, or undefined for the run without faults. */
   readonly group: Requirement | undefined
   readonly schedule: Schedule
   /** Whether a cluster with many regions would lose some of them, although the few simulated ones may be lucky. */
@@ -39,7 +39,10 @@ export interface Scenario {
 }
 
 const SECOND = 1_000_000
-/** With the default timeouts, this is enough for several elections. A service that is not back by then counts as down. */
+/**
+ * How long a loss or a partition is measured. With the default timeouts, this is enough for several elections. A service
+ * that is not back by then counts as down.
+ */
 const FAULT_US = 12 * SECOND
 /** Each service gets one write per interval, which is also the resolution of the outages. */
 const INTERVAL_US = 100_000
@@ -55,7 +58,7 @@ const SLOW_DISK = { syncUs: [200_000, 200_000], forUs: 3 * SECOND } as const
 export function scenariosOf(base: Schedule): Scenario[] {
   const { cluster } = base
   const nodes = nodeNames(cluster)
-  const slowness = slownessOf(cluster)
+  const slowness = electionTimeoutFactor(cluster)
   const placements = placementsOf(cluster)
   const voters = nodes.slice(0, cluster.nodes)
   const faultUs = slowness * FAULT_US
@@ -69,8 +72,10 @@ export function scenariosOf(base: Schedule): Scenario[] {
     lost: readonly string[] = [],
   ): Scenario {
     const workload = { ...base.workload, durationUs, thinkTimeUs: slowness * INTERVAL_US }
+    const countLost = (replicas: readonly string[]): number =>
+      group === 'rolling-restart' ? 1 : replicas.filter((node) => lost.includes(node)).length
     const losesMajority = (replicas: readonly string[]): boolean =>
-      2 * replicas.filter((node) => lost.includes(node)).length >= replicas.length
+      2 * countLost(replicas) >= replicas.length
     const schedule = { ...base, name, workload, timeline }
     return { name, group, schedule, endangersRegions: placements.some(losesMajority) }
   }

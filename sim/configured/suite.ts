@@ -16,10 +16,10 @@ import { ScriptedClients } from '../clients/scripted.ts'
 import { keysOf, loadEndUs, ServiceClients, servicesOf } from '../clients/services.ts'
 import {
   type ClusterSpec,
+  electionTimeoutFactor,
   type FaultOf,
   type Schedule,
   type Step,
-  slownessOf,
   zoneOfNode,
 } from '../engine/faults/schedule.ts'
 import { isExpectation, type RunReport, UNDECIDED, type Violation } from '../engine/report.ts'
@@ -36,7 +36,7 @@ import { SimulatedRequests } from './requests.ts'
 
 const STAGE_LIMIT_MS = 60_000
 const POLL_US = 250_000
-/** The nodes first serve some calls, so that sessions and caches exist at time 0. */
+/** When the warm-up's first calls are made. They create the sessions and fill the caches before time 0. */
 const FIRST_CALLS_US = -10_000_000
 
 /** Runs a schedule that has `cluster.config`, with a user's simulation or without one. Throws `ConfigError`. */
@@ -52,7 +52,7 @@ export async function runConfigured<Shared>(
   }
   const all = [register, ...(await importActors(cluster)), ...(user?.actors ?? [])]
   const durable: SimulationOptions<Shared> = {
-    stageLimitMs: STAGE_LIMIT_MS * slownessOf(cluster),
+    stageLimitMs: STAGE_LIMIT_MS * electionTimeoutFactor(cluster),
     workload: async () => {},
     ...user,
     actors: [...new Map(all.map((actor) => [actor.kind, actor])).values()],
@@ -90,13 +90,13 @@ class ConfiguredSuite<Shared> implements Suite {
   readonly #scripted: ScriptedClients
   readonly #limitUs: number
   readonly #endUs: number
-  #isLoading = false
+  #isLoadRunning = false
   #undecided = 0
 
   constructor(sim: Simulation, options: SimulationOptions<Shared>, hasUserWorkload: boolean) {
     const { world, schedule } = sim
     const { cluster } = schedule
-    const isLoading = (): boolean => this.#isLoading
+    const isLoading = (): boolean => this.#isLoadRunning
     const clock = {
       get nowUs() {
         return world.scheduler.nowUs
@@ -109,7 +109,7 @@ class ConfiguredSuite<Shared> implements Suite {
     this.#tasks = new Tasks(world)
     this.#durable = cluster.flare && new UserSuite(sim, options)
     this.#hasUserWorkload = hasUserWorkload
-    this.#limitUs = 1000 * STAGE_LIMIT_MS * slownessOf(cluster)
+    this.#limitUs = 1000 * STAGE_LIMIT_MS * electionTimeoutFactor(cluster)
     this.#endUs = loadEndUs(schedule)
     this.#requests = new SimulatedRequests(world, this.#tasks, () => this.#durable?.actors ?? [])
     this.#clients = new ServiceClients({
@@ -137,7 +137,7 @@ class ConfiguredSuite<Shared> implements Suite {
   }
 
   *setup(): Iterable<Phase> {
-    yield this.#until(FIRST_CALLS_US * slownessOf(this.#sim.schedule.cluster))
+    yield this.#until(FIRST_CALLS_US * electionTimeoutFactor(this.#sim.schedule.cluster))
     yield this.#serving('did not start in time, so its links may be too slow for its timeouts', 0)
     if (this.#hasUserWorkload) yield this.#until(0)
     yield* this.#durable?.setup() ?? []
@@ -148,11 +148,11 @@ class ConfiguredSuite<Shared> implements Suite {
     const sim = this.#sim
     const { clients, thinkTimeUs } = sim.schedule.workload
     if (sim.violations.length > 0) return
-    this.#isLoading = true
+    this.#isLoadRunning = true
     this.#durable?.start()
     const isUserBusy = (): boolean => this.#durable?.finished === false
     const goesOn = (): boolean =>
-      this.#isLoading && (sim.world.scheduler.nowUs < this.#endUs || isUserBusy())
+      this.#isLoadRunning && (sim.world.scheduler.nowUs < this.#endUs || isUserBusy())
     const isPaused = (): boolean => sim.isIdle || clients === 0
     this.#tasks.start({ invariant: 'harness', name: 'the load' }, () =>
       this.#clients.run(thinkTimeUs, goesOn, isPaused),
@@ -164,11 +164,11 @@ class ConfiguredSuite<Shared> implements Suite {
   }
 
   get finished(): boolean {
-    return !this.#isLoading || (this.#tasks.unfinished.length === 0 && this.#scripted.isIdle)
+    return !this.#isLoadRunning || (this.#tasks.unfinished.length === 0 && this.#scripted.isIdle)
   }
 
   stop(): void {
-    this.#isLoading = false
+    this.#isLoadRunning = false
     this.#durable?.stop()
   }
 

@@ -2,15 +2,18 @@
 
 import { formatTable } from '../../src/cli/output.ts'
 import { describeVerdict, type RunReport } from '../engine/report.ts'
-import { lengthOf, NOTABLE_OUTAGE_US, type OwnMeasures } from '../engine/service.ts'
+import { lengthOf, NOTABLE_OUTAGE_US, type PerServiceMeasures } from '../engine/service.ts'
 import type { Requirement, Scenario } from './scenarios.ts'
 
 /** How one service fared in one scenario. */
 export interface Cell {
-  /** `down`: it did not come back while the fault lasted. `partial`: that would be so for some regions of a full cluster. */
+  /**
+   * `down` means that the service did not come back while the fault lasted. `partial` means that the simulated regions
+   * survived, but that a cluster with many regions would lose some.
+   */
   readonly status: 'survives' | 'partial' | 'down'
   readonly outageMs: number
-  /** Real runs have none. */
+  /** The cause of the longest outage. Short outages and runs on real processes have none. */
   readonly cause: string | undefined
   /** The median duration of a write, by the zone of the node that was called. */
   readonly writeMs: Readonly<Record<string, number>>
@@ -24,24 +27,22 @@ export interface Row {
   readonly services: Readonly<Record<string, Cell>>
 }
 
-/** A service is down if at least this many writes have failed at the end of the load. That is longer than an election. */
-const FINAL_FAILURES = 30
+/** A service is down if the load ends with an outage of this many write intervals. An election takes less time. */
+const DOWN_AFTER_INTERVALS = 30
 
 export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 'services'>): Row {
   const { name, group, schedule, endangersRegions } = scenario
-  const cellOf = (service: string, measures: OwnMeasures): Cell => {
+  const cellOf = (service: string, measures: PerServiceMeasures): Cell => {
     const { longestOutage: outage, unfinishedOutage: last, writeUsByZone } = measures
     const staysDown =
-      last !== undefined && lengthOf(last) >= FINAL_FAILURES * schedule.workload.thinkTimeUs
-    // One or two voters have no majority while one of them restarts, however brief that is in the scenario.
-    const isDown = staysDown || (group === 'rolling-restart' && schedule.cluster.nodes < 3)
+      last !== undefined && lengthOf(last) >= DOWN_AFTER_INTERVALS * schedule.workload.thinkTimeUs
+    const isEndangered = endangersRegions && service !== 'chainfire'
+    // One or two replicas have no majority while one of them restarts, however brief that is in the scenario.
+    const isDown =
+      staysDown || (group === 'rolling-restart' && (schedule.cluster.nodes < 3 || isEndangered))
     const latencies = Object.entries(writeUsByZone).map(([zone, us]) => [zone, us / 1000])
     return {
-      status: isDown
-        ? 'down'
-        : endangersRegions && service !== 'chainfire'
-          ? 'partial'
-          : 'survives',
+      status: isDown ? 'down' : isEndangered ? 'partial' : 'survives',
       outageMs: Math.round(lengthOf(outage) / 1000),
       cause: lengthOf(outage) < NOTABLE_OUTAGE_US ? undefined : outage.cause?.text,
       writeMs: isDown ? {} : Object.fromEntries(latencies),
@@ -64,7 +65,7 @@ export function shortfallOf(
     const reason = cause ? `: ${cause}` : ''
     if (status === 'down') return `${service} is down${reason}`
     if (status === 'partial')
-      return `${service} would be down for some regions, once the data fills many`
+      return `${service} has survived here, but with more regions some would lose their majority`
     if (outageMs > maxOutageMs) return `${service} has an outage of ${outageMs} ms${reason}`
   }
   return undefined

@@ -10,7 +10,7 @@ import { readDocument, readTextFile } from '../../src/node/config/document.ts'
 import { nodeConfigFiles } from '../../src/node/config/files.ts'
 import { loadParsedConfig } from '../../src/node/config/load.ts'
 import { ConfigError } from '../../src/node/config/problem.ts'
-import { leafPaths, type NodeConfig, valueAt } from '../../src/node/config/schema.ts'
+import { leafPaths, type NodeConfig, schemaAt, valueAt } from '../../src/node/config/schema.ts'
 import { requiredVariables } from '../../src/node/config/sources.ts'
 
 /** One node of a cluster that is simulated from its config files. */
@@ -49,7 +49,7 @@ export const whyIgnored = (key: string): string | undefined =>
     keys.some((each) => key === each || key.startsWith(`${each}.`)),
   )?.[0]
 
-/** Returns the voters first, and otherwise sorts by name. Throws `ConfigError`. */
+/** Reads all node configs in a directory. The voters come first, each part sorted by name. Throws `ConfigError`. */
 export function readConfigs(directory: string): ConfiguredNode[] {
   const invalid = (message: string) => new ConfigError([{ location: directory, path: '', message }])
   let files: string[]
@@ -59,7 +59,8 @@ export function readConfigs(directory: string): ConfiguredNode[] {
     throw invalid((error as Error).message)
   }
   const nodes = files.map(readNode)
-  // Differences in `access` and `iam` keep real nodes from linking. Addresses may be stand-ins, and so seem to collide.
+  // Check the ignored keys too, because differences in `access` or `iam` keep real nodes from linking. Only collisions of
+  // directories and ports are dropped, because `STAND_IN` can make different paths and hosts equal.
   const errors = checkTogether(nodes).errors.filter(({ path }) => !/^data$|\.port$/.test(path))
   if (errors.length > 0) throw new ConfigError(errors)
   const names = nodes.map(({ config }) => config.node)
@@ -70,13 +71,21 @@ export function readConfigs(directory: string): ConfiguredNode[] {
     throw invalid(`there is no config for ${missing}; give a directory with those of all nodes`)
   }
   if (voters.length > 9 || nodes.length > MAX_NODES)
-    throw invalid(`a simulation has at most 9 voters and ${MAX_NODES} nodes; see join.role`)
+    throw invalid(
+      `these configs have ${voters.length} voters among ${nodes.length} nodes, but a simulation has at most 9 voters and ${MAX_NODES} nodes; set join.role on the nodes that are not voters`,
+    )
   const zones = nodes.map(({ config }) => zoneOf({ labels: config.flare.labels.map(parseLabel) }))
   for (const zone of nodes.flatMap(({ config }) => config.cluster.leaderZone ?? []))
     if (!zones.includes(zone))
       throw invalid(`no node is in zone ${zone}; correct cluster.leaderZone`)
   const rank = ({ role, config }: ConfiguredNode) => `${Number(role !== 'voter')} ${config.node}`
   return nodes.map(({ locate: _, ...node }) => node).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+}
+
+/** Returns a valid value for an unset variable in an ignored key. */
+function standInFor(key: string): unknown {
+  const { default: byDefault, enum: choices } = schemaAt(key.split('.')) ?? {}
+  return choices ? (byDefault ?? choices[0]) : STAND_IN
 }
 
 function readNode(file: string): ConfiguredNode & { locate(key: string): string } {
@@ -88,9 +97,11 @@ function readNode(file: string): ConfiguredNode & { locate(key: string): string 
   const variablesIn = (keys: readonly string[]): string[] =>
     keys.flatMap((key) => requiredVariables(JSON.stringify(valueAt(values, key))))
   const needed = variablesIn(written.filter((key) => !ignored.includes(key)))
-  const standIns = variablesIn(ignored)
-    .filter((name) => !needed.includes(name))
-    .map((name) => [name, STAND_IN])
+  const standIns = ignored.flatMap((key) =>
+    variablesIn([key])
+      .filter((name) => !needed.includes(name))
+      .map((name) => [name, standInFor(key)]),
+  )
   const { config, merged } = loadParsedConfig({
     file,
     environment: { ...Object.fromEntries(standIns), ...process.env },
@@ -111,7 +122,7 @@ function readNode(file: string): ConfiguredNode & { locate(key: string): string 
 }
 
 /** Returns lines that say what a simulation of these nodes leaves out or assumes. */
-export function describeLimits(nodes: readonly ConfiguredNode[]): string[] {
+export function describeAssumptions(nodes: readonly ConfiguredNode[]): string[] {
   const ignored = nodes.flatMap((node) => node.ignored)
   const lines = Object.entries(NOT_MODELLED).flatMap(([reason, keys]) => {
     const used = keys.filter((key) => ignored.some((each) => `${each}.`.startsWith(`${key}.`)))

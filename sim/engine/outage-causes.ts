@@ -37,6 +37,8 @@ const severityOf = ({ kind }: Condition): number => KINDS.indexOf(kind)
 export class OutageCauses {
   readonly #world: World
   readonly #groups = new Map<string, Group>()
+  /** The regions of the last sample. */
+  #regionIds = new Set<number>()
   /** The changes of condition, for Chainfire and for what runs on FlareDB's regions. */
   readonly #changes: Record<'chainfire' | 'regions', (Condition & { fromUs: number })[]> = {
     chainfire: [],
@@ -57,7 +59,13 @@ export class OutageCauses {
     this.#note('chainfire', [chainfire])
     if (world.flare === undefined) return
     const peers = new Map(world.nodes.map((node) => [node, world.regionsOn(node)]))
-    const ids = new Set([...peers.values()].flat().map(({ status }) => status.descriptor.id))
+    const ids = new Set<number>(
+      [...peers.values()].flat().map(({ status }) => status.descriptor.id),
+    )
+    // No node reports a region whose replicas are all down.
+    for (const id of this.#regionIds)
+      if (this.#groups.get(`region ${id}`)?.voters.every(({ up }) => !up)) ids.add(id)
+    this.#regionIds = ids
     const coreOf = (id: number) => (node: SimNode) =>
       peers.get(node)?.find(({ status }) => status.descriptor.id === id)?.raft.core
     this.#note('regions', [
@@ -69,7 +77,10 @@ export class OutageCauses {
     ])
   }
 
-  /** Returns undefined if nothing was sampled. `service` is undefined in a run that has only one. */
+  /**
+   * Returns the most severe condition that held for `MIN_SHARE` of the outage, or undefined if none did. `service` is
+   * undefined in a run that has only one service.
+   */
   causeOf(outage: Period, service: string | undefined): OutageCause | undefined {
     const isChainfire = service === 'chainfire' || this.#world.flare === undefined
     const changes = this.#changes[isChainfire ? 'chainfire' : 'regions']
@@ -103,7 +114,7 @@ export class OutageCauses {
       changes.push({ ...worst, fromUs: this.#world.scheduler.nowUs })
   }
 
-  /** Returns undefined if the group has a leader that can commit. */
+  /** Says why a Raft group cannot commit, or returns undefined if it can. */
   #conditionOf(
     name: string,
     coreOn: (node: SimNode) => RaftCore | undefined,
@@ -133,7 +144,7 @@ export class OutageCauses {
     return { kind: 'no-quorum', text }
   }
 
-  /** A region's leader needs timestamps from the leader of the system group. */
+  /** Returns a condition if a region's leader is cut off from the system group's leader, which issues timestamps. */
   #withoutOracle(region: string): Condition | undefined {
     const [leader, oracle] = [region, SYSTEM_GROUP].map((name) => {
       const { leaders = [], voters = [] } = this.#groups.get(name) ?? {}

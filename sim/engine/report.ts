@@ -3,7 +3,7 @@
 import { plural } from '../../src/base/plural.ts'
 import { formatTime } from '../../src/formats/history.ts'
 import type { ExportedHistory } from './jepsen.ts'
-import { formatServices, type OwnMeasures, type ServiceMeasures } from './service.ts'
+import { formatServices, type PerServiceMeasures, type ServiceMeasures } from './service.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
 import type { Violation } from './violation.ts'
@@ -55,7 +55,7 @@ export interface RunReport {
   readonly counts: Counts
   readonly service: ServiceMeasures
   /** For a cluster from config files: the measures of `chainfire`, `flaredb` and `actors`. */
-  readonly services?: Readonly<Record<string, OwnMeasures>>
+  readonly services?: Readonly<Record<string, PerServiceMeasures>>
   /** Whether the schedule's steps are only attempts, as those of a generated schedule are. */
   readonly generated: boolean
   readonly marks: Readonly<Record<string, number>>
@@ -146,6 +146,8 @@ export function formatFailure({
   violations,
   trace,
 }: Pick<RunReport, 'violations' | 'trace'>): string {
+  if (violations.length === 0)
+    return 'the history was too complex to check; raise workload.keys or think-time'
   const lines = violations.slice(0, MAX_VIOLATIONS).map(({ invariant, message, atUs }) => {
     const time = atUs === undefined ? '' : ` at ${formatTime(atUs)}`
     return `  ${invariant}${time}: ${message.replaceAll('\n', '\n    ')}`

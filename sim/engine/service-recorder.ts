@@ -22,14 +22,15 @@ export class ServiceRecorder {
   readonly #refused: ServiceCall[] = []
   #sampledUs: number
 
-  /** Finding causes takes time, and nobody reads the outages of generated schedules. */
+  /** Finds the causes of outages. That takes time, so generated schedules, whose outages nobody reads, skip it. */
   readonly #causes: OutageCauses | undefined
   #lastLeader: object | undefined
 
   constructor(world: World, { allSteps, outageUs, windows }: Expectations) {
     if (allSteps || outageUs || windows.length > 0) this.#causes = new OutageCauses(world)
     this.#world = world
-    // A cluster that warms up is sampled just before time 0, when the first fault may strike.
+    // Skip most of a warm-up, but start sampling just before time 0, so that the leaders before the first fault are
+    // known.
     this.#sampledUs = Math.max(world.scheduler.nowUs, -20 * SAMPLE_US)
   }
 
@@ -42,7 +43,7 @@ export class ServiceRecorder {
     const leader = world.leader()
     this.#causes?.sample()
     if (leader === undefined) return
-    // A user's protocol need not have terms, so each new leader counts as one.
+    // A user's protocol need not have terms, so each change of leader counts as a new term.
     const ownTerm = leader === this.#lastLeader ? undefined : this.#electionsUs.size
     const term = world.isStandalone ? ownTerm : world.member(leader)?.raft.core.term
     this.#lastLeader = leader

@@ -19,7 +19,7 @@ export interface ServiceCall {
   readonly write: boolean
   /** Whether the service answered. A failed comparison or a missing key is an answer. */
   readonly ok: boolean
-  /** In a run with several services, each has its own outages. */
+  /** The service that was called, if the run has several. Outages are measured for each service separately. */
   readonly service?: string | undefined
   /** The zone of the node that the client called. */
   readonly zone?: string | undefined
@@ -61,6 +61,8 @@ export interface ServiceMeasures {
 const WHOLE_RUN: Period = { fromUs: 0, toUs: END_OF_TIME_US }
 /** Failures that are this close belong to one outage, and a read that takes this long is waiting. */
 const OUTAGE_GAP_US = 1_000_000
+/** Clients visit the nodes in turn, so this many writes reach each node of the largest simulated cluster twice. */
+const WRITES_TO_ALL_NODES = 30
 /** A shorter outage is only the latency of a write, so a report does not give its cause. */
 export const NOTABLE_OUTAGE_US = 250_000
 
@@ -99,15 +101,17 @@ function longestOutageIn({ calls, causeOf }: ServiceHistory, window: Period): Ou
 }
 
 /** The measures of one of several services. */
-export interface OwnMeasures extends ServiceMeasures {
+export interface PerServiceMeasures extends ServiceMeasures {
   /** The median duration of the successful writes, by the zone of the node that was called. */
   readonly writeUsByZone: Readonly<Record<string, number>>
-  /** The outage after the last successful write, if there is one. The load has ended before it did. */
+  /** The outage that was still going on when the load ended, if there was one. */
   readonly unfinishedOutage: Outage | undefined
 }
 
-/** Returns undefined unless the calls name their services. */
-export function measureEach(history: ServiceHistory): Record<string, OwnMeasures> | undefined {
+/** Measures each service separately. Returns undefined if no call names its service. */
+export function measureEach(
+  history: ServiceHistory,
+): Record<string, PerServiceMeasures> | undefined {
   const named = history.calls.filter(({ service }) => service !== undefined)
   const services = [...Map.groupBy(named, ({ service }) => service)].map(([service, calls]) => {
     const writes = calls.filter(({ ok, write }) => ok && write)
@@ -119,9 +123,10 @@ export function measureEach(history: ServiceHistory): Record<string, OwnMeasures
     const own = { ...history, calls }
     const fromUs = writes.reduce((us, { endUs }) => Math.max(us, endUs), 0)
     const last = longestOutageIn(own, { fromUs, toUs: END_OF_TIME_US })
-    // The last few calls may merely have gone to nodes that are cut off.
+    const failedWrites = calls.filter(({ write, invokeUs }) => write && invokeUs > fromUs).length
+    // While all groups have leaders, the last few calls may merely have gone to nodes that are cut off.
     const isOutage = last.cause
-      ? last.cause.kind.startsWith('no-')
+      ? last.cause.kind.startsWith('no-') || failedWrites >= WRITES_TO_ALL_NODES
       : lengthOf(last) >= OUTAGE_GAP_US
     return [
       service,
@@ -134,7 +139,7 @@ export function measureEach(history: ServiceHistory): Record<string, OwnMeasures
 /** Returns the lines of a report on what the clients experienced. */
 export function formatServices(
   whole: ServiceMeasures,
-  each?: Record<string, OwnMeasures>,
+  each?: Record<string, PerServiceMeasures>,
 ): string[] {
   const linesOf = (prefix: string, measures: ServiceMeasures): string[] => {
     const { cause } = measures.longestOutage

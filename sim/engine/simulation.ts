@@ -14,6 +14,7 @@ import {
   isExpectation,
   mostSevereFirst,
   type RunReport,
+  UNDECIDED,
   type Violation,
   verdictOf,
 } from './report.ts'
@@ -209,7 +210,10 @@ export class Simulation {
     // Another violation may have cut the run short.
     if (this.violations.every(isExpectation))
       this.violations.push(...this.#unmetExpectations(history))
-    const verdict = verdictOf(this.violations)
+    // A simulation of runtime actors tolerates a few undecided runs among many (`user/vacuity.ts`).
+    const isUndecided = !this.world.isStandalone && UNDECIDED in totals
+    const verdict =
+      isUndecided && this.violations.length === 0 ? 'unknown' : verdictOf(this.violations)
     const violations = mostSevereFirst(this.violations)
     const untilUs = (violations[0] && explainedUntilUs(violations[0])) ?? scheduler.nowUs
     const trace = this.world.recorder?.finish({

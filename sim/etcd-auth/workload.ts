@@ -38,7 +38,7 @@ const RECENT_TOKENS = 8
 const METHODS = { read: 'Range', write: 'DeleteRange', root: 'Compact' }
 
 interface Endpoint extends EtcdAuth {
-  readonly isInitialMember: boolean
+  readonly joinedUs: number
   /** The revision that a read of Chainfire sees, or undefined if it fails. */
   read(serializable: boolean): Promise<number | undefined>
 }
@@ -49,6 +49,7 @@ export class EtcdAuthWorkload {
   readonly #initialNodes: number
   /** Their calls never return if the shard dies. */
   readonly #endpoints = new Map<Shard, Endpoint>()
+  readonly #joinedUs = new Map<string, number>()
   readonly #changes: ChangeCall[] = []
   readonly #accesses: AccessCall[] = []
   readonly #tokens: { readonly token: string; readonly login: Login }[] = []
@@ -102,7 +103,7 @@ export class EtcdAuthWorkload {
     if (change.op === 'enable') call.revision = await read(false)
   }
 
-  async #access({ gate, tokens, read, isInitialMember }: Endpoint): Promise<void> {
+  async #access({ gate, tokens, read, joinedUs }: Endpoint): Promise<void> {
     const random = this.#random
     const { users, epoch } = this.#seen
     if (users.length > 0 && random.below(4) === 0) {
@@ -113,7 +114,7 @@ export class EtcdAuthWorkload {
     const { token, login } = random.pick([undefined, ...this.#tokens.slice(-RECENT_TOKENS)]) ?? {}
     const range = this.#randomRange()
     const request: Request = { access: random.pick(['read', 'write', 'root'] as const), ...range }
-    const call: AccessCall = { client: 'user', invokeUs: this.#nowUs, login, request }
+    const call: AccessCall = { client: 'user', invokeUs: this.#nowUs, login, request, joinedUs }
     this.#accesses.push(call)
     const intercepted: InterceptedCall = {
       method: { service: 'etcdserverpb.KV', name: METHODS[request.access] },
@@ -126,7 +127,7 @@ export class EtcdAuthWorkload {
     if (rejection !== undefined || request.access !== 'read') return this.#end(call, rejection)
     const revision = await read(random.below(2) === 0)
     if (revision === undefined) return
-    if (isInitialMember) call.revision = revision
+    call.revision = revision
     this.#end(call, intercepted.checkResponse?.())
   }
 
@@ -203,7 +204,9 @@ export class EtcdAuthWorkload {
       meter: NOOP_METER,
     })
     const isInitialMember = this.#world.nodes.indexOf(node) < this.#initialNodes
-    const endpoint = { ...auth, read, isInitialMember }
+    const joinedUs = isInitialMember ? 0 : (this.#joinedUs.get(node.name) ?? this.#nowUs)
+    this.#joinedUs.set(node.name, joinedUs)
+    const endpoint = { ...auth, read, joinedUs }
     this.#endpoints.set(shard, endpoint)
     return endpoint
   }

@@ -19,7 +19,10 @@ export function flareHistories(calls: readonly FlareCall[], keys: number): Expor
   return [...registerHistories('flaredb', registers), ...(appends.length > 0 ? [lists] : [])]
 }
 
-/** A compare-and-set compares versions, which a register does not have, so it counts as a write if it has succeeded. So does a transaction that overwrites the key. */
+/**
+ * Translates a call into its read or write of the register `key`, if it has one. A register has neither versions nor
+ * transactions, so a compare-and-set or a transaction becomes a plain write, unless it has certainly failed.
+ */
 function callsOn(key: string, call: FlareCall): RegisterCall[] {
   const { invokeUs, returnUs } = call
   if (call.type === 'write' || call.type === 'txn') {

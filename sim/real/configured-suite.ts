@@ -27,15 +27,16 @@ const STABLE_MS = 7000
 
 export function configuredSuite(schedule: Schedule): RealSuite {
   const { cluster: spec, workload } = schedule
+  let warmUp: ServiceClients
   return {
     program: plasmaProgram((node) => settingsOf(spec, node)),
     async setUp(cluster, operator) {
       for (const { config, role } of spec.configured ?? [])
         if (role !== 'voter') await operator.join(cluster.node(config.node), role)
-      const clients = connect(schedule, cluster, new Clock(), keysOf(1, 'ready/'))
+      warmUp = connect(schedule, cluster, new Clock(), keysOf(1, 'ready/'))
       for (const { name } of cluster.members) {
         await retryFor(SERVE_TIMEOUT_MS, async () => {
-          const problem = await clients.readBack(name)
+          const problem = await warmUp.readBack(name)
           if (problem !== undefined) throw new Error(problem)
         })
       }
@@ -56,9 +57,17 @@ export function configuredSuite(schedule: Schedule): RealSuite {
             () => injector.isIdle || workload.clients === 0,
           ),
         async finish() {
-          await awaitRecovery(async ({ name }) => (await clients.readBack(name)) === undefined)
-          // The writes of the warm-up have been read back, so the run tests something even if the cluster was down throughout.
-          return () => ({ ...findingsOf(histories), needsNoCalls: true })
+          for (const each of [clients, warmUp])
+            await awaitRecovery(async ({ name }) => (await each.readBack(name)) === undefined)
+          return () => {
+            const findings = findingsOf(histories)
+            const violations = [
+              ...findings.violations,
+              ...findingsOf([...warmUp.histories]).violations,
+            ]
+            // A cluster that was down for the whole timeline is a valid result, because the warm-up's writes were read back.
+            return { ...findings, violations, mayPassWithoutWrites: true }
+          }
         },
       }
     },

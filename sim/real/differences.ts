@@ -88,7 +88,7 @@ export function differencesOf({
   workload,
   expect,
 }: Schedule): Differences {
-  // The other kinds of runs have the same clients and settings as their simulations.
+  // Runs of config files and of runtime actors have the same clients and settings as their simulations.
   const isBuiltIn = !workload.runtime && !cluster.configured
   const flare = isBuiltIn ? cluster.flare : undefined
   const otherOperations = workload.mix?.filter((name) => !FLARE_OPERATIONS.includes(name)) ?? []

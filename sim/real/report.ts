@@ -42,11 +42,11 @@ export interface RealOutput {
   progress(text: string): void
 }
 
-/** What the clients saw, and what its check has found. */
+/** The calls that the clients made, and the results of checking their history. */
 export interface Findings extends Partial<Pick<Added, 'levels'>> {
   readonly calls: readonly ServiceCall[]
-  /** The run tests something even if no call succeeds. */
-  readonly needsNoCalls?: boolean
+  /** If true, the run can pass although no write has succeeded. Otherwise such a run is inconclusive. */
+  readonly mayPassWithoutWrites?: boolean
   readonly indeterminate: number
   readonly violations: readonly Violation[]
   /** The keys on which the search for an order gave up. */
@@ -93,7 +93,7 @@ export interface RealReport
 
 export function reportOf(schedule: Schedule, findings: Findings, observed: Observed): RealReport {
   const { name, expect, timeline } = schedule
-  const { calls, indeterminate, undecided, levels, histories, needsNoCalls } = findings
+  const { calls, indeterminate, undecided, levels, histories, mayPassWithoutWrites } = findings
   const { leaderChangesUs, faults, failedSteps } = observed
   const services = measureEach({ calls, leaderChangesUs })
   const violations = mostSevereFirst([
@@ -107,7 +107,9 @@ export function reportOf(schedule: Schedule, findings: Findings, observed: Obser
     timeline.some((step) => step.fault.kind === 'call' && !whyUnsupported(step))
   const doubts = [
     ...undecided.map((key) => `the search for an order of the calls on ${key} gave up`),
-    ...(needsNoCalls || calls.some(({ ok, write }) => ok && write) ? [] : ['no write succeeded']),
+    ...(mayPassWithoutWrites || calls.some(({ ok, write }) => ok && write)
+      ? []
+      : ['no write succeeded']),
     ...(timeline.length > 0 && !hasSteps ? ['no step was applied'] : []),
   ]
   // A soak test is never simulated, so it has nothing to differ from.

@@ -16,7 +16,7 @@ import type {
 } from '../engine/faults/schedule.ts'
 import { flareRegisters, ONCE } from './registers.ts'
 
-/** No lease has this ID itself. */
+/** Granted leases get the IDs above this one, which stands for a lease that has not been granted yet. */
 const FIRST_LEASE_ID = 1n
 
 /** The clients for one node. */

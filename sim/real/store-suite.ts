@@ -29,8 +29,8 @@ export interface Playing {
 
 /** What a soak test adds to a run. */
 interface Soak {
-  /** Config overrides. */
-  readonly sets: readonly string[]
+  /** Returns a node's config overrides. */
+  setsOf(node: string): readonly string[]
   onLine(node: string, line: string): void
   /** Must be safe to repeat. */
   setUp(cluster: RealCluster): Promise<void>
@@ -38,9 +38,9 @@ interface Soak {
 }
 
 export function storeSuite(schedule: Schedule, soak?: Soak): RealSuite {
-  const sets = [...settingsOf(schedule), ...(soak?.sets ?? [])]
+  const setsOf = (node: string) => [...settingsOf(schedule), ...(soak?.setsOf(node) ?? [])]
   return {
-    program: { ...plasmaProgram(() => sets), onLine: soak?.onLine },
+    program: { ...plasmaProgram(setsOf), onLine: soak?.onLine },
     playsStepsInTurn: soak !== undefined,
     async setUp(cluster) {
       for (const { client } of cluster.members)

@@ -8,7 +8,7 @@ import type { NodeProgram, RealNode } from './node.ts'
 import type { Operator } from './operator.ts'
 import type { Findings } from './report.ts'
 
-/** For the cluster to serve, at the start and after the faults have ended. */
+/** How long a run waits for the cluster to serve, both at the start and after the faults have ended. */
 export const SERVE_TIMEOUT_MS = 60_000
 
 export interface Stage {

@@ -39,7 +39,7 @@ export interface Environment extends OperationSource {
 
 const POLL_US = 100_000
 
-/** The caller may change its message while that waits to be sent. */
+/** Returns a copy of a message, because the caller may change the original while the send is still waiting. */
 const copyOf = ({ kind, fields }: WireMessage): Request => ({
   kind,
   ...(decodeData(fields.bytes) as object),
@@ -70,7 +70,7 @@ export class RuntimeClients<Shared> {
     return this.#operations.flatMap(({ choices }) => choices)
   }
 
-  /** The engine does not know which requests write, so any reply ends an outage. */
+  /** The calls from which outages are measured. All count as writes, because we cannot tell which requests write. */
   get served(): ServedCall[] {
     return this.history
       .filter(({ client }) => client !== 'check')
@@ -101,7 +101,7 @@ export class RuntimeClients<Shared> {
       client,
       running() {
         const { thinkTimeUs, durationUs = Infinity, only } = schedule.workload
-        // A loop that awaits nothing makes no time pass, so the planned times must end it.
+        // Compare the planned start instead of the clock, because no time passes in a loop that awaits nothing.
         if ((startUs >= durationUs && !only) || !operations.take()) return false
         const { pinnedUs, timing } = operations.current
         startUs = pinnedUs ?? nextStartUs(Math.max(startUs, nowUs()), thinkTimeUs, timing)
@@ -162,7 +162,10 @@ export class RuntimeClients<Shared> {
   }
 }
 
-/** Half of the operations begin at times that all clients share, so that their calls overlap. */
+/**
+ * Returns when the next operation begins. Half of the operations begin at a multiple of the think time, so that the calls
+ * of different clients overlap.
+ */
 function nextStartUs(afterUs: number, thinkTimeUs: number, random: { below(n: number): number }) {
   const meanUs = Math.max(thinkTimeUs, 100)
   const isAligned = random.below(2) === 0

@@ -11,8 +11,8 @@ export interface UnmetCondition {
   explain(): string
 }
 
-/** A function that only asserts returns undefined. Any other falsy result, such as 0 or null, means that it has failed. */
-export const isNegative = (result: unknown): boolean => !result && result !== undefined
+/** Whether a condition's result is a failure: any falsy value but undefined, which a function of assertions returns. */
+export const isFailingResult = (result: unknown): boolean => !result && result !== undefined
 
 /** Returns the conditions that do not hold. */
 export function unmetConditions<Shared>(
@@ -24,7 +24,7 @@ export function unmetConditions<Shared>(
     try {
       const result: unknown = condition(context)
       if (result instanceof Promise) throw new TypeError('a condition must not return a promise')
-      if (isNegative(result)) unmet.push({ name, explain: () => `returned ${result}` })
+      if (isFailingResult(result)) unmet.push({ name, explain: () => `returned ${result}` })
     } catch (error) {
       unmet.push({ name, explain: () => withUserFrames(`threw ${describeThrown(error)}`, error) })
     }
@@ -47,7 +47,7 @@ export function conditionContext<Shared>(
       const states = new Map()
       for (const node of wire.nodes) {
         const address = actor.at(node, key)
-        // With a wrong kind or key, every loop over the states would pass.
+        // This throws for an unknown kind or key. Otherwise the map would be empty, and every loop over it would pass.
         wire.kindAt(address)
         const state = stateOf(address)
         if (state !== undefined) states.set(node, state)

@@ -24,11 +24,14 @@ type Shape = Pick<
   'name' | 'actors' | 'nodes' | 'clients' | 'operations' | 'durationMs' | 'faults'
 >
 
-/** The links are up by then. */
+/** The time at which the workloads and the generated faults begin. The links are up by then. */
 export const START_US = 10_000
-/** Most bugs of protocols need one of these. */
+/** The kinds of faults that are generated more often, because most bugs of protocols need one of them. */
 const FREQUENT: readonly RuntimeFault[] = ['degrade-network', 'partition', 'crash', 'pause']
-/** After the first ten seeds, those with these intensities get a storm instead of single faults. */
+/**
+ * A seed's intensity, from 0 to 9, says how many faults it gets. After the first ten seeds, those with these intensities
+ * get the faults of `generateStorm` instead.
+ */
 const STORM_INTENSITIES = [2, 4, 6, 8]
 const MAX_THINK_US = 1_800_000_000
 
@@ -118,7 +121,7 @@ function generateStorm(random: RandomStream, cluster: ClusterSpec, shape: Shape)
     reorderPpm: 1_000_000,
     latencyUs: [1, delayUs],
   }
-  // The other nodes stay up, so that they can finish their rounds with what this one has forgotten.
+  // Only one node restarts. The others keep running their rounds, which may rely on promises that it has forgotten.
   const node = random.pick(nodeNames(cluster))
   const length = random.pick([0, 30, 60, 60])
   const restarts = Array.from(
@@ -139,7 +142,7 @@ function generateStep(
   shape: Shape,
 ) {
   const { durationMs, actors } = shape
-  /** Returns whole milliseconds, of any magnitude up to this share of the duration. */
+  /** Returns a random length of up to `share` of the duration, on a logarithmic scale and rounded up to 1 ms. */
   const lengthUs = (share = 1): number =>
     1000 * Math.ceil((share * durationMs * random.between(50, 100)) / 100 / 2 ** random.below(6))
   const step = (fault: Fault, isLasting = true): Step => ({

@@ -127,7 +127,8 @@ class ModelSearch {
       const prefix = { next, open: open.filter((other) => other !== index), state: after.state }
       const isPending = this.#calls[index]?.returnUs === undefined
       if (isPending ? after.state === state : !after.fits) continue
-      // If this call hides the undetermined one before it, the search loses nothing by leaving that one open.
+      // `before` is set if the previous call was undetermined. If this call fits and leaves the same state without that
+      // one, skip this order: the search also tries the order in which the undetermined call stays open.
       const without = before && this.#step(index, before.state ?? '')
       if (without?.state === after.state && (isPending || without.fits)) continue
       if (isPending) pending.push({ ...prefix, before: { state } })

@@ -19,7 +19,10 @@ import { RAFT_SLICES, SHARD_SLICES } from '../engine/world/slices.ts'
 import type { StandaloneProgram } from '../engine/world/world.ts'
 import type { Tasks } from '../user/tasks.ts'
 
-/** Simulated code takes no time, so nothing else would end actors that answer each message with more messages. */
+/**
+ * The limit above which a run fails with `message-storm`. Simulated code takes no time, so nothing else would stop actors
+ * that answer each message with more messages.
+ */
 const MAX_INPUTS_PER_SECOND = 100_000
 
 interface Deps {
@@ -79,7 +82,10 @@ export class RuntimeNodes implements StandaloneProgram, UserCodeHooks {
     this.#deps.onChange()
   }
 
-  /** The user's own exceptions are reported where they are thrown, with their stack. Any other is a bug of Plasma. */
+  /**
+   * Reports a restart that neither a fault nor the user's code has caused, and that is therefore a bug of Plasma. `run`
+   * reports the user's own exceptions, with their stack.
+   */
   onActorEvent(event: ActorEvent): void {
     if (event.type !== 'restarting' && event.type !== 'failed') return
     if (event.reason.startsWith('fault injected') || this.#thrown.has(event.reason)) return
@@ -141,7 +147,10 @@ export class RuntimeNodes implements StandaloneProgram, UserCodeHooks {
   }
 }
 
-/** Returns the node of the first kind and key whose state has `isLeader`. If several nodes claim that, the highest `term` wins. */
+/**
+ * Returns the node whose actor reports `isLeader: true`. If actors of several kinds or keys do, only the first kind and
+ * key counts. Among its nodes, the highest `term` wins.
+ */
 export function leaderAmong(states: readonly (readonly [Address, unknown])[]): string | undefined {
   const claims = states.filter(([, state]) => propertiesOf(state).isLeader === true)
   const first = claims[0]?.[0]

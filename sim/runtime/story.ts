@@ -124,7 +124,7 @@ class Narrator {
     return this.#told.size < this.#told.add(text).size
   }
 
-  /** Returns the actor's state if it has changed. The followers of a replicated actor would only repeat their leader. */
+  /** Returns the actor's state if it has changed, except for a follower, which would only repeat its leader's. */
   #newState(who: string, { state: index }: TraceEvent, actor: AnyActor): string | undefined {
     if (index === undefined) return undefined
     const value = propertiesOf(this.#trace.states[index])

@@ -1,6 +1,6 @@
 /**
  * Runs a simulation of a user's runtime actors as a suite of the engine. The workloads run under faults while the
- * invariants are watched. On the healed cluster follow `eventually` and `check`, and at the end the model's check.
+ * invariants are watched. After the faults, the suite waits for `eventually`, runs `check`, and then checks the model.
  */
 
 import type { Address, Result } from '../../src/actors/standalone/protocol.ts'
@@ -19,7 +19,12 @@ import { Tasks } from '../user/tasks.ts'
 import { COMPARED, runtimeTotals, sometimesTotals } from '../user/vacuity.ts'
 import { timesOf } from './calls.ts'
 import { type Request, RuntimeClients } from './clients.ts'
-import { conditionContext, describeUnsettled, isNegative, unmetConditions } from './conditions.ts'
+import {
+  conditionContext,
+  describeUnsettled,
+  isFailingResult,
+  unmetConditions,
+} from './conditions.ts'
 import { START_US } from './generate.ts'
 import { checkModel } from './model.ts'
 import { RuntimeNodes } from './nodes.ts'
@@ -27,7 +32,7 @@ import type { CheckedOptions } from './options.ts'
 import { withStory } from './story.ts'
 import type { RuntimeConditionContext } from './types.ts'
 
-/** While a run settles, it is polled at this share of the time that has passed, and no more often than this. */
+/** The interval between two polls of a recovery phase is `share` of the phase's time so far, and at least `minUs`. */
 const POLL = { share: 0.1, minUs: 50_000 }
 /** The range of the time that a request or reply takes between a client and a node. */
 const CLIENT_LATENCY_US = [20, 500] as const
@@ -127,7 +132,7 @@ export class RuntimeSuite<Shared> implements Suite {
       const step = { invariant: 'check', name: 'check' }
       this.#tasks.start(step, async () => {
         const result = await check(this.#clients.create('check', -1))
-        if (isNegative(result)) this.#tasks.report(step, `returned ${result}`)
+        if (isFailingResult(result)) this.#tasks.report(step, `returned ${result}`)
       })
       yield this.#until(() => this.#unreturned())
     } finally {
@@ -189,7 +194,7 @@ export class RuntimeSuite<Shared> implements Suite {
     return [...this.#attempts].map(({ node }) => node)
   }
 
-  /** Any node may matter to a user's protocol. */
+  /** Treats every node as a leader, because any node may matter to a user's protocol. */
   isLeader(_node: SimNode): boolean {
     return true
   }

@@ -40,7 +40,7 @@ export interface RuntimeCall {
   readonly to: Address
   readonly request: { readonly kind: string; readonly [field: string]: unknown }
   readonly invokedMs: number
-  /** This and `result` are undefined while the call is in flight. */
+  /** When the call returned. This time and `result` are undefined while the call is in flight. */
   readonly returnedMs: number | undefined
   readonly result: Result<unknown> | undefined
   /** How often the request has been sent. */
@@ -59,7 +59,7 @@ export interface RuntimeView<Shared> {
   nowMs(): number
 }
 
-/** The argument of `check`. A client talks directly to the node in each address, so partitions do not separate the two. */
+/** The argument of `check`. A client talks directly to the node in each address, and no partition blocks that. */
 export interface RuntimeCheckContext<Shared> extends RuntimeView<Shared>, RuntimeClient {
   readonly random: SimulatedRandom
   /** Waits in virtual time. */

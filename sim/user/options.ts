@@ -89,7 +89,10 @@ export const RULES: Readonly<Record<keyof Options, Rule>> = {
 export const invalidOptions = (problem: string): TypeError =>
   new TypeError(`invalid simulation: ${problem}`)
 
-/** The members that a definition has besides its options. It may be passed again, with changes. */
+/**
+ * The members that defining a simulation adds to its options. They are ignored, so that a user can spread a definition
+ * into new options, as in `{ ...simulation, seeds: 50 }`.
+ */
 const DEFINED = ['run', 'runReal', 'scheduleForSeed', 'scheduleDefaults']
 
 /** Returns a copy of the options. Throws a `TypeError` that names the first unknown, missing or invalid one. */

@@ -1,6 +1,7 @@
 /** Finds the call of `simulate` that a saved schedule belongs to, among all calls in a test file. */
 
-import type { Schedule } from '../engine/faults/schedule.ts'
+import { readDocument, readTextFile } from '../../src/node/config/document.ts'
+import { valueAt } from '../../src/node/config/schema.ts'
 
 export const REPLAY_VARIABLE = 'PLASMA_SIM_SCHEDULE'
 
@@ -10,10 +11,10 @@ const callsByTest = new Map<string, number>()
 export interface SimulationCall {
   /** The name of the test and the number of the call, as in `bank > keeps the total #1`. */
   readonly id: string
-  /** Whether `schedule` was saved by this call. One that names no call belongs to all. */
-  owns(schedule: Schedule): boolean
-  /** Skips this call's test, unless it leads to the owner of `schedule`. Returns whether it did. */
-  skipUnlessNeededBy(schedule: Schedule): boolean
+  /** Whether this call is a schedule's `owner`, the call that has saved it. A schedule without one belongs to all calls. */
+  owns(owner: string | undefined): boolean
+  /** Skips this call's test, unless it leads to `owner`. Returns whether it did. */
+  skipUnlessNeededBy(owner: string | undefined): boolean
 }
 
 /** Call it once per simulation. Unlike a line number, the id survives a fix or a `console.log`. */
@@ -26,12 +27,19 @@ export function identifyCall(): SimulationCall {
   const id = `${test} #${number}`.trim()
   return {
     id,
-    owns: ({ workload }) => (workload.test ?? id) === id,
-    skipUnlessNeededBy({ workload: { test: owner = id } }) {
+    owns: (owner = id) => owner === id,
+    skipUnlessNeededBy(owner = id) {
       if (context === undefined || !('skip' in context)) return false
       if (owner.startsWith(`${test} #`) || owner.startsWith(`${test} >`)) return false
       context.skip(`${REPLAY_VARIABLE} is for "${owner}"`)
       return true
     },
   }
+}
+
+/** Returns the ID of the call that has saved a schedule. Only that call can parse the rest, which may rely on its defaults. */
+export function readOwner(file: string): string | undefined {
+  const { values } = readDocument(file, readTextFile(file, `correct ${REPLAY_VARIABLE}`))
+  const owner = valueAt(values, 'workload.test')
+  return typeof owner === 'string' ? owner : undefined
 }

@@ -15,7 +15,7 @@ import { defineSimulation } from './define.ts'
 import { asCustom } from './generate.ts'
 import { hasNodes, invalidOptions, nameOf } from './options.ts'
 import { Progress } from './progress.ts'
-import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
+import { identifyCall, REPLAY_VARIABLE, readOwner } from './replay.ts'
 import type { Actors, SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { atCallSite, userFile, withStackOf } from './user-stack.ts'
 import { Vacuity } from './vacuity.ts'
@@ -90,9 +90,10 @@ export async function runFromTest(
     file ? atCallSite(site, () => readSchedule(file, defaults)) : undefined
   const totals = new Totals()
   const call = identifyCall()
-  const requested = read(process.env[REPLAY_VARIABLE])
-  if (requested && call.skipUnlessNeededBy(requested)) return totals.result
-  const replayed = requested && call.owns(requested) ? process.env[REPLAY_VARIABLE] : undefined
+  const requested = process.env[REPLAY_VARIABLE]
+  const owner = requested ? atCallSite(site, () => readOwner(requested)) : undefined
+  if (requested && call.skipUnlessNeededBy(owner)) return totals.result
+  const replayed = requested && call.owns(owner) ? requested : undefined
   const written = read(replayed ?? options.schedule, simulation.scheduleDefaults)
   const {
     seed,

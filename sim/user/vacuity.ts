@@ -83,7 +83,10 @@ export class Vacuity {
     return this.#runs
   }
 
-  add({ verdict, counts: { totals } }: RunReport): void {
+  add({
+    verdict,
+    counts: { totals },
+  }: Pick<RunReport, 'verdict'> & { counts: Pick<RunReport['counts'], 'totals'> }): void {
     this.#runs++
     if (UNDECIDED in totals) this.undecided++
     this.#hasFailure ||= verdict !== 'pass'

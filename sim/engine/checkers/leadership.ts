@@ -65,7 +65,9 @@ export class LeadershipChecker {
     const seen = new Map<string, number>()
     for (const replica of replicas) {
       const { group, node, core } = replica
-      const problem = node.paused ? undefined : this.#violation(replica, replicas)
+      // Such a node runs no actors. It sends no heartbeats, so its role keeps nobody from being elected.
+      const problem =
+        node.paused || node.isStopping ? undefined : this.#violation(replica, replicas)
       if (problem === undefined) continue
       const message = `${node.name} in term ${core.term} of ${group} ${problem}`
       const sinceUs = this.#sinceUs.get(message) ?? scheduler.nowUs

@@ -53,7 +53,10 @@ export function searchLinearization<Call extends RegisterCall>(
 
 type Timed = Pick<RegisterCall, 'invokeUs' | 'returnUs'>
 
-/** The search itself, for any model. `extend` returns the prefixes that are one call longer, the most likely first. */
+/**
+ * Searches for a linearization of `calls` under any model. `extend` stands for the model: it returns the valid prefixes
+ * that are one call longer, the most likely first.
+ */
 export function searchOrders<Call extends Timed>(
   calls: readonly Call[],
   initial: State,

@@ -131,8 +131,9 @@ export function withSeed(schedule: Schedule, seed: number, operations: number): 
 type Reduction = (failing: Failing) => Schedule[]
 
 /**
- * An unmet expectation is a finding about one cluster under one load, and fewer nodes or clients could miss it for
- * another reason. A user's configs and protocol are likewise meant for their own number of nodes.
+ * Returns the ways to shrink a failure other than by removing faults. The numbers of nodes and clients are kept for an
+ * unmet expectation, because a smaller run could miss that expectation for another reason. They are also kept for a
+ * user's configs or protocol, which are meant for a certain number of nodes.
  */
 export function otherReductions({ schedule, report }: Failing): readonly Reduction[] {
   const keepsSize =

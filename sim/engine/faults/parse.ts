@@ -12,7 +12,10 @@ import { DEFAULT_CLUSTER, scheduleSchema, type WrittenStep } from './schema.ts'
 
 export { ConfigError as ScheduleError }
 
-/** The values that a simulation of runtime actors gives to the keys that a handwritten file omits, as they would be written. */
+/**
+ * Defaults for the keys that a handwritten schedule omits, in the file's own syntax, such as `'think-time': '5us'`. A
+ * simulation of runtime actors derives them from its options.
+ */
 export type ScheduleDefaults = Readonly<Record<'cluster' | 'workload', object>>
 
 /** `file` appears in messages, and the paths in the text are relative to it. Throws `ScheduleError`. */

@@ -85,7 +85,7 @@ export interface ClusterSpec {
   readonly config?: string
   /** With `config`: the files of durable actors that are deployed, besides those that the configs list. */
   readonly actors?: readonly string[]
-  /** With `config`: what the parser has read. It derives `nodes`, `joiningNodes` and `flare` from this. */
+  /** The nodes that the parser has read from `config`. They determine `nodes`, `joiningNodes` and `flare`. */
   readonly configured?: readonly ConfiguredNode[]
   /** Number of initial members, named n1, n2 and so on. With 0, a user's actors run on a model. */
   readonly nodes: number
@@ -576,8 +576,8 @@ export function pathBetween({ cluster, network = [] }: Schedule, a: string, b: s
   })
 }
 
-/** Returns how many times longer than by default the slowest node waits before an election. It is at least 1. */
-export const slownessOf = ({ configured = [] }: ClusterSpec): number =>
+/** Returns the longest election timeout of any node as a multiple of the default (1 s), rounded up. */
+export const electionTimeoutFactor = ({ configured = [] }: ClusterSpec): number =>
   Math.max(
     1,
     ...configured.map(({ config: { raft } }) =>

@@ -11,7 +11,7 @@ const MAX_ENTRIES_BYTES = 128 * 1024 * 1024
 
 export interface Cause {
   readonly event: number | undefined
-  /** For a message of a user's runtime actor: what the sending event says if the message never arrives. */
+  /** The note to add to the sending event if this message never arrives. Only users' runtime actors set it. */
   readonly ifLost?: string
   /** Set for code outside of actors, which may have acted on a client's call at that time. */
   readonly external?: { readonly node: string; readonly atUs: number }

@@ -91,7 +91,7 @@ interface Link {
   readonly ends: readonly [NodeState, NodeState]
   readonly directions: readonly [Direction, Direction]
   readonly random: RandomStream
-  /** It is undefined within a local network. */
+  /** The extra latency and loss from the schedule's `network`, or undefined if no entry applies to this link. */
   readonly path: NetworkPath | undefined
   /** The id of the connection that each side considers open, or 0. */
   readonly connectionIds: [number, number]
@@ -123,8 +123,8 @@ export class Network {
   /** Number of times that any direction was blocked or unblocked. */
   blockChanges = 0
   /**
-   * Lets a reordered frame arrive on a later connection. A real message can outlive the restart of an actor or a thread, so
-   * users' protocols must expect that. With this, every simulated crash tests it.
+   * Lets a reordered frame arrive on a later connection. A real message can outlive the restart of an actor or a thread,
+   * so users' protocols must expect such messages. With this flag, the crash of a whole node can produce them too.
    */
   delaysAcrossRestarts = false
   readonly #scheduler: Scheduler

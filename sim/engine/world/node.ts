@@ -93,7 +93,7 @@ interface Process {
   readonly openShard: (setup: ShardStoreSetup) => OpenShardStore
   readonly shardStores: OpenShardStore[]
   readonly links: Links
-  /** It is undefined on a standalone node. */
+  /** Decides which peers may link. A standalone node has none, and accepts every peer. */
   readonly admission: PeerAdmission | undefined
   readonly shards: (Shard | undefined)[]
   readonly peers: Map<NodeName, ShardLayout>
@@ -338,6 +338,11 @@ export class SimNode {
         else drained()
       }
     })
+  }
+
+  /** True between `stop` and the exit, while the node only waits for its disk. */
+  get isStopping(): boolean {
+    return this.#running?.drained !== undefined
   }
 
   /** Simulates SIGSTOP and SIGCONT. */

@@ -30,12 +30,12 @@ import { isRemoved, RosterChecker } from '../checkers/rosters.ts'
 import { keyText } from '../checkers/timeline.ts'
 import {
   configOf,
+  electionTimeoutFactor,
   labelsOf,
   layoutOf,
   nodeNames,
   pathBetween,
   type Schedule,
-  slownessOf,
 } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
@@ -173,7 +173,7 @@ export class World {
       this.reportViolation('work', message),
     )
     const { flare, configured } = schedule.cluster
-    const slowness = slownessOf(schedule.cluster)
+    const slowness = electionTimeoutFactor(schedule.cluster)
     this.#leadership = new LeadershipChecker(this, slowness)
     this.group = flare === undefined || configured ? GROUP : SYSTEM
     this.observer = this.#observerOf(this.group)

@@ -27,7 +27,9 @@ export interface ChangeCall extends Call {
 export interface AccessCall extends Call {
   readonly login: Login | undefined
   readonly request: Request
-  /** For a read on a node that was a member from the start: the revision that it saw. */
+  /** When the called node was first seen as a member. */
+  readonly joinedUs: number
+  /** For a read: the revision that it saw. */
   revision?: number | undefined
 }
 
@@ -91,8 +93,11 @@ export function checkAuthHistory(
   return violations
 }
 
+/** A node can only have missed an `enable` that returned after the node had joined. */
 const showsEarlierData = (read: AccessCall, enable: ChangeCall): boolean =>
-  read.revision !== undefined && read.revision <= (enable.revision ?? Number.POSITIVE_INFINITY)
+  read.joinedUs < (enable.returnUs ?? Number.POSITIVE_INFINITY) &&
+  read.revision !== undefined &&
+  read.revision <= (enable.revision ?? Number.POSITIVE_INFINITY)
 
 const changesMode = ({ change, result }: ChangeCall): boolean =>
   result === 'allowed' && (change.op === 'enable' || change.op === 'disable')

@@ -68,8 +68,9 @@ export class ContentionChecker {
   }
 
   /**
-   * The lock of a dead client expires by the oracle's time. A real cluster always has cluster time, which keeps that time advancing.
-   * In a run without it, the oracle can wait minutes for its node's clock, and only safety is promised meanwhile.
+   * Reports the clients that have not committed all their transactions. In a run without cluster time, a client is
+   * excused if the oracle's time stood still. The oracle can then wait minutes for its node's clock, and the locks of
+   * dead clients do not expire meanwhile. A real cluster always has cluster time.
    */
   violations(): Violation[] {
     return this.#contenders

@@ -20,7 +20,7 @@ import type { KeySpace } from './keys.ts'
 import { mutationsOf, newTxnCall } from './transactions.ts'
 
 const TIMEOUT_MS = 1000
-/** A router batches only the writes that have a few seconds left. */
+/** The timeout of a burst's calls. A router batches a write only if its deadline is at least a few seconds away. */
 const BURST_TIMEOUT_MS = 5000
 
 interface Target {
@@ -81,7 +81,10 @@ export class Probes {
     })
   }
 
-  /** Either attempt may be the one that is applied, so the call has an outcome only if one of them reports a version. */
+  /**
+   * Sends two attempts of one put at once, with the same idempotency key. Either attempt may be the one that is applied,
+   * so the call has an outcome only if one of them reports a version.
+   */
   #putTwice(target: Target, key: string, idempotencyKey: IdempotencyKey): void {
     const call = this.#newWrite(target, key)
     for (const attempt of [{ ...call }, { ...call }]) {

@@ -3,6 +3,7 @@
  */
 
 import type { Problem } from '../../../src/api/flaredb/router/outcome.ts'
+import { RETRY_REFUSED } from '../../../src/api/flaredb/router/writer.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import {
   type IdempotencyKey,
@@ -85,10 +86,12 @@ export class Writes {
       } else if (result.ok) {
         return
       } else if (session !== undefined && result.problem.reason === 'undetermined') {
-        call.undeterminedAfterUs = Math.min(
-          call.undeterminedAfterUs ?? Number.POSITIVE_INFINITY,
-          scheduler.nowUs - sentUs,
-        )
+        // A full disk ends the retries early, although the session has forgotten nothing.
+        if (!result.problem.text.includes(RETRY_REFUSED))
+          call.undeterminedAfterUs = Math.min(
+            call.undeterminedAfterUs ?? Number.POSITIVE_INFINITY,
+            scheduler.nowUs - sentUs,
+          )
         this.#client.scheduleNext(RECONNECT_US)
         return
       } else {

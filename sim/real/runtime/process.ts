@@ -19,7 +19,7 @@ export type Command =
   | { type: 'inspect'; actors: readonly Address[] }
 
 export interface Inspection {
-  /** They are in the order of the command's `actors`. */
+  /** The result of `inspect` for each of the command's `actors`, or undefined for an actor that is down. */
   readonly states: readonly unknown[]
   readonly connectedPeers: number
 }

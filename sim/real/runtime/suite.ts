@@ -22,7 +22,7 @@ import { type Request, RuntimeClients } from '../../runtime/clients.ts'
 import {
   conditionContext,
   describeUnsettled,
-  isNegative,
+  isFailingResult,
   unmetConditions,
 } from '../../runtime/conditions.ts'
 import { checkModel } from '../../runtime/model.ts'
@@ -208,7 +208,7 @@ class Clients<Shared> implements RealClients {
       const { violations, undecided } = checkModel(options.model, history)
       return {
         calls: served.map((call) => ({ ...call, endUs: call.returnUs ?? nowUs })),
-        needsNoCalls: options.workload === undefined || sent > 0,
+        mayPassWithoutWrites: options.workload === undefined || sent > 0,
         indeterminate: history.filter(({ result }) => !result?.ok && result?.undetermined).length,
         violations: [...this.#violations, ...violations],
         undecided: undecided > 0 ? [`${options.model?.actor.kind}`] : [],
@@ -237,7 +237,7 @@ class Clients<Shared> implements RealClients {
       })
     this.#unfinished.add(name)
     void task()
-      .then((result) => isNegative(result) && report(`returned ${result}`))
+      .then((result) => isFailingResult(result) && report(`returned ${result}`))
       .catch((error) => report(withUserFrames(`threw ${describeThrown(error)}`, error)))
       .finally(() => this.#unfinished.delete(name))
   }

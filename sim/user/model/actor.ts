@@ -50,7 +50,7 @@ const YEAR_MS = 365 * 86_400_000
 /** No process is lost, so renewing leases would only cost time. A fault may pause a client for days before its retry. */
 const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS, resultsMs: YEAR_MS }
 /** The backlog of one actor fits in memory. */
-const REGION = { from: '', scan() {} }
+const REGION = { from: '', scan() {}, contains: () => true }
 const ONE_HANDLER_PER_ITEM = { fits: () => false, countHandler() {} }
 
 /** What the actors of a model share. */

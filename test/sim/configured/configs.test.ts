@@ -5,8 +5,9 @@ import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { scenariosOf } from '../../../sim/configured/scenarios.ts'
-import { describeLimits, readConfigs, whyIgnored } from '../../../sim/engine/configs.ts'
+import { describeAssumptions, readConfigs, whyIgnored } from '../../../sim/engine/configs.ts'
 import { parseSchedule } from '../../../sim/engine/faults/parse.ts'
+import { measureEach, type Period } from '../../../sim/engine/service.ts'
 import { leafPaths } from '../../../src/node/config/schema.ts'
 import { writeLayout } from './layouts.ts'
 
@@ -23,8 +24,32 @@ it('reads configs without their secret, certificates or data', (t) => {
     nodes.map(({ role }) => role),
     ['voter', 'voter', 'voter', 'store'],
   )
-  assert.match(describeLimits(nodes).join('\n'), /not modelled: cluster.secret, tls, access \(/)
+  assert.match(
+    describeAssumptions(nodes).join('\n'),
+    /not modelled: cluster.secret, tls, access \(/,
+  )
   assert.equal(readdirSync(directory).length, 4)
+})
+
+it('needs no variable of an ignored key, even if that has only a few valid values', (t) => {
+  assert.equal(readConfigs(writeLayout(t, THREE, { log: { level: '$UNSET_LEVEL' } })).length, 3)
+})
+
+it('counts a service that never recovers as down, although its groups have leaders', () => {
+  const isDownAfter = (failures: number): boolean => {
+    const calls = Array.from({ length: 1 + failures }, (_, i) => ({
+      service: 'actors',
+      write: true,
+      ok: i === 0,
+      invokeUs: i * 100_000,
+      endUs: i * 100_000 + 1,
+    }))
+    const causeOf = (period: Period) => ({ ...period, kind: 'minority', text: '' })
+    return (
+      measureEach({ calls, leaderChangesUs: [], causeOf })?.actors?.unfinishedOutage !== undefined
+    )
+  }
+  assert.deepEqual([isDownAfter(3), isDownAfter(100)], [false, true])
 })
 
 it('lists every section of the config as modelled or not', () => {

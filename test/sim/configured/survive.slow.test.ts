@@ -37,6 +37,13 @@ it('survives the loss of a zone only if that has a minority of the voters', asyn
     )
 })
 
+it('reports the outages of regions with a single replica', async (t) => {
+  const layout = writeLayout(t, THREE, { flare: { replicas: 1 }, cluster: { leaderZone: 'a' } })
+  assert.equal(await statusesOf(layout, 'rolling-restart'), 'survives,down,down')
+  const [, flaredb] = await cellsOf(layout, 'lose-zone-a')
+  assert.match(`${flaredb?.status}: ${flaredb?.cause}`, /^down: region \d+ had no majority/)
+})
+
 it('does not count stores and learners as voters', async (t) => {
   const layout = writeLayout(t, [...THREE, 'c2-store', 'c3-learner'])
   assert.equal(await statusesOf(layout, 'lose-zone-c'), 'survives,survives,survives')

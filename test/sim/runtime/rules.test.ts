@@ -163,7 +163,7 @@ describe('a wrong definition', () => {
       /protocol.run must be the result of message/,
     ],
     [defineActor, { ...plain, async create() {} }, /create must not be async/],
-    [defineReplicatedActor, { ...replicated, commands: {} }, /run needs a function in either/],
+    [defineReplicatedActor, { ...replicated, commands: {} }, /run needs a function in exactly one/],
     [
       defineReplicatedActor,
       { ...replicated, initialState: () => 0 },
@@ -182,6 +182,7 @@ describe('a mistake in a handler', () => {
     [() => Math.random(), /determinism.*context\.random/s],
     [() => setTimeout(() => {}), /determinism.*createTimer/s],
     [() => outside++, /trace-hash/],
+    [() => new (class Zoned extends Date {})(0), /has an instance of Zoned/],
     [() => new URL('a:b'), /has an instance of URL/],
     [() => 'x'.repeat(2 ** 20), /the limit is 1048576/],
     [(context) => context.table('t', z.int()).set('k', 0.5), /table t does not fit its schema/],
@@ -213,5 +214,38 @@ describe('a mistake in a handler', () => {
       }),
     ])
       assert.match((await failureOf(t, askingOnce(actor))).message, /replicas-agree/)
+  })
+})
+
+describe('invariants', () => {
+  const plain = defineActor({
+    kind: 'plain',
+    protocol,
+    create: () => ({ handlers: { run: (_, caller) => caller.reply(1) } }),
+  })
+
+  it('do not see the nodes shut down', async () => {
+    await simulateRuntime({
+      actors: [plain],
+      seeds: 1,
+      setup: () => ({ hasChecked: false }),
+      check({ shared }) {
+        shared.hasChecked = true
+      },
+      invariants: {
+        up: ({ states, nodes, shared }) =>
+          !shared.hasChecked || states(plain).size === nodes.length,
+      },
+    })
+  })
+
+  it('are not evaluated again after one has failed, and a short story is told in full', async (t) => {
+    const { message } = await failureOf(t, {
+      ...askingOnce(plain),
+      invariants: { unanswered: ({ history }) => history.every(({ result }) => !result?.ok) },
+    })
+    assert.equal(message.match(/invariant\.unanswered at/g)?.length, 1, message)
+    assert.match(message, /^what happened:$/m)
+    assert.doesNotMatch(message, /last states/)
   })
 })
