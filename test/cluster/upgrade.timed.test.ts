@@ -3,19 +3,19 @@
 // @covers upgrades src/node/actors/manifest.ts sim/real/soak/remains.ts
 
 import assert from 'node:assert/strict'
-import { copyFileSync, globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { globSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { actorRows } from '../../sim/real/soak/remains.ts'
 import type { PlasmaClient } from '../../src/client/index.ts'
 import type { UpgradeStatus } from '../../src/client/membership/members.ts'
 import { account } from '../releases/actors.ts'
-import { buildRelease, unlessInHistory } from '../releases/build.ts'
+import { buildRelease, projectOf, unlessInHistory } from '../releases/build.ts'
 import { Load } from '../releases/load.ts'
 import { note } from '../releases/notes.ts'
 import { OWN_VERSION, PREVIOUS, type Release } from '../releases/releases.ts'
 import { leaveRemains, RunsInFlight } from '../releases/runs-in-flight.ts'
-import { ACTOR_FILES, actorFile, OWN_LIBRARIES, settles, visit } from '../releases/services.ts'
+import { actorFile, OWN_LIBRARIES, settles, visit } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
@@ -30,16 +30,6 @@ export const own = defineDurableActor({ kind: 'own', state: z.object({}), handle
 
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
-
-/** Copies the actors to a project that has this program's package, so that they are bundled with its workflows. */
-function projectOf(program: string, parent: string): string {
-  const project = join(parent, 'project')
-  mkdirSync(join(project, 'node_modules'), { recursive: true })
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-  symlinkSync(join(program, '../..'), join(project, 'node_modules/plasma-cluster'))
-  for (const name of ACTOR_FILES) copyFileSync(actorFile(name), join(project, `${name}.ts`))
-  return project
-}
 
 for (const previous of PREVIOUS) {
   const name = `upgrades from ${previous.release}, rolls back, upgrades and finalizes under load`

@@ -1,12 +1,21 @@
 /** Builds an earlier release from the Git history, with the dependencies of its own lock file. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { PACKAGE_ROOT } from '../../src/package/own-files.ts'
 import type { Release } from './releases.ts'
-import type { Libraries } from './services.ts'
+import { ACTOR_FILES, actorFile, type Libraries } from './services.ts'
 
 const CACHE = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'plasma-ci/releases')
 
@@ -34,6 +43,7 @@ export async function buildRelease({ commit }: Release): Promise<Build> {
       chainfire: await library('chainfire'),
       flare: await library('flaredb'),
       iam: await library('iam'),
+      worker: await library('../worker'),
     },
   }
 }
@@ -56,4 +66,14 @@ function build(commit: string, directory: string): void {
   } finally {
     rmSync(cwd, { recursive: true, force: true })
   }
+}
+
+/** Copies the actors to a project that has this program's package, so that they are bundled with its workflow library. */
+export function projectOf(program: string, parent: string): string {
+  const project = join(parent, 'project')
+  mkdirSync(join(project, 'node_modules'), { recursive: true })
+  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
+  symlinkSync(join(program, '../..'), join(project, 'node_modules/plasma-cluster'))
+  for (const name of ACTOR_FILES) copyFileSync(actorFile(name), join(project, `${name}.ts`))
+  return project
 }

@@ -9,6 +9,7 @@ import * as flare from '../../src/client/flaredb/index.ts'
 import * as iam from '../../src/client/iam/index.ts'
 import * as client from '../../src/client/index.ts'
 import type { Assignment } from '../../src/core/durable/task-queues.ts'
+import * as worker from '../../src/worker/index.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { org } from '../support/policy-requests.ts'
@@ -19,7 +20,14 @@ import { helper } from './stages.ts'
 import { note, trip } from './workflows.ts'
 
 /** Each file also exports the actors of the one before. */
-export const ACTOR_FILES = ['actors', 'notes', 'workflows', 'stages', 'errands'] as const
+export const ACTOR_FILES = [
+  'actors',
+  'notes',
+  'workflows',
+  'stages',
+  'errands',
+  'backlogs',
+] as const
 export const actorFile = (name: (typeof ACTOR_FILES)[number]): string =>
   join(import.meta.dirname, `${name}.ts`)
 
@@ -30,7 +38,7 @@ export interface Service {
   check(n: number): Promise<void>
 }
 
-export const OWN_LIBRARIES = { client, chainfire, flare, iam }
+export const OWN_LIBRARIES = { client, chainfire, flare, iam, worker }
 export type Libraries = typeof OWN_LIBRARIES
 
 /** Some are large enough for the files of values. */
@@ -255,6 +263,7 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     checkOrder,
     common: [...basic, ...compound],
     features,
+    errands,
     /** The services whose writes the recorded data of a release holds. */
     recorded: [...basic, ...compound, ...features, ...errands],
     close(): void {

@@ -174,7 +174,12 @@ export class TestCluster {
     rmSync(this.node(i).file, { force: true })
     const flags = [...(role ? ['--role', role] : []), ...(member ? ['--member', member] : [])]
     const ticket = await this.invite(via ?? this.#firstRunning(), ...flags)
-    await plasma(joinArguments(this.node(i), ticket, this.directory), {}, this.#hosts[i])
+    await plasma(
+      joinArguments(this.node(i), ticket, this.directory),
+      {},
+      this.#hosts[i],
+      this.program,
+    )
   }
 
   /** Runs `plasma invite` against a node, and returns the ticket. */

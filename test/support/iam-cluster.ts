@@ -15,16 +15,22 @@ export interface IamCluster {
 export async function startIamCluster(options: ClusterOptions = {}): Promise<IamCluster> {
   const { sets = [] } = options
   const cluster = await TestCluster.start({ ...options, sets: ['access=iam', ...sets] })
+  const credential = await awaitCredential(cluster).catch(async (error) => {
+    await cluster.stop()
+    throw error
+  })
+  return { cluster, credential }
+}
+
+/** Waits until a node has written the bootstrap credential, and returns the file's path. */
+export async function awaitCredential(cluster: TestCluster): Promise<string> {
   const files = cluster.nodes.map(({ data }) => join(data, 'bootstrap-credential'))
   await until(
     60_000,
     () => 'no credential was written',
     () => files.some(existsSync),
-  ).catch(async (error) => {
-    await cluster.stop()
-    throw error
-  })
-  return { cluster, credential: files.find(existsSync) ?? '' }
+  )
+  return files.find(existsSync) ?? ''
 }
 
 /**

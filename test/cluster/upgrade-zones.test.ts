@@ -1,0 +1,134 @@
+/**
+ * Upgrades five voters in three zones and a learner from the previous release, rolls them back, upgrades them again and
+ * finalizes. Work of every kind is in flight during each of these changes.
+ */
+
+// @covers upgrades src/core/membership/replication.ts
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
+import { buildRelease, projectOf, unlessInHistory } from '../releases/build.ts'
+import { type Finish, holdAttempt, queueTimes, startJob } from '../releases/lasting-work.ts'
+import { Load } from '../releases/load.ts'
+import { OWN_VERSION, PREVIOUS, type Release } from '../releases/releases.ts'
+import { RunsInFlight } from '../releases/runs-in-flight.ts'
+import { actorFile, settles } from '../releases/services.ts'
+import { TestCluster } from '../support/cluster.ts'
+import { collect } from '../support/collect.ts'
+import { awaitCredential, createFirstAdministrator } from '../support/iam-cluster.ts'
+import { PLASMA } from '../support/program.ts'
+
+const VOTERS = ['n1', 'n2', 'n3', 'n4', 'n5']
+const LEARNER = VOTERS.length
+/** The learner has a zone to itself, which makes Plasma 0.4.0 put replicas on it. */
+const ZONES = ['a', 'a', 'b', 'b', 'c', 'd']
+
+for (const previous of PREVIOUS) {
+  const name = `five voters and a learner upgrade from ${previous.release} without losing or repeating work`
+  it(name, { skip: unlessInHistory(previous) }, (t) => upgradeFrom(t, previous))
+}
+
+async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
+  const { program: old, libraries } = await buildRelease(previous)
+  const cluster = await startCluster(t, old)
+  await cluster.run(['deploy', join(projectOf(old, cluster.directory), 'backlogs.ts')], old)
+  let isWriting = true
+  const load = new Load(cluster, 'old', libraries, () => (isWriting ? 'the upgrade' : undefined))
+  const { client, errands } = load.connected
+  const flare = connectFlare({ endpoints: cluster.endpoints, token: cluster.token })
+  const workers = new AbortController()
+  t.after(() => {
+    isWriting = false
+    workers.abort()
+    for (const each of [load.connected, flare]) each.close()
+  })
+
+  let rounds = 0
+  async function beginWork(): Promise<Finish> {
+    const round = ++rounds
+    const key = `round-${round}`
+    for (const service of errands) await service.write(round)
+    const finishes = await Promise.all([
+      startJob(client, key),
+      queueTimes(client, key),
+      holdAttempt(client, key, { cluster, worker: libraries.worker, signal: workers.signal }),
+    ])
+    return async () => {
+      await Promise.all([
+        ...finishes.map((finish) => finish()),
+        ...errands.map(({ check }) => check(round)),
+      ])
+    }
+  }
+
+  /** Restarts each node with the program. The Chainfire leader is killed, and the others are stopped. */
+  async function install(program: string): Promise<void> {
+    const leader = await cluster.leader()
+    cluster.program = program
+    for (const i of ZONES.keys()) {
+      await cluster.child(i).stop(i === leader ? 'SIGKILL' : 'SIGTERM')
+      await startNode(cluster, i)
+      await cluster.waitForLinks()
+      await cluster.waitForCatchUp()
+    }
+    await load.progress()
+  }
+
+  /** Returns the stores of each region. */
+  const placements = async () =>
+    (await collect(flare.admin.regions())).map(({ peers }) =>
+      peers.flatMap(({ store, learner }) => (learner ? [] : store)).sort(),
+    )
+
+  // This work lasts through all changes.
+  const runs = new RunsInFlight(cluster.directory, 'lasting')
+  await runs.start(client)
+  const finishLasting = await beginWork()
+  await settles(
+    'whether the learner has a replica',
+    async () => (await placements()).flat().includes('n6'),
+    true,
+  )
+
+  // In each round, one release begins the work and the other finishes it.
+  for (const program of [PLASMA, old, PLASMA]) {
+    const finish = await beginWork()
+    await install(program)
+    await finish()
+  }
+  const sizes = async () => [...new Set((await placements()).map(({ length }) => length))]
+  await settles('the number of replicas before the finalization', sizes, [3])
+
+  const finishLast = await beginWork()
+  assert.equal(JSON.parse(await cluster.run(['upgrade', 'finalize'])).clusterVersion, OWN_VERSION)
+  // A voter dies while regions are being copied.
+  await cluster.kill(1)
+  await startNode(cluster, 1)
+  await cluster.run(['deploy', actorFile('backlogs'), '--check', 'all'])
+  const stores = async () => [...new Set((await placements()).map((each) => each.join()))]
+  await settles('the stores of the regions', stores, [VOTERS.join()])
+
+  // With five replicas, the work can end although a whole zone is down.
+  await Promise.all([2, 3].map((i) => cluster.kill(i)))
+  await load.progress()
+  isWriting = false
+  await Promise.all([finishLast(), finishLasting(), runs.finish(client)])
+  await runs.check(client)
+  await load.check()
+}
+
+const startNode = (cluster: TestCluster, i: number) =>
+  cluster.startNode(i, '--set', `flare.labels=[zone=${ZONES[i]}]`)
+
+async function startCluster(t: TestContext, program: string): Promise<TestCluster> {
+  const sets = ['access=iam', 'shards=0', 'userThreads=1']
+  const cluster = await TestCluster.create({ nodes: VOTERS.length, stores: 1, program, sets })
+  t.after(() => cluster.stop())
+  await Promise.all(VOTERS.map((_, i) => startNode(cluster, i)))
+  await createFirstAdministrator({ cluster, credential: await awaitCredential(cluster) })
+  await cluster.admit(LEARNER, { role: 'learner' })
+  await startNode(cluster, LEARNER)
+  return cluster
+}
