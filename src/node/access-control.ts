@@ -183,9 +183,9 @@ const RETRY_MS = 1_000
 const HEAD_START_MS = 5_000
 
 /** Lets the first member of a new cluster create the bootstrap credential, so that the operator knows on which machine it is. */
-async function giveHeadStart(
-  { config, roster }: NodeMembership,
-  policy: AccessControl['policy'],
+export async function giveHeadStart(
+  { config, roster }: Pick<NodeMembership, 'config' | 'roster'>,
+  policy: Pick<AccessControl['policy'], 'newest'>,
 ): Promise<void> {
   if (config.node === config.cluster.nodes[0] || (roster?.version ?? 0) > 0) return
   while (!(await policy.newest()).ok) await pause(RETRY_MS, undefined, { ref: false })

@@ -123,7 +123,10 @@ export class ShardStore implements Store {
     this.#rows.compact(range, done)
   }
 
-  /** Also collects deferred garbage if the disk has become too full for it. Admission control calls this for every write. */
+  /**
+   * Returns the disk's statistics. If the disk has become too full, it also starts to collect the garbage that
+   * `LargeValues` has deferred. The check is here because admission control calls this method for every write.
+   */
   stats(): StoreStats {
     const stats = this.#rows.stats()
     if (this.#reclaims)

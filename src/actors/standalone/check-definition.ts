@@ -20,8 +20,9 @@ export function checkActor(options: object): void {
     const policy = propertiesOf(restart)
     yield* unknownKeys('restart', policy, ['delayMs', 'maxDelayMs', 'intensity', 'periodMs'])
     for (const [name, value] of Object.entries(policy)) {
-      const isValid = typeof value === 'number' && value >= (name === 'intensity' ? 0 : 1)
-      if (!isValid) yield `restart.${name} must be a positive number`
+      const min = name === 'intensity' ? 0 : 1
+      if (typeof value !== 'number' || !(value >= min))
+        yield `restart.${name} must be a number of at least ${min}`
     }
   })
 }
@@ -36,7 +37,7 @@ export function checkReplicatedActor(options: object): void {
       if (RAFT_MESSAGES.test(kind)) yield `Raft uses the name ${kind}; rename your request`
       if (propertiesOf(entry).type !== 'request') yield `protocol.${kind} must be a request()`
       if (kind in commands === kind in queries)
-        yield `the request ${kind} needs a function in either commands or queries`
+        yield `the request ${kind} needs a function in exactly one of commands and queries`
       yield* functionProblems(kind, commands[kind] ?? queries[kind])
     }
     yield* functionProblems('initialState', given.initialState)

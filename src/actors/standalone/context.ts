@@ -105,7 +105,7 @@ export interface ScanOptions {
 export interface Page<Value> {
   /** The keys and values, ordered by the UTF-8 bytes of the keys. */
   readonly entries: [key: string, value: Value][]
-  /** If more keys may follow, this is the `after` with which to read them. A page can be short even so. */
+  /** The `after` with which to read the next page, or undefined at the end. A short page need not be the last. */
   readonly next: string | undefined
 }
 

@@ -163,7 +163,7 @@ export type ReplicatedActor = ActorDefinition<RequestProtocol> &
 /** A definition with the options that its public type hides. */
 export type AnyActor = PlainActor | ReplicatedActor
 
-/** Goes by shape, because a definition may come from another copy of the library. */
+/** Recognizes a runtime actor's definition by its shape, because it may come from another copy of the library. */
 export const isRuntimeActor = (value: unknown): value is AnyActor =>
   typeof value === 'object' && value !== null && 'runtimeActor' in value
 

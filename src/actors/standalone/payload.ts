@@ -35,7 +35,10 @@ export class PayloadType implements Schema<Payload> {
     this.#subject = subject
   }
 
-  /** Throws a `TypeError` if the value does not fit the schema, and a `RangeError` if it is too large. */
+  /**
+   * Checks and encodes a value. Throws a `TypeError` if it does not fit the schema, and a `RangeError` if it is too
+   * large.
+   */
   seal(value: unknown): Payload {
     // The input is encoded instead of the output, so that the receiver can apply the schema's defaults and transforms.
     this.#parse(value)
@@ -62,7 +65,7 @@ export class PayloadType implements Schema<Payload> {
     )
   }
 
-  /** Returns a new copy of the value. Throws a `TypeError` if it was sealed with a schema that differs from this one. */
+  /** Decodes a new copy of the value. Throws a `TypeError` if the value does not fit this schema. */
   open(encoded: Bytes): unknown {
     return this.#parse(decodeData(encoded))
   }

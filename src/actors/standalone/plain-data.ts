@@ -13,7 +13,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 
-/** These numbers are stored, so the list can only be extended. */
+/** The tags with which encoded values begin. They are stored on disk, so an existing tag must never change. */
 const [ARRAY, OBJECT, MAP, SET, UNDEFINED, BIGINT, DATE, MINUS_ZERO] = [0, 1, 2, 3, 4, 5, 6, 7]
 const [REPEAT, HOLE, ILL_FORMED_STRING, BARE_OBJECT, BUFFER] = [8, 9, 10, 11, 12]
 
@@ -85,8 +85,9 @@ class Encoder {
         return this.#entries(MAP, value as Map<unknown, unknown>, depth)
       case Set.prototype:
         return this.#items(SET, [...(value as Set<unknown>)], depth)
+      case Date.prototype:
+        return [DATE, (value as Date).getTime()]
       default:
-        if (value instanceof Date) return [DATE, value.getTime()]
         throw new NotPlainData(`an instance of ${prototype.constructor?.name}`)
     }
   }

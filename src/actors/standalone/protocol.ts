@@ -71,7 +71,7 @@ export function request<Shape extends z.ZodRawShape, Reply extends z.ZodType = z
   return { type: 'request', ...definition } as RequestDefinition<never, Reply>
 }
 
-/** Goes by shape, because the schema may come from another copy of zod. */
+/** Recognizes a zod schema by its shape, because it may come from another copy of zod. */
 export const isSchema = (value: unknown): value is z.ZodType =>
   typeof value === 'object' && value !== null && 'safeParse' in value
 
@@ -115,7 +115,7 @@ export type ReplyOf<P extends Protocol, K extends keyof P> = z.output<P[K]['repl
 /** Identifies an actor. An address is plain data, and stays valid when the actor or its node restarts. */
 export interface Address {
   readonly node: string
-  /** It is `external` if the sender of a message is not an actor, but the program that runs the node. */
+  /** The actor's kind, or `external` if the sender of a message is the program that runs the node. */
   readonly kind: string
   readonly key: string
 }

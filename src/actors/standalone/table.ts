@@ -1,4 +1,7 @@
-/** The tables of users' runtime actors. An entry is one checksummed row, under `u | kind, 0 | key, 0 | table, 0 | key`. */
+/**
+ * The tables of users' runtime actors. An entry is one checksummed row, whose key is
+ * `u | actor's kind, 0 | actor's key, 0 | table's name, 0 | entry's key`.
+ */
 
 import type { z } from 'zod'
 import { must } from '../../base/assert.ts'
@@ -25,7 +28,7 @@ export function openTable<Schema extends z.ZodType>(
 ): Table<Schema> {
   if (typeof name !== 'string' || !NAME.test(name) || !isSchema(schema))
     throw new TypeError(
-      "table() takes a short name and a zod schema, as in table('votes', z.int())",
+      "table() takes a name of up to 64 letters, digits, dashes or underscores, and a zod schema, as in table('votes', z.int())",
     )
   const prefix = `u${context.self.kind}\0${context.self.key}\0${name}\0`
   const values = new PayloadType(schema, `a value in the table ${name}`)
@@ -42,7 +45,7 @@ export function openTable<Schema extends z.ZodType>(
     try {
       return values.open(openRecord(key, record)) as z.output<Schema>
     } catch (error) {
-      // The user's code could catch this error, and go on as if the row did not exist.
+      // Stop the node. Otherwise the user's code could catch the error, and go on as if the row did not exist.
       if (error instanceof CorruptRecord) context.fatal(explainStoreError(error))
       throw error
     }

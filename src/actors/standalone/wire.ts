@@ -76,7 +76,7 @@ export class WireKind {
 
 /** The nodes and the kinds of actors to which messages can be addressed. */
 export class Wire {
-  /** They are sorted, so that all nodes agree on their order. */
+  /** The names of all nodes, sorted so that the nodes agree on their order. */
   readonly nodes: readonly string[]
   readonly #kinds: ReadonlyMap<string, WireKind>
 

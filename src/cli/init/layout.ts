@@ -53,7 +53,10 @@ interface Entry {
 
 const ANY_HOST = '0.0.0.0'
 
-/** Returns the wildcard on which the nodes can be reached at their addresses. With `--tcp`, an IPv6 `--host` says that their names have IPv6 addresses. */
+/**
+ * Returns the wildcard address on which the nodes listen: `::` if any has an IPv6 address, and otherwise `0.0.0.0`. A
+ * host name does not show its IP version, so `--tcp` with an IPv6 `--host` also selects `::`.
+ */
 function wildcardFor(entries: readonly Entry[], { tcp, host }: LayoutOptions): string {
   const usesIpv6 =
     (tcp && host?.includes(':')) || entries.some(({ address }) => address?.includes(':'))

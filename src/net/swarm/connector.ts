@@ -182,7 +182,7 @@ export class Connector {
       session = await this.#deps.sessions.waitForTicket(ticket)
       if (session === undefined) return decline('later', 'the bulk lane matches no session')
       const isSameNode = session.peer.publicKey === publicKey
-      return isSameNode ? ACCEPTED : decline('identity', 'the bulk lane belongs to another node')
+      return isSameNode ? ACCEPTED : decline('identity', 'the lane belongs to another node')
     })
     const joined =
       decision.status === 'accepted' &&

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Lane } from './lane.ts'
 
 /** An attempt resolves to undefined if it fails. An attempt that cannot be made at all is undefined itself. */
-type Attempt = Promise<Lane | undefined> | undefined
+type PendingLane = Promise<Lane | undefined> | undefined
 
 /** UDP needs one round trip less than TCP, and would win every race without this delay. */
 export const TCP_HEAD_START_MS = 500
@@ -17,14 +17,14 @@ export const within = <T>(
 
 /** Dials over UDP only once the attempt over TCP has failed, or has used up its head start. */
 export async function preferringTcp(
-  overTcp: Attempt,
-  dialUdp: () => Attempt,
+  overTcp: PendingLane,
+  dialUdp: () => PendingLane,
 ): Promise<Lane | undefined> {
   return (await within(TCP_HEAD_START_MS, overTcp)) ?? firstLane([overTcp, dialUdp()])
 }
 
 /** Resolves to the first lane that opens, and closes the later ones. Resolves to undefined if none opens. */
-export function firstLane(attempts: readonly Attempt[]): Promise<Lane | undefined> {
+export function firstLane(attempts: readonly PendingLane[]): Promise<Lane | undefined> {
   return new Promise((resolve) => {
     let first: Lane | undefined
     const settled = attempts.map(async (attempt) => {

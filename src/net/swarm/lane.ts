@@ -72,7 +72,7 @@ export class Lane {
     return this.#stream.handshakeHash ?? new Uint8Array(0)
   }
 
-  /** The peer's link port, as seen from here. Undefined if the lane's other end is at another port. */
+  /** The peer's link port, as seen from here. Undefined through a relay or the outside DHT, and for inbound TCP. */
   get remoteAddress(): Endpoint | undefined {
     const raw = this.#stream.rawStream
     const { type } = this.route
@@ -86,7 +86,7 @@ export class Lane {
     return this.route.type === 'relay' ? undefined : this.#stream.rawStream?.remoteHost
   }
 
-  /** The round-trip time between the two ends. */
+  /** The smoothed round-trip time between the two ends, or 0 over TCP, where it cannot be measured. */
   get rttMs(): number {
     return this.#stream.rawStream?.rtt ?? 0
   }

@@ -36,7 +36,10 @@ interface LinkDialerDeps {
   onFailure(contact: Contact, failure: Failure): void
 }
 
-/** Where UDP is blocked, an attempt over UDP takes seconds. After this long, the dialer leaves it running, so that TCP can be tried again. */
+/**
+ * How long a dial waits for UDP after TCP got no answer. Where UDP is blocked, its attempt takes seconds to fail, so
+ * the dialer leaves that attempt running in order to try TCP again soon.
+ */
 const UDP_WAIT_MS = 250
 
 const NO_ANSWER: ConnectResult = {
@@ -61,7 +64,7 @@ export class LinkDialer {
     return this.#deps.tcp !== undefined || session.raft.route.type !== 'port'
   }
 
-  /** Never rejects. */
+  /** Tries once to link with the peer, or to improve its link. Never rejects. */
   async dial(contact: Contact): Promise<DialOutcome> {
     const { tcp, onFailure } = this.#deps
     const { outcome, failure } = await (tcp ? this.#dialBoth(tcp, contact) : this.#dialUdp(contact))

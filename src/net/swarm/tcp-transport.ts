@@ -84,7 +84,11 @@ export class TcpListener {
     })
   }
 
-  /** Closes the oldest connection of the unknown host that has the most, so that a flood displaces its own connections, and not those of a peer or a joiner. */
+  /**
+   * Makes room for another handshake, by closing the oldest connection of the host that has the most handshakes. Known
+   * hosts are chosen only if there are no others. A flood thus displaces its own connections, and not a peer's or a
+   * joiner's.
+   */
   #displaceOldest(): void {
     const all = [...this.#handshakes]
     const fromUnknownHosts = all.filter(([, { isKnown }]) => !isKnown)

@@ -35,7 +35,7 @@ export const hostPort = (host: string, port: number): string =>
 export const localAddress = (host: string, port: number): string =>
   hostPort(isWildcard(host) ? loopbackFor(host) : host, port)
 
-/** Returns 127.0.0.1, unless the wildcard is `::` and the machine has no IPv4 at all. */
+/** Returns the loopback address for a listener on `wildcard`: 127.0.0.1, or ::1 for `::` on a machine without IPv4. */
 export function loopbackFor(wildcard: string): string {
   const hasIpv4 = () =>
     Object.values(networkInterfaces())

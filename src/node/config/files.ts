@@ -27,7 +27,10 @@ export function nodeConfigFiles(path: string, onSkip = (_file: string): void => 
   return files
 }
 
-/** Judges by the keys, so that a node config with a mistake is reported and not skipped. */
+/**
+ * Tells whether a YAML file is meant as a node's config. It looks only at the keys, so that a config with a mistake is
+ * reported and not skipped.
+ */
 export function describesNode(file: string): boolean {
   let text: string
   try {

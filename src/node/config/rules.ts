@@ -9,7 +9,7 @@ import { clientAuthOf } from './tls-files.ts'
 
 type Rule<Config = NodeConfig> = (config: Config) => Violation | undefined
 
-/** These also apply to a node that runs a user's runtime actors instead of Plasma's services. */
+/** The rules for `cluster` and `links` that Plasma's nodes share with nodes of runtime actors (`standalone.ts`). */
 export const LINK_RULES: readonly Rule<Pick<NodeConfig, 'cluster' | 'node' | 'links'>>[] = [
   ({ cluster }) => {
     const duplicate = cluster.nodes.find((name, i) => cluster.nodes.indexOf(name) !== i)

@@ -594,14 +594,19 @@ export function leafPaths(): string[][] {
 }
 
 /** Whether the key at this path holds a string and nothing else. */
-export function isStringKey(path: readonly string[]): boolean {
+export const isStringKey = (path: readonly string[]): boolean => schemaAt(path)?.type === 'string'
+
+/** Returns the JSON Schema of the key at this path, or undefined if there is no such key. */
+export function schemaAt(path: readonly string[]): JsonObjectSchema | undefined {
   let schema = keyTree() as JsonObjectSchema | undefined
   for (const key of path) schema = schema?.properties?.[key] as JsonObjectSchema | undefined
-  return schema?.type === 'string'
+  return schema
 }
 
 interface JsonObjectSchema {
   readonly type?: unknown
+  readonly default?: unknown
+  readonly enum?: readonly unknown[]
   readonly properties?: Record<string, unknown>
 }
 

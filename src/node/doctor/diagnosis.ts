@@ -238,7 +238,7 @@ function tuningVerdicts(target: AddressFacts, { node }: Facts): Verdict[] {
   )
 }
 
-/** A link can use TCP although this node cannot dial it, if the peer can dial this node. */
+/** Warns if a peer answers only over UDP, unless the link uses TCP anyway because the peer has dialed this node. */
 function tcpVerdicts({ address, tcpFailure }: AddressFacts, link: LinkPeer | undefined): Verdict[] {
   if (tcpFailure === undefined || link?.transport === 'tcp') return []
   const verdict = noConnection(address, tcpFailure)

@@ -7,7 +7,10 @@ import type { AskOptions } from './types.ts'
 
 const PAUSE_MS = { first: 50, max: 1000 }
 
-/** A failure is undetermined if any of the attempts was. Rejects with a `RangeError` if an option is invalid. */
+/**
+ * Calls `attempt` until it succeeds, at most `attempts` times. The final failure is undetermined if any attempt was.
+ * Rejects with a `RangeError` if an option is invalid.
+ */
 export async function withAttempts(
   { timeoutMs = DEFAULT_TIMEOUT_MS, attempts = 1 }: AskOptions,
   attempt: (timeoutMs: number) => Promise<Result<unknown>>,

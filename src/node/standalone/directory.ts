@@ -1,4 +1,4 @@
-/** Opens the data directory of a node of runtime actors. It is that of a Plasma node, without a roster. */
+/** Opens the data directory of a node of runtime actors, which is laid out like a Plasma node's but has no roster. */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -28,7 +28,7 @@ import type { NodeOptions, RuntimeNode } from './types.ts'
 
 const GREETING = Buffer.from('runtime actors 1')
 
-/** The locks of a data directory keep out only other processes. */
+/** The data directories of this process's nodes. A directory's lock keeps out only other processes. */
 const directoriesInUse = new Set<string>()
 
 export async function startStandaloneNode(

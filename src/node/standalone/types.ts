@@ -24,8 +24,8 @@ export interface AskOptions {
   /** How long each attempt waits for the reply, in milliseconds. Default: 1000. */
   readonly timeoutMs?: number
   /**
-   * How often to send the request until it gets a reply. Default: 1. An attempt that failed may have taken effect, so use
-   * more only for requests that are safe to repeat.
+   * The most times that the request is sent before `ask` gives up. Default: 1. An attempt that failed may have taken
+   * effect, so use more only for requests that are safe to repeat.
    */
   readonly attempts?: number
 }
@@ -34,7 +34,10 @@ export interface AskOptions {
 export interface RuntimeClient {
   /** The names of all nodes, in alphabetical order. */
   readonly nodes: readonly string[]
-  /** Sends a request, and resolves with its reply or a failure. It rejects only if the request does not fit the protocol. */
+  /**
+   * Sends a request, and resolves with its reply or a failure. It rejects only if the address or an option is invalid,
+   * or if the request is too large or does not fit the protocol.
+   */
   ask<P extends Protocol, K extends RequestKind<P>>(
     to: ActorAddress<P>,
     request: Sent<NoInfer<P>, K>,

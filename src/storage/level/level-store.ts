@@ -203,7 +203,10 @@ export class LevelStore implements SizedStore {
   }
 }
 
-/** Closes an iterator. With the `end` of its range, first makes it drop its rows by an empty read. */
+/**
+ * Closes an iterator. If `end` is given, it first reads at that end of the range. That read finds nothing, and so frees
+ * the iterator's native copy of its last rows.
+ */
 async function release(
   iterator: LevelIterator<Database, Bytes, Bytes>,
   end: Bytes | undefined,

@@ -17,14 +17,14 @@ interface OpenFile {
 }
 
 /** Tries to begin an operation, and returns false if that has to wait for a read to end. */
-type Attempt = () => boolean
+type TryStart = () => boolean
 
 export class OpenFiles {
   readonly #maxFiles: number
   /** The files by path, with the least recently read one first. */
   readonly #files = new Map<string, OpenFile>()
   /** Operations begin in the order of their calls, so `close` never overtakes a read. */
-  readonly #waiting = new Fifo<Attempt>()
+  readonly #waiting = new Fifo<TryStart>()
 
   constructor(maxFiles: number) {
     this.#maxFiles = maxFiles
@@ -61,7 +61,7 @@ export class OpenFiles {
     })
   }
 
-  #enqueue(attempt: Attempt): void {
+  #enqueue(attempt: TryStart): void {
     this.#waiting.push(attempt)
     this.#startWaiting()
   }
@@ -70,7 +70,10 @@ export class OpenFiles {
     while (this.#waiting.peek()?.()) this.#waiting.shift()
   }
 
-  /** At the limit, the least recently read idle file makes room. Returns undefined if all files are being read. */
+  /**
+   * Opens a file. At the limit, it first closes the least recently read idle file, or returns undefined if none is
+   * idle.
+   */
   #open(path: string): OpenFile | undefined {
     const openFile = (): Promise<number> => promisify(open)(path, 'r')
     if (this.#files.size < this.#maxFiles) return { fd: openFile(), reads: 0 }

@@ -189,7 +189,10 @@ export class LargeValues implements SizedStore {
       yield* this.#evacuate(takeWithin(remaining, this.#store.stats().freeBytes / 2))
   }
 
-  /** Takes the files that can wait out of `sparse`, unless the disk lacks room for that. Returns the bytes of their garbage. */
+  /**
+   * Removes from `sparse` the files whose collection can be deferred, and returns the bytes of their garbage. It defers
+   * none if the disk lacks room for that garbage.
+   */
   #defer(sparse: Sparse, sizes: ReadonlyMap<number, number>): number {
     const minBytes = this.#options.limits.segmentBytes * MIN_SIZE_SHARE
     const files = [...sparse]

@@ -42,7 +42,10 @@ interface MissingRow {
   readonly indexes: number[]
 }
 
-/** A larger value that does not suit the paged cache is cached only when it is read. Each cached byte brings a full garbage collection closer. */
+/**
+ * Values up to this size are cached when they are written, as are those that fit the paged cache. Other values are
+ * cached only when they are read, because each of their bytes brings a full garbage collection closer.
+ */
 const MAX_SMALL_BYTES = 2048
 /** With `popular`, one in this many larger values is cached, which soon includes those that are read often. */
 const LARGE_MISSES = 8
@@ -79,7 +82,7 @@ export class Values {
     const cache = this.#cache
     const values = versions.map((id) => (caches === 'none' ? cache.peek(id) : cache.get(id)))
     const rows = values.includes(undefined)
-      ? this.#readSharedRows({ versions, values, caches })
+      ? this.#fillAndListMissing({ versions, values, caches })
       : []
     if (rows.length === 0) {
       onValues(values as KeyValue[])
@@ -120,10 +123,10 @@ export class Values {
   }
 
   /** Fills in the values that the shared rows have, and returns the rows that must be fetched. */
-  #readSharedRows(lookup: Wanted): MissingRow[] {
+  #fillAndListMissing(lookup: Wanted): MissingRow[] {
     return this.#missingRows(lookup.versions, lookup.values).filter((missing) => {
       const row = this.#sharedRows.get(missing.key)
-      if (row !== undefined) this.#decode(lookup, missing, row)
+      if (row !== undefined) this.#fillFromRow(lookup, missing, row)
       return row === undefined
     })
   }
@@ -160,13 +163,20 @@ export class Values {
 
   #onFetched(lookup: Lookup, missing: MissingRow, record: Bytes | undefined): void {
     const row = new RevisionRow(this.#replica.keys, missing.key, record)
-    const usesRow = this.#decode(lookup, missing, row)
+    const usesRow = this.#fillFromRow(lookup, missing, row)
     if (record && !usesRow && lookup.caches === 'none')
       this.#sharedRows.add(missing.key, row, record.buffer.byteLength)
   }
 
-  /** Returns whether the pairs make up most of the row. Otherwise they are copied, so that they do not retain it. */
-  #decode({ versions, values, caches }: Wanted, missing: MissingRow, row: RevisionRow): boolean {
+  /**
+   * Fills in the values that a lookup wants from a row, and returns whether they make up at least half of the row. If
+   * they do not, they are copied, so that they do not keep the whole row in memory.
+   */
+  #fillFromRow(
+    { versions, values, caches }: Wanted,
+    missing: MissingRow,
+    row: RevisionRow,
+  ): boolean {
     const pairs = missing.indexes.map((index) => row.find(versions[index] as RevisionId))
     const usesRow = 2 * pairs.reduce((sum, kv) => sum + dataBytes(kv), 0) >= missing.bytes
     missing.indexes.forEach((index, i) => {

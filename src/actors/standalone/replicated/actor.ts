@@ -23,7 +23,7 @@ import { refuse } from './requests.ts'
 import { SnapshotRows } from './snapshot-rows.ts'
 import { ReplicatedState } from './state.ts'
 
-/** A replica's Raft group is named `KIND/KEY`. Its log must be on the thread that the key selects. */
+/** Returns the actor's key from the name of its Raft group, `KIND/KEY`. The key selects the thread for the log. */
 export const replicaKeyOf = (group: string): string => group.slice(group.indexOf('/') + 1)
 
 export function defineReplica(

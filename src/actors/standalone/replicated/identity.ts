@@ -24,7 +24,7 @@ type IdentityRecord = Infer<typeof identityRecord>
 
 const IDENTITY_SECTION = 'p'
 const HELLO = { timeoutMs: 2000, firstRetryMs: 5, maxRetryMs: 500 }
-/** While the group cannot form, the replica logs why after each so many rounds. */
+/** While the group cannot form, the replica logs a warning once in this many rounds of asking the other nodes. */
 const ROUNDS_PER_WARNING = 20
 
 export class ReplicaIdentity {
@@ -39,7 +39,7 @@ export class ReplicaIdentity {
     const row = keys.key(IDENTITY_SECTION)
     const sealed = context.read(row)
     const stored = sealed && identityRecord.decode(unpack(openRecord(row, sealed)))
-    if (stored !== undefined && this.#hasNodes(stored, nodes)) this.#record = stored
+    if (stored !== undefined && this.#checkSameNodes(stored, nodes)) this.#record = stored
     else {
       const id = (1 + context.random(2 ** 32)) * MAX_REPLICAS + nodes.indexOf(context.self.node)
       this.#record = { peer: peerId(id), nodes, initialVoters: undefined }
@@ -51,7 +51,7 @@ export class ReplicaIdentity {
    * Whether a record was made for these nodes. If it was not, and its group exists, this stops the node: with another list,
    * a peer ID would name another node, and the leader would replace a healthy voter.
    */
-  #hasNodes(record: IdentityRecord, nodes: readonly string[]): boolean {
+  #checkSameNodes(record: IdentityRecord, nodes: readonly string[]): boolean {
     if (record.nodes.join() === nodes.join()) return true
     if (record.initialVoters === undefined) return false
     return this.#context.fatal(
@@ -67,7 +67,7 @@ export class ReplicaIdentity {
     return this.#record.peer
   }
 
-  /** It is undefined until the replica has found its group. */
+  /** The group's first voters, beginning with its founder. Undefined until the replica has found its group. */
   get initialVoters(): readonly PeerId[] | undefined {
     return this.#record.initialVoters
   }
@@ -110,7 +110,7 @@ export class ReplicaIdentity {
     for (const other of this.others) {
       context.ask(other, { kind: 'raft-hello' }, HELLO, (result) => {
         if (this.initialVoters !== undefined) return
-        if (!result.ok || !this.#hasNodes(result.value, nodes)) silent.push(other.node)
+        if (!result.ok || !this.#checkSameNodes(result.value, nodes)) silent.push(other.node)
         else if (result.value.initialVoters) return this.#adopt(result.value.initialVoters, onFound)
         else peers.push(result.value.peer)
         endRoundIfComplete()

@@ -25,7 +25,7 @@ import { Requests } from './requests.ts'
 import type { SnapshotRows } from './snapshot-rows.ts'
 import type { ReplicatedState } from './state.ts'
 
-/** What the replicas of a node get from it. */
+/** What a node provides to all its replicas. */
 export interface ReplicaDeps {
   readonly node: NodeName
   readonly workers: number
@@ -43,7 +43,7 @@ interface ReplicaParts {
   readonly rows: SnapshotRows
 }
 
-/** This also bounds the commands that `ReplicatedState` keeps in memory. */
+/** The growth of the log that triggers a snapshot. It also bounds the commands that `ReplicatedState` keeps. */
 const SNAPSHOT_AFTER_BYTES = 16 * 1024 * 1024
 const JOIN_INTERVAL_TICKS = 5
 

@@ -63,7 +63,7 @@ export class Requests {
     else refuse(proposal.caller, 'no-leader')
   }
 
-  /** The next leader may or may not have the proposed entries, and this replica may never learn which. */
+  /** Fails the waiting commands as undetermined, because the next leader may or may not have their entries. */
   onLeaderChange(): void {
     const { raftPeer } = this.#deps
     for (const [index, { term, caller }] of this.#proposed) {

@@ -56,7 +56,10 @@ export class ReplicatedState {
   readonly #run: RunUserCode
   /** The date of the latest command that has succeeded. */
   #wallMs = 0
-  /** `wallMs` is the date of the latest command in the base. */
+  /**
+   * What `value` can be rebuilt from: the encoded base, the date of the latest command in the base, and the commands
+   * that have succeeded since.
+   */
   #recipe: { base: Bytes; wallMs: number; commands: LoggedCommand[] }
 
   constructor(context: Context, definition: ReplicatedActor, wire: WireKind, hooks: UserCodeHooks) {
@@ -156,7 +159,10 @@ export class ReplicatedState {
     return { label: `the command ${kind}`, run }
   }
 
-  /** Stops the node if its code lacks a command, because skipping it would make this replica differ. */
+  /**
+   * Decodes a logged command's request. Stops the node if the user's code lacks that command, because skipping it would
+   * make this replica differ from the others.
+   */
   #requestOf(kind: string, fields: Bytes): { kind: string } {
     if (this.isCommand(kind)) return { kind, ...(decodeData(fields) as object) }
     return this.#context.fatal(

@@ -158,7 +158,7 @@ const isUnused = (latch: Latch<LatchOwner>): boolean =>
 const isFreeFor = (latch: Latch<LatchOwner>, task: LatchOwner): boolean =>
   latch.holder === undefined && (task.canPipeline || latch.pipelineLength === 0)
 
-/** Gives the latch to its first waiter if that may have it, and adds the waiter to `ready` if it needs no other. */
+/** Gives the latch to its first waiter if possible. A waiter that then holds all its latches is added to `ready`. */
 function grantToNext<T extends LatchOwner>(latch: Latch<T>, ready: T[]): void {
   const next = latch.waiters?.[0]
   if (next === undefined || !isFreeFor(latch, next)) return

@@ -15,7 +15,10 @@ import type { IdempotencyKey, RegionCommand, Timestamp } from '../types.ts'
 /** What the open writes of one session will record in the session table. */
 interface OpenWrites {
   readonly sequences: Set<number>
-  /** The client has given up on lower sequence numbers, so a late copy of such a write must not be applied after the open ones. */
+  /**
+   * The highest `ackedBelow` of these writes. The client no longer waits for writes with lower sequence numbers, so a
+   * late copy of such a write must not be applied after the open writes.
+   */
   ackedBelow: number
 }
 

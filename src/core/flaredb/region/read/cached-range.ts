@@ -11,7 +11,10 @@ export type VersionWrite = Extract<RegionWrite, { row: 'version' | 'drop' }>
 const OVERHEAD_BYTES = 700
 /** A range that inserts have grown beyond this is evicted. Later scans cache the parts that they need. */
 const MAX_RANGE_BYTES = 4 * 1024 * 1024
-/** Keeping a range current for this many writes costs about as much as reading it from disk again. */
+/**
+ * A range is evicted after more than this many writes without a scan. Applying them costs about as much as reading the
+ * range from disk again.
+ */
 const MAX_UNREAD_WRITES = 256
 
 /** Returns the memory that a row takes in the cache, which has its key both as text and as bytes. */

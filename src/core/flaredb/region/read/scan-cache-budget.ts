@@ -3,10 +3,10 @@
  *
  * When the caches are full, the range that was scanned least recently is evicted.
  *
- * Caching a page means copying its rows, which is wasted if nobody scans them again. Fills are therefore paid for with
- * *credit*. A page from disk earns a small fraction of one fill. So a backup, or scans of more data than fits, copy few of
- * their pages, and displace the popular ranges only slowly. While there is free memory, a full page from the cache earns a whole
- * fill, so a cache that is proving useful grows quickly.
+ * A *fill* copies the rows of a page into a cache, which is wasted work if nobody scans them again. Each fill therefore
+ * costs one unit of *credit*, and a page that is read from disk earns only a small fraction of a unit. So a backup, or
+ * scans of more data than fits, copy few of their pages, and displace the popular ranges only slowly. While there is
+ * free memory, a full page from the cache earns a whole unit, so a useful cache grows quickly.
  */
 
 import { must } from '../../../../base/assert.ts'

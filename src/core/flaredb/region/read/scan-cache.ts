@@ -35,7 +35,10 @@ interface Bounds {
   readonly to: KeyText
 }
 
-/** The writes that are applied to a span while its page is read from disk. The page may lack them, so they are added when it is cached. */
+/**
+ * A read from disk whose page will be cached. It collects the writes that are applied to its span meanwhile, because
+ * the page may lack them.
+ */
 interface Fill extends Bounds {
   readonly writes: (readonly [KeyText, VersionWrite])[]
   writtenBytes: number
@@ -43,7 +46,7 @@ interface Fill extends Bounds {
 
 /** Sorts after every key, because the characters of a `KeyText` are bytes. */
 const END: KeyText = '\u0100'
-/** Every applied write is compared with each fill in flight. */
+/** Limits the fills in flight, because every applied write is compared with each of them. */
 const MAX_FILLS = 32
 /** A fill is abandoned if this much is written to its span while the disk reads the page. */
 const MAX_FILL_WRITE_BYTES = 256 * 1024
@@ -77,7 +80,8 @@ export class ScanCache {
     }
     const isComplete = span.reverse ? this.#walkBack(from, to, visit) : this.#walk(from, to, visit)
     if (!isComplete && rows.length === 0) return undefined
-    // A scan in pages finds the few rows that its previous page has read ahead, which does not show that caching is useful.
+    // Only a full page counts as a hit. A client that pages through a range once finds the few rows that its previous
+    // request has read ahead, and those do not show that caching is useful.
     if (isComplete || rows.length === span.rows) this.#budget.onHit()
     return { rows, more: !isComplete }
   }
@@ -167,7 +171,7 @@ export class ScanCache {
     if (fill.writtenBytes > MAX_FILL_WRITE_BYTES) this.#fills.delete(fill)
   }
 
-  /** The new range replaces the ranges inside it, and is trimmed where other ranges overlap its ends. */
+  /** Caches a page as a new range, which replaces the ranges inside it and is trimmed where others overlap its ends. */
   #addRange(span: VersionSpan, page: VersionPage, fill: Fill): void {
     const known = boundsKnownFrom(span, page)
     const from = this.#rangeBefore(known.from)?.to ?? known.from
