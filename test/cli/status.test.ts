@@ -35,6 +35,13 @@ it('shows nodes and groups as tables and JSON, and reports a node that is down',
   assert.match(degraded.stdout, /n1 .*down/)
 })
 
+it('lets ok-to-stop keep asking until its timeout, if it is told to wait', async () => {
+  const args = [PLASMA, 'ok-to-stop', 'n1', '--at', '127.0.0.1:1', '--wait', '--timeout', '3']
+  const { code, stderr } = await runProgram(process.execPath, args, { timeoutMs: 30_000 })
+  assert.equal(code, 5)
+  assert.match(stderr, /waiting: no node has answered/)
+})
+
 it('counts a node as stopped while it only finishes its effects', async (t) => {
   const actors = JSON.stringify([join(import.meta.dirname, '../support/inspected-actors.ts')])
   const sets = [`actors=${actors}`, 'limits.stopEffectsMs=60000']

@@ -13,6 +13,7 @@ import { MAX_TCP_HANDSHAKES } from '../../src/net/swarm/receive-limits.ts'
 import type { SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
 import { TcpStream } from '../../src/net/swarm/tcp-stream.ts'
 import { TcpDialer, TcpListener } from '../../src/net/swarm/tcp-transport.ts'
+import { until } from '../support/cluster.ts'
 import { allConnected, HOST, openNode, SECRET, type SwarmNode } from './swarm-nodes.ts'
 
 async function openPair(t: TestContext, first: Partial<SwarmOptions>, second = first) {
@@ -29,6 +30,16 @@ describe('nodes with links.tcp', { concurrency: true }, () => {
   it('link over TCP, also if their greetings are large', async (t) => {
     const nodes = await openPair(t, { tcp: true, greeting: () => new Uint8Array(40_000) })
     await Promise.all(nodes.map((node) => uses(node, 'tcp')))
+  })
+
+  it('also keep a lane over UDP, which measures the round-trip time', async (t) => {
+    const [node] = await openPair(t, { tcp: true })
+    await uses(node, 'tcp')
+    await until(
+      30_000,
+      () => 'there is no signal lane',
+      () => node.links.peers()[0]?.rttMs !== undefined,
+    )
   })
 
   it('keep one link over UDP with a node that lacks the setting', async (t) => {

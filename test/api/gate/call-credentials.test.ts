@@ -5,6 +5,7 @@ import { X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../../src/client/connect.ts'
+import { connect as connectFlare } from '../../../src/client/flaredb/index.ts'
 import { auditRecords } from '../../../src/client/iam/client.ts'
 import { ADDRESS_LIMIT } from '../../../src/core/iam/rate-limiter.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
@@ -48,6 +49,15 @@ describe("a service that checks its users' tokens", { timeout: 120_000 }, () => 
     keys.reader = await createKey('ada', 'compute:vm:get')
   })
   after(() => node.close())
+
+  it("logs FlareDB's client in with a password", async (t) => {
+    const db = connectFlare({
+      endpoints: [node.endpoint],
+      user: { name: 'root', password: keys.root },
+    })
+    t.after(() => db.close())
+    assert.ok((await db.timestamp()) > 0n)
+  })
 
   it("uses another token for one call, and never the client's own instead", async () => {
     let renewals = 0

@@ -58,6 +58,15 @@ test('what would keep a node from linking is an error of that node alone', () =>
   ])
 })
 
+test('nodes share a machine if they have different ports and directories', () => {
+  const sets = (node: number) => [
+    'links.host=10.0.0.1',
+    `data=/data/${node}`,
+    ...['client', 'http', 'links'].map((section, i) => `${section}.port=${node}00${i}`),
+  ]
+  assert.deepEqual(check(sets).errors, [])
+})
+
 test('a layout that survives less than it seems to gets a warning', () => {
   assert.deepEqual(
     check(() => ['flare.replicas=3']),

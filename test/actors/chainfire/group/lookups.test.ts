@@ -82,7 +82,7 @@ async function startFromDisk(limits: Partial<GroupLimits> = {}) {
 }
 
 test('recent values of a few kilobytes are read without the disk', async (t) => {
-  const { cluster, router } = await start()
+  const { cluster, router } = await start({ valueCacheBytes: 1 })
   const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
   const { kvs } = unwrap(await cluster.resolve(router.range(range('k', { rangeEnd: bytes('l') }))))
   assert.deepEqual(

@@ -144,6 +144,14 @@ test('a range that is written but no longer scanned leaves the cache', () => {
   assert.equal(region.budget.bytes, 0)
 })
 
+test('a repeated scan takes one page from the cache, in either direction', () => {
+  for (const reverse of [false, true]) {
+    const region = new CachedRegion(40_000).load(1)
+    for (const _ of [1, 2]) assert.equal(region.scan({ reverse }).rows.length, 10)
+    assert.deepEqual([region.pages.stored, region.pages.cached], [1, 1])
+  }
+})
+
 test('garbage collection frees the cached deletes', () => {
   const region = new CachedRegion(40_000).load(1)
   region.misses(0)
