@@ -95,7 +95,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
     const laptop = await addMachine('laptop', 'symmetric')
     for (const machine of [server, office, laptop]) {
       t.after(() => machine.powerOff())
-      await machine.run('npm install --global ./plasma-cluster-0.4.0.tgz')
+      await machine.run('npm install --global ./plasma-cluster-0.5.0.tgz')
     }
 
     await server.start(steps.up, 'no administrator exists')
