@@ -273,7 +273,7 @@ const PACKAGES = {
   '@opentelemetry/exporter-trace-otlp-proto': ['src/node/telemetry/otel-tracer.ts'],
   '@opentelemetry/resources': ['src/node/telemetry/otel-tracer.ts'],
   '@opentelemetry/sdk-trace-base': ['src/node/telemetry/otel-tracer.ts'],
-  yaml: ['src/node/config', 'sim/engine/faults'],
+  yaml: ['src/node/config', 'sim/engine/faults', 'sim/real/soak'],
   zod: [
     'src/node/config',
     'sim/engine/faults',

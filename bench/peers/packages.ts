@@ -32,7 +32,7 @@ const EXECUTABLES = {
 
 export type ActorPeerName = keyof typeof PACKAGES
 
-/** Its name has the versions, so that other versions are installed anew. */
+/** Returns the directory in which a peer is installed. Its name includes the versions, so that a change of version causes a new installation. */
 export function directoryOf(peer: ActorPeerName): string {
   const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache')
   const versions = PACKAGES[peer].map((name) => name.split('@').at(-1))
