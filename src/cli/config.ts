@@ -54,7 +54,9 @@ function check(target: string, flags: CheckFlags): void {
   for (const each of errors) console.log(`${colors.red('error:')} ${formatProblem(each)}`)
   for (const each of warnings) console.log(`${colors.yellow('warning:')} ${formatProblem(each)}`)
   if (tolerance !== undefined)
-    console.log(`Assuming that all these nodes are running:\n${tolerance.text}`)
+    console.log(
+      `Assuming that the cluster has only the nodes in these files, and that all are running:\n${tolerance.text}`,
+    )
   console.log(`files: ${files.length}, errors: ${errors.length}, warnings: ${warnings.length}`)
 }
 

@@ -162,11 +162,15 @@ function explainFailures(failures: ReadonlyMap<string, Contact['type']>, ticket:
   }
   if (at('silent') === '' && at('unresolved') === '') throw new NodeError(FOREIGN_TICKET.message)
   if (Date.now() >= ticket.expiresMs) throw new NodeError(expiredTicket(ticket.expiresMs).message)
+  const isLocal = (address: string): boolean => isLoopback(parseEndpoint(address).host)
+  const advice =
+    !failures.has(THE_DHT) && ticket.addresses.every(isLocal)
+      ? 'check that the member is running on this machine, because the ticket has only loopback addresses; if it runs elsewhere, set its links.host to 0.0.0.0 and create a new ticket'
+      : 'check that the member is running and that its firewall allows UDP to that port, or TCP if the cluster has links.tcp'
   return [
     at('foreign') && `the node at ${at('foreign')} belongs to another cluster`,
     at('unresolved') && `cannot resolve ${at('unresolved')}; check DNS`,
-    at('silent') &&
-      `no answer from ${at('silent')}; check that the member is running and that its firewall allows UDP to that port, or TCP if the cluster has links.tcp`,
+    at('silent') && `no answer from ${at('silent')}; ${advice}`,
   ]
     .filter((part) => part !== '')
     .join('; ')
