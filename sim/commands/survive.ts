@@ -141,8 +141,8 @@ function parseRequirement(words: string, scenarios: readonly Scenario[]): Requir
   if (requirement === undefined)
     throw new UsageError(`unknown requirement ${words}; use one of ${REQUIREMENTS.join(', ')}`)
   const nodes = scenarios[0]?.schedule.cluster.configured ?? []
-  // Without a label named zone, a node's first label counts as its zone. But if other nodes do have that label, it was
-  // probably forgotten.
+  // A node's first label counts as its zone if it has no label named zone. But if other nodes have that label, the operator has
+  // probably forgotten it on this node.
   const hasZone = ({ config }: ConfiguredNode) =>
     config.flare.labels.some((label) => label.startsWith('zone='))
   const unlabelled = nodes.find((node) =>

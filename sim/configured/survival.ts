@@ -37,7 +37,7 @@ export function rowOf(scenario: Scenario, report: Pick<RunReport, 'verdict' | 's
     const staysDown =
       last !== undefined && lengthOf(last) >= DOWN_AFTER_INTERVALS * schedule.workload.thinkTimeUs
     const isEndangered = endangersRegions && service !== 'chainfire'
-    // One or two replicas have no majority while one of them restarts, however brief that is in the scenario.
+    // A group of one or two replicas has no majority while a replica restarts, even if the scenario's restart is brief.
     const isDown =
       staysDown || (group === 'rolling-restart' && (schedule.cluster.nodes < 3 || isEndangered))
     const latencies = Object.entries(writeUsByZone).map(([zone, us]) => [zone, us / 1000])
