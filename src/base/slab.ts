@@ -25,4 +25,12 @@ export class Slab {
     this.#used += length
     return bytes
   }
+
+  /** Copies `bytes` into the slab if it is less than half of its buffer, so that keeping it does not retain that buffer. */
+  own(bytes: Bytes): Bytes {
+    if (2 * bytes.length >= bytes.buffer.byteLength) return bytes
+    const copy = this.allocate(bytes.length)
+    copy.set(bytes)
+    return copy
+  }
 }

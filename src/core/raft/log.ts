@@ -5,7 +5,7 @@
  */
 
 import { assert, must } from '../../base/assert.ts'
-import { EMPTY } from '../../base/bytes.ts'
+import { EMPTY, ownBytes } from '../../base/bytes.ts'
 import { createEntry, type Entry } from './entry.ts'
 
 interface SizeSample {
@@ -75,6 +75,10 @@ export class RaftLog {
   #tail: Entry[] = []
   #head = 0
   #tailBytes = 0
+  /** `copyLingering` has handled the entries up to this index. */
+  #copiedIndex = 0
+  /** The applied index that the last call of `copyLingering` was given. */
+  #lingeringIndex = 0
 
   constructor(baseIndex: number, baseTerm: number) {
     this.baseIndex = baseIndex
@@ -182,6 +186,30 @@ export class RaftLog {
   evict(index: number, budget: number): void {
     while (this.#tailBytes > budget && this.tailFirst <= index) this.#evictFirst()
     this.#shrink()
+  }
+
+  /**
+   * Gives a buffer of its own to each entry of the tail that was already applied at the previous call. Call it once per tick.
+   *
+   * An entry's data is usually a view of a buffer that other groups' messages share, such as a network frame. A quiet group
+   * keeps its tail for a long time, so it would keep one such buffer alive per entry. A busy group evicts its entries
+   * within a tick, and so copies none.
+   */
+  copyLingering(applied: number): void {
+    const first = this.tailFirst
+    for (
+      let index = Math.max(first, this.#copiedIndex + 1);
+      index <= this.#lingeringIndex;
+      index++
+    ) {
+      const entry = must(
+        this.#tail[this.#head + index - first],
+        'an applied entry is never truncated',
+      )
+      this.#tail[this.#head + index - first] = { ...entry, data: ownBytes(entry.data) }
+    }
+    this.#copiedIndex = this.#lingeringIndex
+    this.#lingeringIndex = applied
   }
 
   /** Discards the entries up to `index`, which becomes the base. */

@@ -216,6 +216,7 @@ export function stepInput(core: RaftCore, input: RaftInput): void {
 
 function tick(core: RaftCore, diskWaitTicks: number): void {
   if (core.quiescent) return
+  core.log.copyLingering(core.applied)
   if (core.role === 'leader') tickLeader(core, diskWaitTicks)
   else tickFollower(core)
 }

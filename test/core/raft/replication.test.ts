@@ -30,7 +30,24 @@ test('the proposals of a turn share one persist and one append for each follower
   )
 })
 
-test('entries are never copied', () => {
+test('a quiet group does not keep the buffers alive in which its entries arrived', () => {
+  const network = new Network([1, 2, 3])
+  const leader = network.elect(1)
+  for (let round = 1; round <= 3; round++) {
+    const data = new Uint8Array(65_536).fill(round).subarray(100, 110)
+    leader.machine.propose(data)
+    leader.turn()
+    network.tickAll(4)
+    for (const { machine } of network.all) {
+      const { log } = machine.core
+      const kept = log.get(log.lastIndex)?.data
+      assert.deepEqual(kept, data)
+      assert.equal(kept.buffer.byteLength, data.length)
+    }
+  }
+})
+
+test('entries are persisted, sent and applied without being copied', () => {
   const network = new Network([1, 2])
   const leader = network.elect(1)
   const data = textBytes('the one')

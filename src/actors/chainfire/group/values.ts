@@ -3,18 +3,16 @@
  * waits, so that compaction does not delete the rows.
  */
 
-import { type Bytes, exactBytes, ownBytes } from '../../../base/bytes.ts'
+import { type Bytes, ownBytes } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { Fifo } from '../../../base/fifo.ts'
-import { NumberMap } from '../../../base/number-map.ts'
 import { Slab } from '../../../base/slab.ts'
 import type { KeyValue, KvWrite, ValueReader } from '../../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
-import type { GroupLimits } from '../../options.ts'
 import { RevisionRow } from '../rows.ts'
-import { PagedCache } from './paged-cache.ts'
 import type { Replica } from './replica.ts'
 import { SharedRows } from './shared-rows.ts'
+import { copyPair, dataBytes, ValueCache } from './value-cache.ts'
 
 /** Receives undefined if a snapshot is replacing the rows. */
 type OnValues = (values: readonly KeyValue[] | undefined) => void
@@ -56,6 +54,7 @@ const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024
 
 /** For the values that are not cached, which are released together. */
 const slab = new Slab()
+const copyToSlab = (bytes: Bytes): Bytes => slab.own(bytes)
 
 export class Values {
   readonly #replica: Replica
@@ -229,18 +228,6 @@ function takeRows(rows: MissingRow[]): MissingRow[] {
   return taken
 }
 
-function copyPair(kv: KeyValue, copy: (bytes: Bytes) => Bytes): KeyValue {
-  const { createRevision, modRevision, version, lease } = kv
-  return { key: copy(kv.key), value: copy(kv.value), createRevision, modRevision, version, lease }
-}
-
-function copyToSlab(bytes: Bytes): Bytes {
-  if (2 * bytes.length >= bytes.buffer.byteLength) return bytes
-  const copy = slab.allocate(bytes.length)
-  copy.set(bytes)
-  return copy
-}
-
 function findPut(writes: readonly KvWrite[], { main, sub }: RevisionId): KeyValue | undefined {
   const put = writes.findLast(
     (write) =>
@@ -248,100 +235,3 @@ function findPut(writes: readonly KvWrite[], { main, sub }: RevisionId): KeyValu
   )
   return put?.row === 'put' ? put.kv : undefined
 }
-
-/** The estimated memory of a cached pair beyond its key and value. */
-const OVERHEAD_BYTES = 200
-/** Superseded versions stay cached for a while, within both limits, for watchers with `prev_kv`. */
-const MAX_SUPERSEDED = 512
-const MAX_SUPERSEDED_BYTES = 2 * 1024 * 1024
-/** Versions beyond these limits do not fit in one number and are not cached. */
-const SUB_LIMIT = 2 ** 20
-const MAIN_LIMIT = 2 ** 33
-
-/**
- * Recently used pairs, in two generations of half the budget each. When the young one is full, the
- * old one is dropped. Versions are immutable, so entries never become stale. Pairs of a few kilobytes are kept in
- * a `PagedCache` instead, which has a budget of its own.
- */
-class ValueCache {
-  readonly #budgetBytes: number
-  readonly #paged: PagedCache
-  readonly #superseded = new Fifo<number>()
-  #young = new NumberMap<KeyValue>()
-  #old = new NumberMap<KeyValue>()
-  #youngBytes = 0
-
-  constructor(limits: GroupLimits) {
-    this.#budgetBytes = limits.valueCacheBytes
-    this.#paged = new PagedCache(limits.largeValueCacheBytes, limits.largeValuePageBytes)
-  }
-
-  isPaged(kv: KeyValue): boolean {
-    return this.#paged.accepts(kv)
-  }
-
-  get(version: RevisionId): KeyValue | undefined {
-    if (!isCacheable(version)) return undefined
-    const id = cacheId(version)
-    const young = this.#young.get(id)
-    if (young !== undefined) return young
-    const old = this.#old.get(id)
-    // The pair may be a view of a large frame, which it should not keep alive any longer.
-    if (old) this.#add(id, copyPair(old, exactBytes))
-    return old ?? this.#paged.get(id)
-  }
-
-  /** Like `get`, but does not count as a use. */
-  peek(version: RevisionId): KeyValue | undefined {
-    if (!isCacheable(version)) return undefined
-    const id = cacheId(version)
-    return this.#young.get(id) ?? this.#old.get(id) ?? this.#paged.get(id)
-  }
-
-  put(version: RevisionId, kv: KeyValue): void {
-    if (!isCacheable(version)) return
-    if (this.isPaged(kv)) this.#paged.put(cacheId(version), kv)
-    else this.#add(cacheId(version), kv)
-  }
-
-  /** Evicts the version of `revision` soon. Its size is estimated from its `successor`. */
-  supersede(revision: number, successor: KeyValue): void {
-    if (revision >= MAIN_LIMIT) return
-    this.#superseded.push(revision)
-    const limit = Math.min(MAX_SUPERSEDED, Math.ceil(MAX_SUPERSEDED_BYTES / sizeOf(successor)))
-    while (this.#superseded.size > limit) this.#evict(this.#superseded.shift() as number)
-  }
-
-  clear(): void {
-    this.#paged.clear()
-    this.#young = new NumberMap()
-    this.#old = new NumberMap()
-    this.#youngBytes = 0
-  }
-
-  #add(id: number, kv: KeyValue): void {
-    this.#young.set(id, kv)
-    this.#youngBytes += sizeOf(kv)
-    if (this.#youngBytes * 2 <= this.#budgetBytes) return
-    this.#old = this.#young
-    this.#young = new NumberMap()
-    this.#youngBytes = 0
-  }
-
-  #evict(id: number): void {
-    this.#paged.delete(id)
-    const kv = this.#young.get(id)
-    if (kv !== undefined) this.#youngBytes -= sizeOf(kv)
-    if (!this.#young.delete(id)) this.#old.delete(id)
-  }
-}
-
-const dataBytes = (kv: KeyValue): number => kv.key.length + kv.value.length
-
-const sizeOf = (kv: KeyValue): number => dataBytes(kv) + OVERHEAD_BYTES
-
-const isCacheable = ({ main, sub }: RevisionId): boolean => sub < SUB_LIMIT && main < MAIN_LIMIT
-
-/** Nearly all versions have sub-revision 0, and small integers are the fastest map keys. */
-const cacheId = ({ main, sub }: RevisionId): number =>
-  sub === 0 ? main : -(main * SUB_LIMIT + sub)

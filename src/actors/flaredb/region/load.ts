@@ -3,7 +3,7 @@
  * coprocessor works.
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, ownBytes } from '../../../base/bytes.ts'
 import { balancedSplitKey } from '../../../core/flaredb/region/split.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { RegionOptions } from '../options.ts'
@@ -64,13 +64,13 @@ export class RegionLoad {
     this.#work = []
   }
 
-  /** Adds a request's key to the current window's reservoir sample. */
+  /** Adds a request's key to the current window's reservoir sample. The sample has copies, so that it does not keep whole requests alive. */
   sampleKey(key: Bytes): void {
     this.#windowRequests += 1
-    if (this.#sample.length < SAMPLE_KEYS) this.#sample.push(key)
+    if (this.#sample.length < SAMPLE_KEYS) this.#sample.push(ownBytes(key))
     else {
       const slot = this.#context.random(this.#windowRequests)
-      if (slot < SAMPLE_KEYS) this.#sample[slot] = key
+      if (slot < SAMPLE_KEYS) this.#sample[slot] = ownBytes(key)
     }
   }
 
