@@ -33,6 +33,10 @@ type Applications = Readonly<Record<App, Application>>
 
 /** Runs the command in `process.argv`. */
 export async function runProgram(apps: Applications, tools: readonly Tool[]): Promise<void> {
+  // Without a listener, a request to reload would end a node whose code is still loading. The request can be
+  // ignored, because the node has yet to read its config.
+  if (['node', 'up'].includes(process.argv[2] ?? '') && !process.stdout.isTTY)
+    process.on('SIGHUP', () => {})
   // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
   // users.
   process.noDeprecation = true

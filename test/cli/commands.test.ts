@@ -14,6 +14,32 @@ import { PLASMA } from '../support/program.ts'
 const plasma = (...args: readonly string[]) =>
   runProgram(process.execPath, [PLASMA, ...args], { timeoutMs: 30_000 })
 
+for (const [command, ...args] of [
+  ['node', '-c', 'missing.yaml'],
+  ['up', 'missing'],
+]) {
+  it(`plasma ${command} survives a SIGHUP that arrives while its code is loading`, async () => {
+    const hook = `import { registerHooks } from 'node:module'
+      registerHooks({
+        load(url, context, next) {
+          if (url.endsWith('/cli/${command}.ts')) {
+            console.log('sending SIGHUP')
+            process.kill(process.pid, 'SIGHUP')
+          }
+          return next(url, context)
+        },
+      })`
+    // The build renames the modules, so this test runs the sources.
+    const main = join(import.meta.dirname, '../../main.ts')
+    const preload = `--import=data:text/javascript,${encodeURIComponent(hook)}`
+    const result = await runProgram(process.execPath, [preload, main, `${command}`, ...args])
+    assert.match(result.stdout, /sending SIGHUP/)
+    // The command lives long enough to notice that its config is missing.
+    assert.match(result.stderr, /missing/)
+    assert.equal(result.code, 1)
+  })
+}
+
 describe('plasma init', () => {
   it('writes one config per node with a shared random secret, and overwrites nothing', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-init-'))
