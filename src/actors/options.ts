@@ -6,6 +6,7 @@ import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
 import type { JobCalls } from '../core/durable/bulk.ts'
 import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
+import type { PeerLink } from '../core/membership/indirect-links.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { NodeVersions } from '../core/membership/upgrade.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
@@ -68,6 +69,8 @@ export interface NodeActorDeps {
   saveRoster(roster: Roster, from?: NodeName): void
   /** Whether the node has been told to stop, and is only finishing its work. Default: no. */
   isStopping?(): boolean
+  /** The node's links that are up. Default: unknown. */
+  peerLinks?(): readonly PeerLink[]
   versions(): NodeVersions
   /** `versions` shows it once it is durable. A failure is only logged. */
   raiseDiskVersion(version: number): void

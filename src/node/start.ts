@@ -31,6 +31,7 @@ import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificate
 import { MEMBERS, pageGuard } from './client-server.ts'
 import { ClientUrlStore } from './cluster/client-urls.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './cluster/leader-transfer.ts'
+import { shareLinks } from './cluster/link-channel.ts'
 import { NodeLinks } from './cluster/links.ts'
 import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
@@ -132,7 +133,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const authorizeJob = (calls: JobCalls, token: number): void =>
     void started.promise.then(() => decideOnJob(spec, shards, access, { calls, token }))
   const deployer = { deploy, authorizeJob, confirmSave: processes.confirmSave.bind(processes) }
-  const thread = setUpThread(spec, 0, rosterAccess, deployer, telemetry)
+  const linkAccess = shareLinks(spec, links)
+  const thread = setUpThread(spec, 0, rosterAccess, linkAccess, deployer, telemetry)
   const shards = await startShards(spec, thread, processes)
   shards.attach(links)
   membership.closeServers = () => shards.closeServers()
@@ -141,8 +143,12 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
       if (members.update(peer.name, peer.clientUrl, log))
         void shards.requestSystem(MEMBERS, members.urls)
       shards.up(peer)
+      linkAccess.publish()
     },
-    down: (peer) => shards.down(peer),
+    down: (peer) => {
+      shards.down(peer)
+      linkAccess.publish()
+    },
     frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
     delayed: ({ name }) => {
       for (let shard = 0; shard <= spec.tree.workers; shard++) {

@@ -21,6 +21,7 @@ import { DEPLOYED } from './actors/messages.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { type NodeClientServer, startClientServer } from './client-server.ts'
+import type { LinkAccess } from './cluster/link-channel.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { SIZING } from './config/sizing.ts'
 import { serveDiskFaults } from './debug/faults.ts'
@@ -56,6 +57,7 @@ export function setUpThread(
   spec: NodeSpec,
   shard: number,
   rosterAccess: RosterAccess,
+  { peerLinks }: LinkAccess,
   /** Only on the main thread. */
   deployer?: Pick<NodeActorDeps, 'deploy' | 'confirmSave' | 'authorizeJob'>,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
@@ -71,6 +73,7 @@ export function setUpThread(
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
     ...deployer,
+    peerLinks,
     isStopping: () => Atomics.load(spec.stopping, 0) === 1,
     codeStatus: () => spec.deployed.status,
   })

@@ -1,6 +1,6 @@
 /** A real cluster behind NAT. test/net/nat.slow.test.ts covers the links themselves. */
 
-// @covers src/net/swarm
+// @covers src/net/swarm src/node/cluster/link-channel.ts src/core/membership/indirect-links.ts
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
@@ -8,6 +8,7 @@ import { connect } from '../../src/client/connect.ts'
 import { startLabDht } from '../net/lab-nodes.ts'
 import { type NodeStatus, TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
+import { PLASMA } from '../support/program.ts'
 
 it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, async (t) => {
   const lab = await Lab.create()
@@ -15,10 +16,21 @@ it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, as
   const kinds = ['symmetric', 'symmetric', 'public'] as const
   const hosts = await Promise.all(kinds.map((kind) => lab.addHost(kind)))
   // n1 bootstraps the cluster, so it must meet n2 through n3 before there is any link.
-  const cluster = await TestCluster.start({ hosts, sets: ['shards=0'] })
+  const cluster = await TestCluster.start({ hosts })
   t.after(() => cluster.stop())
   await relayed(cluster, 0, 'n2', 'n3')
   await assertShares(t, cluster)
+
+  // Without n3, the other two would still be a majority, but could not reach each other.
+  const [host] = hosts
+  assert.ok(host)
+  const command = [PLASMA, 'ok-to-stop', '--at', cluster.node(0).file]
+  const okToStop = (...args: string[]) => host.run(process.execPath, [...command, ...args])
+  for (const node of ['n1', 'n2'])
+    assert.equal((await okToStop(node, '--wait', '--timeout', '40')).code, 0)
+  const refusal = await okToStop('n3')
+  assert.equal(refusal.code, 1)
+  assert.match(refusal.stdout, /the link between n1 and n2 needs n3 as its relay/)
 })
 
 it('bootstraps through an outside DHT when no member is reachable', NEEDS_LAB, async (t) => {

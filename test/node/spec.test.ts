@@ -52,6 +52,7 @@ test('large link frames are compressed unless links.compress is false', () => {
       testSpec({ links: { host: '127.0.0.1', port: 0, compress } }),
       0,
       UNUSED_DEPS,
+      { peerLinks: () => [] },
     )
     const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])
     assert.equal((frame?.length ?? 0) < 1000, compress)

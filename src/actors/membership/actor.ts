@@ -4,7 +4,7 @@
  */
 
 import type { NodeName } from '../../base/ids.ts'
-import { memberNamed, replicasOf } from '../../core/membership/roster.ts'
+import { MAX_MEMBERS, memberNamed, replicasOf } from '../../core/membership/roster.ts'
 import {
   type Actor,
   type CallerOf,
@@ -72,6 +72,7 @@ class Membership implements Actor<MembershipProtocol> {
       const { disk, max } = this.#nodeDeps.versions()
       if (disk < version && version <= max) this.#nodeDeps.raiseDiskVersion(version)
     },
+    'get-links': (_, caller) => caller.reply(this.#nodeDeps.peerLinks?.().slice(0, MAX_MEMBERS)),
   }
 
   constructor(

@@ -14,6 +14,7 @@ import {
   text,
 } from '../../base/schema.ts'
 import { change } from '../../core/membership/changes.ts'
+import { peerLink } from '../../core/membership/indirect-links.ts'
 import { progress } from '../../core/membership/plan.ts'
 import { MAX_MEMBERS, member, memberKey, roster } from '../../core/membership/roster.ts'
 import { nodeVersions } from '../../core/membership/upgrade.ts'
@@ -69,6 +70,8 @@ export const membershipProtocol = {
   'get-node-versions': request({}, { reply: struct({ key: memberKey, versions: nodeVersions }) }),
   /** Ignored if the node's release does not support the version. */
   'raise-disk-version': message({ version: count }),
+  /** The links of the receiver's node that are up. A simulated node gives none, because its links are never relayed. Since 0.5. */
+  'get-links': request({}, { reply: optional(list(peerLink, MAX_MEMBERS)) }),
 }
 export type MembershipProtocol = typeof membershipProtocol
 

@@ -3,7 +3,7 @@
  *
  * Heartbeats are not enough for that. They take ten seconds to show that a node has stopped, and they do not show that a
  * node which has just started is still catching up. So a survey asks every node whether it runs, and the leader of every group
- * which followers are current. It sends only requests that Plasma 0.4.0 knows, so it also works during an upgrade.
+ * which followers are current. It also asks every node for its links, except during an upgrade from 0.4.0, which does not know that request.
  */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
@@ -16,10 +16,12 @@ import { type RegionStatus, regionActor } from '../../actors/flaredb/region/prot
 import { membershipActor } from '../../actors/membership/protocol.ts'
 import { type GroupId, groupId, type NodeName } from '../../base/ids.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { VERSION_0_5 } from '../../base/versions.ts'
 import type { RegionView, StoreView } from '../../core/flaredb/placement/types.ts'
 import { type RegionPeer, regionId } from '../../core/flaredb/region/types.ts'
 import { zoneOf } from '../../core/membership/failure-domains.ts'
 import { peerOf } from '../../core/membership/group-plan.ts'
+import { indirectLinksAmong, type PeerLink } from '../../core/membership/indirect-links.ts'
 import { nodesOf, type Roster, replicasOf } from '../../core/membership/roster.ts'
 import { type Quorum, type Tolerance, toleranceOf } from '../../core/membership/tolerance.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
@@ -58,6 +60,7 @@ class Survey {
   readonly #deps: SurveyDeps
   readonly #roster: Roster
   readonly #running = new Set<NodeName>()
+  readonly #links = new Map<NodeName, readonly PeerLink[]>()
   #stores: readonly StoreView[] = []
 
   constructor(deps: SurveyDeps, roster: Roster) {
@@ -68,12 +71,17 @@ class Survey {
   async run(): Promise<ToleranceReport> {
     const nodes = nodesOf(this.#roster)
     await Promise.all(nodes.map((node) => this.#ping(node)))
+    if (this.#roster.clusterVersion >= VERSION_0_5)
+      await Promise.all([...this.#running].map((node) => this.#askLinks(node)))
     const groups = await Promise.all([
       this.#askGroup(groupId('chainfire'), 'Chainfire'),
       this.#askGroup(SYSTEM, 'the system group'),
       this.#deps.hasFlare ? this.#askRegions() : [],
     ])
-    const quorums = groups.flat()
+    const quorums = groups.flat().map((quorum) => {
+      const indirectLinks = indirectLinksAmong(quorum.healthy.toSorted(), this.#links)
+      return indirectLinks.length > 0 ? { ...quorum, indirectLinks } : quorum
+    })
     const zones = new Map<string, string>()
     for (const store of this.#stores) {
       const zone = zoneOf(store)
@@ -86,6 +94,13 @@ class Survey {
     const actor = membershipActor.ref(node, SYSTEM)
     const result = await askAsync(this.#deps.external, actor, { kind: 'get-version' }, TIMEOUT_MS)
     if (result.ok && result.value !== undefined) this.#running.add(node)
+  }
+
+  async #askLinks(node: NodeName): Promise<void> {
+    const actor = membershipActor.ref(node, SYSTEM)
+    const result = await askAsync(this.#deps.external, actor, { kind: 'get-links' }, TIMEOUT_MS)
+    if (!result.ok) this.#running.delete(node)
+    else if (result.value !== undefined) this.#links.set(node, result.value)
   }
 
   /** Any member passes the request on to the leader, unless it is still catching up itself. */

@@ -1,8 +1,10 @@
 /**
  * Computes what a cluster can survive. A cluster serves everything while each of its Raft groups has a majority of healthy
- * voters, so every answer here follows from a list of those groups. `plasma status`, `plasma ok-to-stop` and the console get that list
+ * voters that can reach a leader, so every answer here follows from a list of those groups. `plasma status`, `plasma ok-to-stop` and the console get that list
  * from `api/membership/survey.ts`, the gauges get it from the stores' heartbeats, and `plasma config check` from config files.
  */
+
+import type { IndirectLink } from './indirect-links.ts'
 
 /** The voters of one Raft group. */
 export interface Quorum {
@@ -14,6 +16,8 @@ export interface Quorum {
   readonly healthy: readonly string[]
   /** The group is in the middle of changing its voters, so a majority of `voters` may not be enough. */
   readonly isChanging?: boolean
+  /** The pairs of healthy voters that have no direct link. Default: none. */
+  readonly indirectLinks?: readonly IndirectLink[]
 }
 
 export interface Tolerance {
@@ -25,7 +29,7 @@ export interface Tolerance {
   readonly text: string
 }
 
-/** Returns how many more voters the group can lose after the `lost` nodes, or -1 if it has no majority without them. */
+/** Returns how many more voters the group can lose after the `lost` nodes, or -1 if it has no majority without them. It ignores the links. */
 export function spareVoters(
   { voters, healthy, isChanging }: Quorum,
   lost: readonly string[] = [],
@@ -36,15 +40,53 @@ export function spareVoters(
   return Math.max(-1, left - needed)
 }
 
+/** Whether some voter could still lead the group without the `lost` nodes, because it would reach a majority. */
+function survives(quorum: Quorum, lost: readonly string[]): boolean {
+  const { healthy, indirectLinks = [] } = quorum
+  const broken = indirectLinks.filter(({ relays }) => relays.every((node) => lost.includes(node)))
+  const canLead = (leader: string): boolean => {
+    const cutOff = broken
+      .filter(({ ends }) => ends.includes(leader))
+      .flatMap(({ ends }) => ends.filter((end) => end !== leader))
+    return spareVoters(quorum, [...lost, ...cutOff]) >= 0
+  }
+  return healthy.some((node) => !lost.includes(node) && canLead(node))
+}
+
 /** Returns the groups that would have no majority without the `lost` nodes. That includes those which have none now. */
 export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): Quorum[] =>
-  quorums.filter((quorum) => spareVoters(quorum, lost) < 0)
+  quorums.filter((quorum) => !survives(quorum, lost))
 
-/** Returns a clause such as "region 12 has 2 of 3 voters healthy (n1, n2)". */
-export function describeQuorum({ name, voters, healthy, isChanging }: Quorum): string {
+/** Returns how many more nodes the group can lose, whether they are voters or relays, or -1 if it has no majority. */
+function spareNodesOf(quorum: Quorum): number {
+  const { healthy, indirectLinks = [] } = quorum
+  const limit = spareVoters(quorum)
+  if (indirectLinks.length === 0) return limit
+  // A link with more relays than `limit` outlasts the majority, so its relays need not be tried.
+  const scarceRelays = indirectLinks.flatMap(({ relays }) => (relays.length <= limit ? relays : []))
+  const candidates = [...new Set([...healthy, ...scarceRelays])]
+  const survivesAnyMore = (count: number, lost: readonly string[], from: number): boolean =>
+    count === 0
+      ? survives(quorum, lost)
+      : candidates.every(
+          (node, i) => i < from || survivesAnyMore(count - 1, [...lost, node], i + 1),
+        )
+  let spare = -1
+  while (spare < limit && survivesAnyMore(spare + 1, [], 0)) spare++
+  return spare
+}
+
+/** Returns a clause such as "region 12 has 2 of 3 voters healthy (n1, n2)". It also names the group's most fragile link. */
+export function describeQuorum(quorum: Quorum): string {
+  const { name, voters, healthy, isChanging, indirectLinks = [] } = quorum
   if (healthy.length === 0) return `${name} has no leader`
   if (isChanging) return `${name} is changing its voters`
-  return `${name} has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
+  const health = `${name} has ${healthy.length} of ${voters} voters healthy (${healthy.toSorted().join(', ')})`
+  const [link] = indirectLinks.toSorted((a, b) => a.relays.length - b.relays.length)
+  if (link === undefined) return health
+  const state =
+    link.relays.length === 0 ? 'is down' : `needs ${link.relays.join(' or ')} as its relay`
+  return `${health}, but the link between ${link.ends.join(' and ')} ${state}`
 }
 
 /** `quorums` must not be empty. `zones` gives the zone of each node that has one. */
@@ -52,8 +94,8 @@ export function toleranceOf(
   quorums: readonly Quorum[],
   zones: ReadonlyMap<string, string>,
 ): Tolerance {
-  const weakest = quorums.reduce((a, b) => (spareVoters(b) < spareVoters(a) ? b : a))
-  const spareNodes = spareVoters(weakest)
+  const weakest = quorums.reduce((a, b) => (spareNodesOf(b) < spareNodesOf(a) ? b : a))
+  const spareNodes = spareNodesOf(weakest)
   const losses = zoneLosses(quorums, zones)
   const unlabelled = quorums.flatMap(({ healthy }) => healthy).find((node) => !zones.has(node))
   const criticalZones =

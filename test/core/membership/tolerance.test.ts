@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { subsetsOf, survives } from '../../../sim/placement/model.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import { indirectLinksAmong } from '../../../src/core/membership/indirect-links.ts'
 import { stoppedBy, toleranceOf } from '../../../src/core/membership/tolerance.ts'
 
 const NODES = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1', 'd1']
@@ -30,6 +32,51 @@ test('the spare nodes, the critical zones and each verdict are those of the mode
       assert.deepEqual(
         criticalZones,
         [...'abcd'].filter((zone) => isFatal(NODES.filter((node) => node.startsWith(zone)))),
+      )
+    }),
+  )
+})
+
+/** A network in which the `direct` pairs have links of their own, and a node relays for any two nodes to which it has links over UDP. */
+function networkOf(direct: ReadonlyMap<string, 'udp' | 'tcp'>) {
+  const transportOf = (a: string, b: string) => direct.get([a, b].sort().join())
+  const routeOf = (a: string, b: string, running: readonly string[]) => {
+    const isRelay = (node: string) => [a, b].every((end) => transportOf(node, end) === 'udp')
+    return transportOf(a, b) ?? (running.some(isRelay) ? ('relayed' as const) : undefined)
+  }
+  const linksOf = (node: string) =>
+    NODES.flatMap((peer) => {
+      const route = peer === node ? undefined : routeOf(node, peer, NODES)
+      return route === undefined ? [] : { peer: nodeName(peer), route }
+    })
+  return { routeOf, reports: new Map(NODES.map((node) => [node, linksOf(node)])) }
+}
+
+test('with links that are relayed or down, the spare nodes and each verdict are those of the model', () => {
+  const pairs = NODES.flatMap((a) => NODES.flatMap((b) => (a < b ? `${a},${b}` : [])))
+  const transport = fc.constantFrom('udp', 'udp', 'udp', 'tcp', undefined, undefined)
+  const transports = fc.array(transport, { minLength: pairs.length, maxLength: pairs.length })
+  fc.assert(
+    fc.property(fc.subarray(NODES, { minLength: 3 }), transports, (voters, chosen) => {
+      const direct = new Map(pairs.flatMap((pair, i) => (chosen[i] ? [[pair, chosen[i]]] : [])))
+      const { routeOf, reports } = networkOf(direct)
+      const isFatal = (lost: readonly string[]) => {
+        const running = NODES.filter((node) => !lost.includes(node))
+        const left = voters.filter((node) => running.includes(node))
+        const votesFor = (leader: string) =>
+          left.filter((node) => node === leader || routeOf(leader, node, running)).length
+        return left.every((leader) => 2 * votesFor(leader) <= voters.length)
+      }
+      const indirectLinks = indirectLinksAmong(voters, reports)
+      const quorums = [{ name: 'group', voters: voters.length, healthy: voters, indirectLinks }]
+      const fatal = subsetsOf(NODES).filter(isFatal)
+      assert.deepEqual(
+        subsetsOf(NODES).filter((lost) => stoppedBy(quorums, lost).length > 0),
+        fatal,
+      )
+      assert.equal(
+        toleranceOf(quorums, ZONES).spareNodes,
+        Math.min(...fatal.map((lost) => lost.length)) - 1,
       )
     }),
   )

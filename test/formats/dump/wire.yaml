@@ -920,6 +920,12 @@
           would-lose-quorum: 9
           not-upgraded: 10
       message: text 1024
+  (request get-links):
+    (body): {}
+    (reply):
+      (optional):
+        (list 256): { peer: text 64, route: { (one of): { udp: 0, tcp: 1, relayed: 2 } } }
+    (error): never
   (request get-node-versions):
     (body): {}
     (reply):
