@@ -82,6 +82,17 @@ test('with links that are relayed or down, the spare nodes and each verdict are 
   )
 })
 
+test('a group cannot lose the only relay of its voters, even if that node does not vote', () => {
+  const voters = ['a1', 'b1', 'c1']
+  const { reports } = networkOf(new Map(voters.map((node) => [`${node},d1`, 'udp'])))
+  const indirectLinks = indirectLinksAmong(voters, reports)
+  const quorums = [{ name: 'group', voters: 3, healthy: voters, indirectLinks }]
+  assert.equal(
+    toleranceOf(quorums, new Map()).text,
+    'The cluster can lose no more nodes. Group has 3 of 3 voters healthy (a1, b1, c1), but the link between a1 and b1 needs d1 as its relay.',
+  )
+})
+
 test('a group that is changing its voters can do without none of them', () => {
   const changing = [{ name: 'group', voters: 3, healthy: ['a1', 'b1', 'c1'], isChanging: true }]
   assert.deepEqual([stoppedBy(changing, ['a1']), stoppedBy(changing, ['d1'])], [changing, []])
