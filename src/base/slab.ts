@@ -26,7 +26,7 @@ export class Slab {
     return bytes
   }
 
-  /** Copies `bytes` into the slab if it is less than half of its buffer, so that keeping it does not retain that buffer. */
+  /** Returns `bytes`, or a copy in the slab if `bytes` covers less than half of its underlying buffer, which can then be freed. */
   own(bytes: Bytes): Bytes {
     if (2 * bytes.length >= bytes.buffer.byteLength) return bytes
     const copy = this.allocate(bytes.length)

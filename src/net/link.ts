@@ -40,6 +40,8 @@ export interface LinkEvents {
   frame(peer: PeerIdentity, lane: LinkLane, frame: Bytes): void
   /** A large frame is arriving slowly on the raft lane. Repeated, at most four times a second. */
   delayed?(peer: PeerIdentity): void
+  /** A link over TCP has gained or lost the UDP connection beside it, through which this node can relay for that peer. */
+  signalLaneChanged?(): void
 }
 
 export interface Links {

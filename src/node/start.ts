@@ -150,6 +150,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
       linkAccess.publish()
     },
     frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
+    signalLaneChanged: linkAccess.publish,
     delayed: ({ name }) => {
       for (let shard = 0; shard <= spec.tree.workers; shard++) {
         const detector = failureDetectorActor.ref(spec.tree.node, String(shard))

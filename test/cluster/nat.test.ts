@@ -10,28 +10,34 @@ import { type NodeStatus, TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
 import { PLASMA } from '../support/program.ts'
 
-it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, async (t) => {
-  const lab = await Lab.create()
-  t.after(() => lab.close())
-  const kinds = ['symmetric', 'symmetric', 'public'] as const
-  const hosts = await Promise.all(kinds.map((kind) => lab.addHost(kind)))
-  // n1 bootstraps the cluster, so it must meet n2 through n3 before there is any link.
-  const cluster = await TestCluster.start({ hosts })
-  t.after(() => cluster.stop())
-  await relayed(cluster, 0, 'n2', 'n3')
-  await assertShares(t, cluster)
+for (const tcp of [false, true]) {
+  it(
+    `bootstraps, serves and knows its relay when only the last member is reachable, with links.tcp=${tcp}`,
+    NEEDS_LAB,
+    async (t) => {
+      const lab = await Lab.create()
+      t.after(() => lab.close())
+      const kinds = ['symmetric', 'symmetric', 'public'] as const
+      const hosts = await Promise.all(kinds.map((kind) => lab.addHost(kind)))
+      // n1 bootstraps the cluster, so it must meet n2 through n3 before there is any link.
+      const cluster = await TestCluster.start({ hosts, sets: ['shards=1', `links.tcp=${tcp}`] })
+      t.after(() => cluster.stop())
+      await relayed(cluster, 0, 'n2', 'n3')
+      await assertShares(t, cluster)
 
-  // Without n3, the other two would still be a majority, but could not reach each other.
-  const [host] = hosts
-  assert.ok(host)
-  const command = [PLASMA, 'ok-to-stop', '--at', cluster.node(0).file]
-  const okToStop = (...args: string[]) => host.run(process.execPath, [...command, ...args])
-  for (const node of ['n1', 'n2'])
-    assert.equal((await okToStop(node, '--wait', '--timeout', '40')).code, 0)
-  const refusal = await okToStop('n3')
-  assert.equal(refusal.code, 1)
-  assert.match(refusal.stdout, /the link between n1 and n2 needs n3 as its relay/)
-})
+      // Without n3, the other two would still be a majority, but could not reach each other.
+      const [host] = hosts
+      assert.ok(host)
+      const command = [PLASMA, 'ok-to-stop', '--at', cluster.node(0).file]
+      const okToStop = (...args: string[]) => host.run(process.execPath, [...command, ...args])
+      for (const node of ['n1', 'n2'])
+        assert.equal((await okToStop(node, '--wait', '--timeout', '40')).code, 0)
+      const refusal = await okToStop('n3')
+      assert.equal(refusal.code, 1)
+      assert.match(refusal.stdout, /the link between n1 and n2 needs n3 as its relay/)
+    },
+  )
+}
 
 it('bootstraps through an outside DHT when no member is reachable', NEEDS_LAB, async (t) => {
   const lab = await Lab.create()

@@ -70,7 +70,7 @@ export const membershipProtocol = {
   'get-node-versions': request({}, { reply: struct({ key: memberKey, versions: nodeVersions }) }),
   /** Ignored if the node's release does not support the version. */
   'raise-disk-version': message({ version: count }),
-  /** The links of the receiver's node that are up. A simulated node gives none, because its links are never relayed. Since 0.5. */
+  /** Lists the node's links that are up. A simulated node replies with undefined, which counts as direct links to all peers. Since 0.5. */
   'get-links': request({}, { reply: optional(list(peerLink, MAX_MEMBERS)) }),
 }
 export type MembershipProtocol = typeof membershipProtocol

@@ -3,7 +3,8 @@
  *
  * Heartbeats are not enough for that. They take ten seconds to show that a node has stopped, and they do not show that a
  * node which has just started is still catching up. So a survey asks every node whether it runs, and the leader of every group
- * which followers are current. It also asks every node for its links, except during an upgrade from 0.4.0, which does not know that request.
+ * which followers are current. It also asks every node for its links, but only once an upgrade from 0.4.0 is finalized,
+ * because 0.4.0 lacks that request.
  */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
@@ -78,8 +79,10 @@ class Survey {
       this.#askGroup(SYSTEM, 'the system group'),
       this.#deps.hasFlare ? this.#askRegions() : [],
     ])
+    // A node that has stopped answering since it reported its links cannot relay either.
+    const links = new Map([...this.#links].filter(([node]) => this.#running.has(node)))
     const quorums = groups.flat().map((quorum) => {
-      const indirectLinks = indirectLinksAmong(quorum.healthy.toSorted(), this.#links)
+      const indirectLinks = indirectLinksAmong(quorum.healthy.toSorted(), links)
       return indirectLinks.length > 0 ? { ...quorum, indirectLinks } : quorum
     })
     const zones = new Map<string, string>()

@@ -5,11 +5,17 @@
  */
 
 import { nodeNameSchema } from '../../base/ids.ts'
-import { type Infer, oneOf, struct } from '../../base/schema.ts'
+import { bool, type Infer, struct } from '../../base/schema.ts'
 
-/** A link that is up, as one of its ends sees it. `udp` and `tcp` are direct links, with or without hole punching. */
+/** A link that is up, as one of its ends sees it. */
 export interface PeerLink extends Infer<typeof peerLink> {}
-export const peerLink = struct({ peer: nodeNameSchema, route: oneOf('udp', 'tcp', 'relayed') })
+export const peerLink = struct({
+  peer: nodeNameSchema,
+  /** Whether a third node relays this link. */
+  isRelayed: bool,
+  /** Whether this end could relay the peer's other links. That takes a direct exchange of UDP packets with the peer. */
+  canRelay: bool,
+})
 
 /** Two running nodes that have no direct link. */
 export interface IndirectLink {
@@ -26,19 +32,15 @@ export function indirectLinksAmong(
   nodes: readonly string[],
   reports: ReadonlyMap<string, readonly PeerLink[]>,
 ): IndirectLink[] {
-  const routeOf = (from: string, to: string) => {
-    const links = reports.get(from)
-    return links && (links.find(({ peer }) => peer === to)?.route ?? 'down')
-  }
+  const linkOf = (from: string, to: string) => reports.get(from)?.find(({ peer }) => peer === to)
+  const isDown = (from: string, to: string) => reports.has(from) && linkOf(from, to) === undefined
   const pairs = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a, b] as const))
   return pairs.flatMap((ends) => {
     const [a, b] = ends
-    const routes = [routeOf(a, b), routeOf(b, a)]
-    // If any node could relay this link, the link would not be down.
-    if (routes.includes('down')) return { ends, relays: [] }
-    if (!routes.includes('relayed')) return []
-    // A relay forwards UDP packets, so a link over TCP is of no use to it.
-    const canRelay = (node: string) => ends.every((end) => routeOf(node, end) === 'udp')
+    // Nodes look for a relay by themselves, so a link that is down is assumed to have none.
+    if (isDown(a, b) || isDown(b, a)) return { ends, relays: [] }
+    if (!linkOf(a, b)?.isRelayed && !linkOf(b, a)?.isRelayed) return []
+    const canRelay = (node: string) => ends.every((end) => linkOf(node, end)?.canRelay)
     return { ends, relays: [...reports.keys()].filter(canRelay).sort() }
   })
 }

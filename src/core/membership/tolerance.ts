@@ -1,10 +1,14 @@
 /**
- * Computes what a cluster can survive. A cluster serves everything while each of its Raft groups has a majority of healthy
- * voters that can reach a leader, so every answer here follows from a list of those groups. `plasma status`, `plasma ok-to-stop` and the console get that list
- * from `api/membership/survey.ts`, the gauges get it from the stores' heartbeats, and `plasma config check` from config files.
+ * Computes what a cluster can survive. A cluster serves everything while each of its Raft groups has a voter that can reach a
+ * majority of healthy voters, so every answer here follows from a list of those groups. `plasma status`, `plasma ok-to-stop` and the
+ * console get that list from `api/membership/survey.ts`, which also asks for the links. The gauges get it from the stores' heartbeats,
+ * and `plasma config check` from config files, so these two assume that all links are direct.
  */
 
 import type { IndirectLink } from './indirect-links.ts'
+
+/** The search for nodes whose loss breaks links takes exponential time, so it tries, and promises, at most this many nodes. */
+const MAX_SEARCHED_LOSSES = 3
 
 /** The voters of one Raft group. */
 export interface Quorum {
@@ -60,9 +64,9 @@ export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): 
 /** Returns how many more nodes the group can lose, whether they are voters or relays, or -1 if it has no majority. */
 function spareNodesOf(quorum: Quorum): number {
   const { healthy, indirectLinks = [] } = quorum
-  const limit = spareVoters(quorum)
-  if (indirectLinks.length === 0) return limit
-  // A link with more relays than `limit` outlasts the majority, so its relays need not be tried.
+  if (indirectLinks.length === 0) return spareVoters(quorum)
+  const limit = Math.min(spareVoters(quorum), MAX_SEARCHED_LOSSES)
+  // At most `limit` nodes are removed, so a link with more relays than that cannot break.
   const scarceRelays = indirectLinks.flatMap(({ relays }) => (relays.length <= limit ? relays : []))
   const candidates = [...new Set([...healthy, ...scarceRelays])]
   const survivesAnyMore = (count: number, lost: readonly string[], from: number): boolean =>
@@ -94,8 +98,9 @@ export function toleranceOf(
   quorums: readonly Quorum[],
   zones: ReadonlyMap<string, string>,
 ): Tolerance {
-  const weakest = quorums.reduce((a, b) => (spareNodesOf(b) < spareNodesOf(a) ? b : a))
-  const spareNodes = spareNodesOf(weakest)
+  const [weakest, spareNodes] = quorums
+    .map((quorum) => [quorum, spareNodesOf(quorum)] as const)
+    .reduce((a, b) => (b[1] < a[1] ? b : a))
   const losses = zoneLosses(quorums, zones)
   const unlabelled = quorums.flatMap(({ healthy }) => healthy).find((node) => !zones.has(node))
   const criticalZones =

@@ -55,6 +55,8 @@ export interface SwarmLinks extends Links {
   /** Dials all unlinked peers now, because this node's greeting has changed. */
   redial(): void
   network(): NetworkReport
+  /** Whether this node exchanges UDP packets with the peer directly, which it needs to relay the peer's links. */
+  canRelayFor(peer: NodeName): boolean
   /** Starts to accept the connections of nodes that redeem a ticket. They are not authenticated. */
   acceptJoiners(onLane: (lane: Lane) => void): void
   /** Replaces the bootstrap addresses, which are given as `host:port`. Existing links stay. */
@@ -256,6 +258,11 @@ class HyperswarmLinks implements SwarmLinks {
     })
   }
 
+  canRelayFor(peer: NodeName): boolean {
+    const key = this.#sessions.get(peer)?.peer.publicKey
+    return key !== undefined && this.#udp?.traversal.neighbors.get(key) !== undefined
+  }
+
   network(): NetworkReport {
     const reachability = this.#udp?.traversal.reachability
     return {
@@ -405,7 +412,11 @@ class HyperswarmLinks implements SwarmLinks {
       },
       onSignalLane: ({ peer }, lane) => {
         this.#udp?.traversal.neighbors.add(peer.name, peer.publicKey, lane)
-        lane.onClose(() => this.#contacts.onDisconnect(peer.publicKey, false))
+        events.signalLaneChanged?.()
+        lane.onClose(() => {
+          this.#contacts.onDisconnect(peer.publicKey, false)
+          events.signalLaneChanged?.()
+        })
       },
       onDelayed: ({ peer }) => events.delayed?.(peer),
       onEnd: (session, reason, wasUp) => this.#onSessionEnd(session, reason, wasUp),

@@ -5,7 +5,7 @@
 
 import { BroadcastChannel } from 'node:worker_threads'
 import type { PeerLink } from '../../core/membership/indirect-links.ts'
-import type { LinkPeer, Links } from '../../net/link.ts'
+import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
 import type { NodeSpec } from '../spec.ts'
 
 export interface LinkAccess {
@@ -14,17 +14,25 @@ export interface LinkAccess {
 
 type Spec = Pick<NodeSpec, 'storeDirectory'>
 
-/** Serves the workers until the process exits. Call `publish` whenever a link has gone up or down. Main thread only. */
-export function shareLinks(spec: Spec, links: Pick<Links, 'peers'>) {
+/** Sends the list of links to the worker threads. Call it on the main thread, and call `publish` after each change of a link. */
+export function shareLinks(spec: Spec, links: SwarmLinks) {
   const channel = open(spec)
-  const peerLinks = () => links.peers().flatMap((peer) => (peer.connected ? describe(peer) : []))
+  const peerLinks = (): PeerLink[] =>
+    links
+      .peers()
+      .filter(({ connected }) => connected)
+      .map(({ name, path }) => ({
+        peer: name,
+        isRelayed: path === 'relayed',
+        canRelay: links.canRelayFor(name),
+      }))
   const publish = (): void => channel.postMessage(peerLinks())
   channel.onmessage = publish
   channel.unref()
   return { peerLinks, publish }
 }
 
-/** For a worker thread. */
+/** Keeps a worker thread's copy of the list up to date. */
 export function followLinks(spec: Spec): LinkAccess {
   const channel = open(spec)
   let current: readonly PeerLink[] = []
@@ -37,11 +45,6 @@ export function followLinks(spec: Spec): LinkAccess {
   channel.postMessage('ask')
   return { peerLinks: () => current }
 }
-
-const describe = ({ name, path, transport }: LinkPeer): PeerLink => ({
-  peer: name,
-  route: path === 'relayed' ? path : (transport ?? 'udp'),
-})
 
 /** The store directory distinguishes nodes that share a process. */
 const open = (spec: Spec) => new BroadcastChannel(`links of ${spec.storeDirectory}`)

@@ -85,6 +85,7 @@ export class NodeLinks {
           },
           frame: (peer, lane, frame) => this.#events?.frame(peer, lane, frame),
           delayed: (peer) => this.#events?.delayed?.(peer),
+          signalLaneChanged: () => this.#events?.signalLaneChanged?.(),
         },
         greeting: () =>
           encodeGreeting({

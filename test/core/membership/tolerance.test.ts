@@ -37,7 +37,7 @@ test('the spare nodes, the critical zones and each verdict are those of the mode
   )
 })
 
-/** A network in which the `direct` pairs have links of their own, and a node relays for any two nodes to which it has links over UDP. */
+/** A network in which the `direct` pairs have links of their own. `tcp` means that UDP is blocked, and a relay needs UDP to both ends. */
 function networkOf(direct: ReadonlyMap<string, 'udp' | 'tcp'>) {
   const transportOf = (a: string, b: string) => direct.get([a, b].sort().join())
   const routeOf = (a: string, b: string, running: readonly string[]) => {
@@ -47,7 +47,9 @@ function networkOf(direct: ReadonlyMap<string, 'udp' | 'tcp'>) {
   const linksOf = (node: string) =>
     NODES.flatMap((peer) => {
       const route = peer === node ? undefined : routeOf(node, peer, NODES)
-      return route === undefined ? [] : { peer: nodeName(peer), route }
+      return route === undefined
+        ? []
+        : { peer: nodeName(peer), isRelayed: route === 'relayed', canRelay: route === 'udp' }
     })
   return { routeOf, reports: new Map(NODES.map((node) => [node, linksOf(node)])) }
 }

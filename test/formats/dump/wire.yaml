@@ -923,8 +923,7 @@
   (request get-links):
     (body): {}
     (reply):
-      (optional):
-        (list 256): { peer: text 64, route: { (one of): { udp: 0, tcp: 1, relayed: 2 } } }
+      (optional): { (list 256): { peer: text 64, isRelayed: bool, canRelay: bool } }
     (error): never
   (request get-node-versions):
     (body): {}

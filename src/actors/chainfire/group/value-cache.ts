@@ -93,7 +93,7 @@ export class ValueCache {
 
   #evict(id: number): void {
     this.#paged.delete(id)
-    // The key and value still count, because their neighbours may keep the slab's buffer alive until the generation is dropped.
+    // Only the overhead is freed. The key and value share a buffer of the slab with other pairs, so they count until the generation is dropped.
     if (this.#young.delete(id)) this.#youngBytes -= OVERHEAD_BYTES
     else this.#old.delete(id)
   }
