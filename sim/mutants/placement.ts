@@ -46,6 +46,11 @@ export const PLACEMENT: readonly Mutant[] = [
     ),
     edit(
       'api/membership/survey.ts',
+      'if (!result.ok) this.#running.delete(node)',
+      'if (!result.ok) return',
+    ),
+    edit(
+      'api/membership/survey.ts',
       "role === 'voter' && replication === 'current'",
       "role === 'voter'",
     ),
