@@ -95,6 +95,16 @@ test('a group cannot lose the only relay of its voters, even if that node does n
   )
 })
 
+test('while some link is not direct, a group promises to survive at most three lost nodes', () => {
+  const healthy = Array.from({ length: 11 }, (_, i) => `n${i + 1}`)
+  const direct = { name: 'group', voters: healthy.length, healthy }
+  const relayed = { ...direct, indirectLinks: [{ ends: ['n1', 'n2'], relays: ['n3'] }] } as const
+  assert.equal(toleranceOf([direct], new Map()).spareNodes, 5)
+  assert.equal(toleranceOf([relayed], new Map()).spareNodes, 3)
+  // The verdict on particular nodes needs no search, so it stays exact.
+  assert.deepEqual(stoppedBy([relayed], healthy.slice(2, 7)), [])
+})
+
 test('a group that is changing its voters can do without none of them', () => {
   const changing = [{ name: 'group', voters: 3, healthy: ['a1', 'b1', 'c1'], isChanging: true }]
   assert.deepEqual([stoppedBy(changing, ['a1']), stoppedBy(changing, ['d1'])], [changing, []])
