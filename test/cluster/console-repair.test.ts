@@ -45,6 +45,14 @@ async function actOnAll(page: Page, action: string, button: string): Promise<voi
   await shows(page, '#jobs tbody tr:first-child', new RegExp(`^${action} order.*done`))
 }
 
+/** The page caches ended jobs only while it lists them. So it must read them again after they were missing from the list. */
+async function checkForgetsUnlistedJobs(page: Page): Promise<void> {
+  const list = /kinds\/plasma-bulk\/actors/
+  await page.route(list, (route) => route.fulfill({ json: { keys: [] } }))
+  await page.locator('#jobs').getByText('replay ledger').waitFor({ state: 'detached' })
+  await Promise.all([page.waitForRequest(/actors\/plasma-bulk\/.*\/status/), page.unroute(list)])
+}
+
 test('every order is finished from the console', { skip: unlessInstalled(CHROMIUM) }, async (t) => {
   const cluster = await TestCluster.start({ sets: ['shards=0', 'userThreads=1'] })
   const client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
@@ -137,6 +145,7 @@ test('every order is finished from the console', { skip: unlessInstalled(CHROMIU
   await press(page, 'Replay all')
   await shows(page, '#jobs tbody tr:first-child', /^replay ledger.*done/)
   await look(page, 'jobs')
+  await checkForgetsUnlistedJobs(page)
   await press(page, 'Overview', 'link')
   await shows(page, '#title', 'Nothing needs attention')
   shop.assertPaid('o', ORDERS)
