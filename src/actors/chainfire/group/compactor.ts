@@ -12,6 +12,7 @@ import { groupRange } from '../state-keys.ts'
 import { SYSTEM } from '../system/group.ts'
 import { type GroupHandlers, MAINTENANCE_TIMEOUT_MS } from './protocol.ts'
 import type { Replica } from './replica.ts'
+import type { Values } from './values.ts'
 
 interface Waiter {
   readonly revision: number
@@ -27,14 +28,16 @@ const ROWS_PER_VERSION = 50
 
 export class Compactor {
   readonly #replica: Replica
+  readonly #values: Values
   readonly #timer: Timer
   #waiters: Waiter[] = []
   #defragmentations = 0
   /** The rows whose records are being fetched. */
   #fetchingRows: readonly CompactableRow[] | undefined
 
-  constructor(replica: Replica) {
+  constructor(replica: Replica, values: Values) {
     this.#replica = replica
+    this.#values = values
     this.#timer = replica.context.createTimer(() => this.#step())
   }
 
@@ -128,7 +131,9 @@ export class Compactor {
 
   #compactIndex(): void {
     const { kv, revisions, options } = this.#replica
-    revisions.markDead(kv.compactIndex(options.limits.compactionBatchLimit))
+    const removed = kv.compactIndex(options.limits.compactionBatchLimit)
+    revisions.markDead(removed)
+    this.#values.onCompacted(removed)
   }
 
   #compactRows(): void {

@@ -85,7 +85,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#history = new History(replica)
     this.#backups = new Backups(replica)
     this.#membership = new Membership(replica)
-    this.#compactor = new Compactor(replica)
+    this.#compactor = new Compactor(replica, this.#values)
     this.#retention = new Retention(replica)
     this.#hasher = new Hasher(replica)
     const corruptionCheck = new CorruptionCheck(replica, this.#hasher)

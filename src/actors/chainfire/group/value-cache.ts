@@ -66,6 +66,10 @@ export class ValueCache {
     else this.#add(cacheId(version), kv)
   }
 
+  delete(version: RevisionId): void {
+    if (isCacheable(version)) this.#evict(cacheId(version))
+  }
+
   /** Evicts the version of `revision` soon. Its size is estimated from its `successor`. */
   supersede(revision: number, successor: KeyValue): void {
     if (revision >= MAIN_LIMIT) return

@@ -112,6 +112,15 @@ export class Values {
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
+  /**
+   * Evicts the versions that compaction has removed, which nobody can read any more. `onWritten` evicts most old versions
+   * sooner, but misses those of deleted keys, and those that were not the first write of their transaction. Without this
+   * call, they would accumulate until the cache is full, and then displace current values.
+   */
+  onCompacted(versions: readonly RevisionId[]): void {
+    for (const version of versions) this.#cache.delete(version)
+  }
+
   /** Call it before a snapshot replaces the store. */
   abort(): void {
     const lookups = [...this.#lookups.values()]

@@ -6,11 +6,11 @@ import { groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
 import type { GroupLimits } from '../../../../src/actors/options.ts'
 import type { RangeRequest } from '../../../../src/core/chainfire/kv/types.ts'
 import { askAsync } from '../../../../src/runtime/index.ts'
-import { opPut, txn } from '../../../core/chainfire/kv/store.ts'
+import { opDelete, opPut, txn } from '../../../core/chainfire/kv/store.ts'
 import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'
 import { MemoryStore } from '../../../support/memory-store.ts'
 import { bytes, range, text } from '../../../support/requests.ts'
-import { unwrap, write } from './helpers.ts'
+import { read, unwrap, write } from './helpers.ts'
 
 const KEYS = Array.from({ length: 20 }, (_, n) => `k${n}`)
 const largeValue = (key: string): string => key.padEnd(3000, '.')
@@ -91,6 +91,27 @@ test('recent values of a few kilobytes are read without the disk', async (t) => 
   )
   assert.equal(getMany.mock.callCount(), 0)
 })
+
+for (const [fate, operations] of Object.entries({
+  deleted: [[opPut('a', largeValue('a'))], [opDelete('a')]],
+  'overwritten in transactions': [[opPut('a', ''), opPut('b', largeValue('b'))]],
+})) {
+  test(`values that were ${fate} and compacted do not displace current ones from the cache`, async (t) => {
+    // The cache has room for five more values than those of `KEYS`.
+    const { cluster, leader, router } = await start({ largeValueCacheBytes: 75 * 1024 })
+    for (let round = 0; round < 10; round++) {
+      for (const each of operations)
+        unwrap(await cluster.resolve(router.write({ op: 'txn', request: txn([], each) })))
+      const { revision } = await cluster.status(leader)
+      unwrap(await cluster.resolve(router.write({ op: 'compact', revision })))
+      // A defragmentation waits until the compaction has finished.
+      unwrap(await cluster.resolve(router.defragment()))
+    }
+    const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
+    for (const key of KEYS) assert.equal(await read(cluster, leader, key), largeValue(key))
+    assert.equal(getMany.mock.callCount(), 0)
+  })
+}
 
 test('values that are too large for the paged cache are cached only if they are read often', async (t) => {
   const { cluster, leader, group } = await startFromDisk({ largeValuePageBytes: 16 })
