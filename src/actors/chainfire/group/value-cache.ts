@@ -97,9 +97,10 @@ export class ValueCache {
 
   #evict(id: number): void {
     this.#paged.delete(id)
-    // Only the overhead is freed. The key and value share a buffer of the slab with other pairs, so they count until the generation is dropped.
+    // Only the overhead is freed. The key and value may share a buffer of the slab with other pairs, so they count until the generation is dropped.
     if (this.#young.delete(id)) this.#youngBytes -= OVERHEAD_BYTES
-    else this.#old.delete(id)
+    // A pair that `get` has promoted is in both generations.
+    this.#old.delete(id)
   }
 }
 

@@ -113,9 +113,10 @@ export class Values {
   }
 
   /**
-   * Evicts the versions that compaction has removed, which nobody can read any more. `onWritten` evicts most old versions
-   * sooner, but misses those of deleted keys, and those that were not the first write of their transaction. Without this
-   * call, they would accumulate until the cache is full, and then displace current values.
+   * Evicts the versions that compaction has removed, so that the cache does not fill up with values that nobody can read.
+   *
+   * `onWritten` has already evicted most of them. But it is not called when a key is deleted, and it knows only the revision
+   * of the version that a put replaces, so it misses a version that was not the first write of its transaction.
    */
   onCompacted(versions: readonly RevisionId[]): void {
     for (const version of versions) this.#cache.delete(version)

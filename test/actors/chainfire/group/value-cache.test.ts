@@ -38,3 +38,17 @@ for (const [workload, isOverwritten] of [
     assert.ok(bytes > 0 && bytes <= BUDGET_BYTES, `the cache keeps ${bytes} bytes alive`)
   })
 }
+
+test('a deleted pair is gone, whether it was in the young generation, the old one, or both', () => {
+  const cache = new ValueCache({ ...GROUP_LIMITS, valueCacheBytes: BUDGET_BYTES })
+  // These pairs fill a little more than one generation.
+  const versions = Array.from({ length: 1000 }, (_, i) => ({ main: i + 1, sub: 0 }))
+  for (const version of versions) cache.put(version, receivedPair(version.main))
+  assert.ok(cache.get({ main: 1, sub: 0 }))
+
+  for (const version of versions) cache.delete(version)
+  assert.deepEqual(
+    versions.filter((version) => cache.peek(version)),
+    [],
+  )
+})
