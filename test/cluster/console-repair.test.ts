@@ -45,7 +45,7 @@ async function actOnAll(page: Page, action: string, button: string): Promise<voi
   await shows(page, '#jobs tbody tr:first-child', new RegExp(`^${action} order.*done`))
 }
 
-/** The page caches ended jobs only while it lists them. So it must read them again after they were missing from the list. */
+/** Checks that the page forgets a job that leaves the list: when the job reappears, the page must fetch its status again. */
 async function checkForgetsUnlistedJobs(page: Page): Promise<void> {
   const list = /kinds\/plasma-bulk\/actors/
   await page.route(list, (route) => route.fulfill({ json: { keys: [] } }))

@@ -85,7 +85,7 @@ export function orders(client: PlasmaClient, name: string): Load {
   const awaitEnd = (key: string, expected: object) =>
     retryFor(DEADLINE_MS, async () => {
       const { status, value, error } = await actors.workflow('order', key).status()
-      // The test kills workers, and the third lost attempt in a row parks a run until an operator resumes it.
+      // The test kills workers, and the third lost attempt in a row parks a run. This load then resumes it, as an operator would.
       if (status === 'parked' && error?.causes?.some(({ name }) => name === 'AttemptsLost'))
         await call(client, 'order', key, 'resume')
       expect(`the end of order ${key}`, { status, value, code: error?.code }, expected)
