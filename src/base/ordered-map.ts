@@ -28,12 +28,6 @@ export class OrderedMap<V> {
     return this.#size
   }
 
-  /** The smallest key and its value, or undefined if the map is empty. */
-  get firstEntry(): readonly [string, V] | undefined {
-    const chunk = this.#chunks[0]
-    return chunk && [chunk.keys[0] as string, chunk.values[0] as V]
-  }
-
   /** Returns a copy of all keys, in order. */
   keys(): string[] {
     const all = new Array<string>(this.#size)
@@ -107,6 +101,27 @@ export class OrderedMap<V> {
     if (position === 0) this.#firstKeys[chunkIndex] = chunk.keys[0] as string
     if (chunk.keys.length < CHUNK_MIN) this.#mergeWithNext(chunkIndex)
     return true
+  }
+
+  /** Deletes the `count` smallest keys. It moves the entries of at most one chunk. */
+  deleteFirst(count: number): void {
+    assert(count <= this.#size, 'the keys to delete exist')
+    this.#size -= count
+    let left = count
+    let wholeChunks = 0
+    for (const { keys } of this.#chunks) {
+      if (keys.length > left) break
+      left -= keys.length
+      wholeChunks++
+    }
+    this.#chunks.splice(0, wholeChunks)
+    this.#firstKeys.splice(0, wholeChunks)
+    if (left === 0) return
+    const chunk = this.#chunks[0] as Chunk<V>
+    unshare(chunk)
+    chunk.keys.splice(0, left)
+    chunk.values.splice(0, left)
+    this.#firstKeys[0] = chunk.keys[0] as string
   }
 
   /**

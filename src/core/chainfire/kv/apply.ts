@@ -284,10 +284,13 @@ class WriteTxn {
   /** Deletes the keys of a lease in key order. */
   *deleteKeysOf(id: bigint): Sliced<void> {
     const { lessor, budget } = this.#state
-    for (let entry = lessor.firstEntryOf(id); entry; entry = lessor.firstEntryOf(id)) {
+    while (lessor.hasKeys(id)) {
       if (budget.exhausted) yield
-      budget.spend(COST.operation)
-      this.#delete(...entry)
+      lessor.detachKeys(id, (text, history) => {
+        budget.spend(COST.operation)
+        this.#writeTombstone(text, history)
+        return !budget.exhausted
+      })
     }
   }
 
@@ -306,13 +309,18 @@ class WriteTxn {
   }
 
   #delete(text: KeyText, history: KeyHistory): void {
+    this.#state.lessor.attach(text, history, 0n)
+    this.#writeTombstone(text, history)
+  }
+
+  /** The key must not be attached to a lease. */
+  #writeTombstone(text: KeyText, history: KeyHistory): void {
     const state = this.#state
     const revisionId = { main: this.#main, sub: this.#changes++ }
     const key = keyBytes(text)
     const kv = deletedKv(key, this.#main)
     const previousRevision = history.main
     state.index.push(history, revisionId.main, revisionId.sub, 0, 0)
-    state.lessor.attach(text, history, 0n)
     state.budget.spend(COST.write, key.length)
     state.onVersion({ row: 'tombstone', revisionId, key }, { type: 'delete', kv, previousRevision })
   }

@@ -200,7 +200,7 @@ function setLease(id: bigint, ttl: number, target: ImportTarget, changes: LeaseC
 
 /** A lease stays while it has keys, because their deletion has a revision of the source. */
 function removeLease(id: bigint, lessor: Lessor, changes: LeaseChanges): void {
-  if (!lessor.has(id) || lessor.firstEntryOf(id) !== undefined) return
+  if (!lessor.has(id) || lessor.hasKeys(id)) return
   lessor.remove(id)
   changes.leaseWrites.push({ row: 'lease-drop', id })
   changes.leaseEvents.push({ type: 'revoked', id })

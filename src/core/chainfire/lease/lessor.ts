@@ -90,9 +90,8 @@ export class Lessor {
     return this.#leases.get(id)?.keys ?? NO_KEYS
   }
 
-  /** Returns the first attached key with its history, which saves a revoke from looking each key up in the index. */
-  firstEntryOf(id: bigint): readonly [KeyText, KeyHistory] | undefined {
-    return this.#leases.get(id)?.keys.firstEntry
+  hasKeys(id: bigint): boolean {
+    return (this.#leases.get(id)?.keys.size ?? 0) > 0
   }
 
   /** Returns the attached keys as they are now. A list is copied only when it changes. */
@@ -135,6 +134,21 @@ export class Lessor {
     if (history.lease !== 0n) mutableKeys(this.#leases.get(history.lease)).delete(key)
     if (id !== 0n) mutableKeys(this.#leases.get(id)).add(key, history)
     history.lease = id
+  }
+
+  /**
+   * Detaches the keys of a lease in order, and passes each to `onDetached`, until that returns false or no key is left.
+   * `onDetached` must not use the lessor. For a revoke, this is much cheaper than to call `attach` for each key.
+   */
+  detachKeys(id: bigint, onDetached: (key: KeyText, history: KeyHistory) => boolean): void {
+    const keys = mutableKeys(this.#leases.get(id))
+    let detached = 0
+    keys.walk('', undefined, (key, history) => {
+      history.lease = 0n
+      detached++
+      return onDetached(key, history)
+    })
+    keys.deleteFirst(detached)
   }
 
   /** Throws if an invariant is violated. */

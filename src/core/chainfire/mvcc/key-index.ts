@@ -19,7 +19,7 @@ const FIELDS_PER_VERSION = 4
  *   each generation.
  */
 export class KeyHistory {
-  /** The lease of the newest version, or 0n if it has none. Only `Lessor.attach` changes it. */
+  /** The lease of the newest version, or 0n if it has none. Only the `Lessor` changes it. */
   lease = 0n
   #main = 0
   #sub = 0

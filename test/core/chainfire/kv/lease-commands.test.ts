@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Budget } from '../../../../src/core/chainfire/kv/slices.ts'
 import type { LeaseRecord } from '../../../../src/core/chainfire/kv/types.ts'
 import { errorOf, TestStore, text } from './store.ts'
 
@@ -34,6 +35,31 @@ test('a revoke deletes the keys in order in one revision, and creates no revisio
   store.grant(8n)
   assert.deepEqual([store.revoke(8n).revision, store.machine.leaseCount], [5, 0])
   store.machine.checkInvariants()
+})
+
+test('a revoke of many keys runs in slices, and readers see every key with its lease until it ends', () => {
+  const store = new TestStore()
+  const keys = Array.from({ length: 600 }, (_, n) => `${1000 + n}`)
+  store.grant(7n)
+  for (const key of keys) store.put(key, '', { lease: 7n })
+  // A slice deletes several keys, and usually ends in the middle of a chunk of the lease's map.
+  store.io.budget = new Budget(1000)
+  let pauses = 0
+  const { events } = store.apply({ op: 'lease-revoke', id: 7n, term: 0, grantIndex: 0 }, () => {
+    pauses++
+    store.machine.checkInvariants()
+    const { kvs } = store.range('0', '9', { keysOnly: true })
+    assert.deepEqual(
+      kvs.map(({ key, lease }) => [text(key), lease]),
+      keys.map((key) => [key, 7n]),
+    )
+  })
+  assert.ok(pauses >= 5, `the revoke paused only ${pauses} times`)
+  assert.deepEqual(
+    events.map(({ kv }) => text(kv.key)),
+    keys,
+  )
+  assert.deepEqual(store.keys('0', '9'), [])
 })
 
 test('a revoke or checkpoint proposed in another term is rejected', () => {
