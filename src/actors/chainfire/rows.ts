@@ -51,6 +51,7 @@ import {
   sealRecord,
 } from '../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../storage/store.ts'
+import { TransientPair } from './transient-pair.ts'
 
 /** The key of the row whose first version has this revision. */
 export function revisionKey(keys: GroupKeys, main: number, sub: number): Bytes {
@@ -312,11 +313,8 @@ function readVersion(reader: ByteReader, baseRevision: number): StoredVersion {
   const key = reader.lengthPrefixed()
   const value = reader.lengthPrefixed()
   if (version === 0) return { revisionId: at, key, kv: undefined }
-  return {
-    revisionId: at,
-    key,
-    kv: { key, value, createRevision, modRevision: at.main, version, lease },
-  }
+  const kv = new TransientPair(key, value, createRevision, at.main, version, lease)
+  return { revisionId: at, key, kv }
 }
 
 /**

@@ -1,53 +1,82 @@
-/** Divides the versions of a response into pages, whose size is bounded before they are read. */
+/**
+ * Divides the versions of a response into pages, whose size is bounded before they are read. A page is a list of positions
+ * in the response's `Selection`.
+ */
 
-import { type Match, needsRow } from '../../../core/chainfire/kv/range.ts'
+import type { Selection } from '../../../core/chainfire/kv/range.ts'
 import { type Budget, COST, forEach, type Sliced } from '../../../core/chainfire/kv/slices.ts'
 import type { GroupLimits } from '../../options.ts'
 import type { RevisionRows } from '../rows.ts'
 
-/** Returns the exclusive end of the page that starts at `matches[from]`. It has at least one pair. */
+type PageLimits = Pick<GroupLimits, 'pagePairs' | 'pageBytes'>
+
+/** Stands for the row of a pair that comes from the key index, and is not read. */
+const NO_ROW = -1
+
+/** Returns the positions from 0 on that fit in one page. If those are all positions, the response needs no cursor. */
+export function firstPage(
+  selection: Selection,
+  revisions: RevisionRows,
+  limits: PageLimits,
+): number[] {
+  const positions: number[] = []
+  const count = Math.min(selection.size, limits.pagePairs)
+  for (let position = 0; position < count; position++) positions.push(position)
+  positions.length = endOfPage(selection, positions, 0, revisions, limits)
+  return positions
+}
+
+/** Returns the exclusive end of the page that starts at `positions[from]`. It has at least one pair. */
 export function endOfPage(
-  matches: readonly Match[],
+  selection: Selection,
+  positions: readonly number[],
   from: number,
   revisions: RevisionRows,
-  { pagePairs, pageBytes }: Pick<GroupLimits, 'pagePairs' | 'pageBytes'>,
+  { pagePairs, pageBytes }: PageLimits,
 ): number {
-  const limit = Math.min(matches.length, from + pagePairs)
+  const limit = Math.min(positions.length, from + pagePairs)
   if (limit - from <= 1) return limit
   let bytes = 0
-  let lastRow = -1
+  let lastRow = NO_ROW
   let lastOperation = -1
   for (let to = from; to < limit; to++) {
-    const match = matches[to] as Match
-    const row = needsRow(match) ? revisions.rowOf(match) : -1
+    const position = positions[to] as number
+    const row = rowAt(selection, position, revisions)
+    const operation = selection.operationAt(position)
     // The versions that one operation takes from a row differ, so the row bounds their sum.
-    if (row < 0) bytes += match.key.length
-    else if (row !== lastRow || match.operation !== lastOperation) bytes += revisions.bytesOf(row)
+    if (row === NO_ROW) bytes += selection.keyLengthAt(position)
+    else if (row !== lastRow || operation !== lastOperation) bytes += revisions.bytesOf(row)
     if (bytes > pageBytes && to > from) return to
     lastRow = row
-    lastOperation = match.operation
+    lastOperation = operation
   }
   return limit
 }
 
 /**
- * Puts the matches of each row next to each other. Rows are in write order, so pages in key order
- * would each fetch the same rows again.
+ * Returns all positions, with those of each row next to each other. Rows are in write order, so pages in key order would
+ * each fetch the same rows again.
  */
 export function* groupByRow(
-  matches: readonly Match[],
+  selection: Selection,
   revisions: RevisionRows,
   budget: Budget,
-): Sliced<Match[]> {
-  const rows = new Map<number, Match[]>()
-  yield* forEach(matches, budget, (match) => {
-    budget.spend(COST.visit)
-    const row = needsRow(match) ? revisions.rowOf(match) : -1
+): Sliced<number[]> {
+  const rows = new Map<number, number[]>()
+  for (let position = 0; position < selection.size; position++) {
+    if (budget.exhausted) yield
+    budget.spend(2 * COST.visit)
+    const row = rowAt(selection, position, revisions)
     const group = rows.get(row)
-    if (group === undefined) rows.set(row, [match])
-    else group.push(match)
-  })
-  const grouped: Match[] = []
-  for (const group of rows.values()) yield* forEach(group, budget, (match) => grouped.push(match))
+    if (group === undefined) rows.set(row, [position])
+    else group.push(position)
+  }
+  const grouped: number[] = []
+  for (const group of rows.values()) yield* forEach(group, budget, (each) => grouped.push(each))
   return grouped
+}
+
+function rowAt(selection: Selection, position: number, revisions: RevisionRows): number {
+  const version = selection.versionToRead(position)
+  return version === undefined ? NO_ROW : revisions.rowOf(version)
 }

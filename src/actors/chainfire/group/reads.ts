@@ -167,7 +167,7 @@ function* selectKeys(
 ): Sliced<PendingResult> {
   yield* selection.addKeys(keys, lease, budget)
   return {
-    result: { op: 'range', response: { ...EMPTY_RANGE, count: selection.matches.length } },
+    result: { op: 'range', response: { ...EMPTY_RANGE, count: selection.size } },
     queries: [],
   }
 }

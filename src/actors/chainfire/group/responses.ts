@@ -9,7 +9,7 @@
 import { ChurnMap } from '../../../base/churn-map.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import type { Pin } from '../../../core/chainfire/kv/machine.ts'
-import { type Match, needsRow, pairOf, Selection } from '../../../core/chainfire/kv/range.ts'
+import { Selection } from '../../../core/chainfire/kv/range.ts'
 import {
   type PendingResult,
   type Result,
@@ -21,7 +21,7 @@ import type { KeyValue, KvError, RevisionHeader } from '../../../core/chainfire/
 import type { ReadIo } from '../../../core/chainfire/kv/view.ts'
 import type { Caller, SenderOf, Task } from '../../../runtime/index.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
-import { endOfPage, groupByRow } from './pages.ts'
+import { endOfPage, firstPage, groupByRow } from './pages.ts'
 import type { Answer, GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'
@@ -42,8 +42,10 @@ interface Response {
 
 interface Selected {
   readonly result: Result
-  /** The matches in the order of their pages, if there is more than one page. */
-  readonly paged: readonly Match[] | undefined
+  /** All positions of the selection, in the order in which their pairs are read. */
+  readonly positions: readonly number[]
+  /** Whether the pairs need more than one page. */
+  readonly isPaged: boolean
 }
 
 interface Scan {
@@ -62,7 +64,8 @@ interface Deferred {
 
 interface Cursor {
   readonly response: Response
-  readonly matches: readonly Match[]
+  readonly positions: readonly number[]
+  /** The index in `positions` at which the next page starts. */
   next: number
   sentBytes: number
 }
@@ -201,13 +204,13 @@ export class Responses {
     const pending = isSliced ? yield* evaluation : evaluation
     if (typeof pending === 'string') return pending
     yield* kv.select(pending.queries, selection, this.io)
-    const { matches, totals } = selection
-    const result = withTotals(pending.result, totals)
-    const firstPage = endOfPage(matches, 0, revisions, options.limits)
+    const result = withTotals(pending.result, selection.totals)
+    const page = firstPage(selection, revisions, options.limits)
     // This pays for fetching and sending the pairs.
-    this.io.budget.spend(COST.read + COST.write * firstPage)
-    if (firstPage === matches.length) return { result, paged: undefined }
-    return { result, paged: yield* groupByRow(matches, revisions, this.io.budget) }
+    this.io.budget.spend(COST.read + COST.write * page.length)
+    const isPaged = page.length < selection.size
+    const positions = isPaged ? yield* groupByRow(selection, revisions, this.io.budget) : page
+    return { result, positions, isPaged }
   }
 
   #start(scan: Scan): void {
@@ -272,11 +275,12 @@ export class Responses {
 
   // Values
 
-  #answer(response: Response, caller: AnswerCaller, { result, paged }: Selected): void {
+  #answer(response: Response, caller: AnswerCaller, selected: Selected): void {
+    const { result, positions, isPaged } = selected
     const { header, selection } = response
-    const { lengths, matches } = selection
-    if (paged === undefined) {
-      this.#fetch(response, caller, matches, (pairs) => {
+    const { lengths } = selection
+    if (!isPaged) {
+      this.#fetch(response, caller, positions, (pairs) => {
         this.#close(response)
         caller.replyNow({ header, result: withPairs(result, lengths, pairs), pages: undefined })
       })
@@ -284,7 +288,7 @@ export class Responses {
     }
     const id = this.#newCursorId()
     this.#replica.context.mark('kv.response-paged')
-    this.#keep(id, { response, matches: paged, next: 0, sentBytes: 0 })
+    this.#keep(id, { response, positions, next: 0, sentBytes: 0 })
     caller.replyNow({ header, result, pages: { cursor: id, lengths } })
   }
 
@@ -296,33 +300,35 @@ export class Responses {
 
   #sendPage(id: string, cursor: Cursor, caller: SenderOf<GroupProtocol, 'next-page'>): void {
     const { revisions, options } = this.#replica
-    const { response, matches, next } = cursor
-    cursor.next = endOfPage(matches, next, revisions, options.limits)
-    const page = matches.slice(next, cursor.next)
+    const { response, positions, next } = cursor
+    cursor.next = endOfPage(response.selection, positions, next, revisions, options.limits)
+    const page = positions.slice(next, cursor.next)
     this.#fetch(response, caller, page, (pairs) => {
       for (const { key, value } of pairs) cursor.sentBytes += key.length + value.length
       if (cursor.sentBytes > options.limits.maxResponseBytes) {
         this.#fail(response, caller, 'response-too-large')
         return
       }
-      if (cursor.next < matches.length) this.#keep(id, cursor)
+      if (cursor.next < positions.length) this.#keep(id, cursor)
       else this.#close(response)
-      caller.replyNow({ positions: page.map(({ position }) => position), pairs })
+      caller.replyNow({ positions: page, pairs })
     })
   }
 
   #fetch(
     response: Response,
     caller: Caller<never, KvFailure>,
-    matches: readonly Match[],
+    positions: readonly number[],
     onPairs: (pairs: readonly KeyValue[]) => void,
   ): void {
-    const versions = matches.filter(needsRow)
+    const { selection } = response
+    const wanted = positions.map((position) => selection.versionToRead(position))
+    const versions = wanted.filter((version) => version !== undefined)
     const caches = versions.length <= MAX_CACHED_PAIRS ? 'popular' : 'none'
     this.#values.get(versions, caches, (stored) => {
       let next = 0
       if (stored === undefined) this.#fail(response, caller, 'no-leader')
-      else onPairs(matches.map((each) => pairOf(each, needsRow(each) ? stored[next++] : undefined)))
+      else onPairs(positions.map((each, i) => selection.pairAt(each, wanted[i] && stored[next++])))
     })
   }
 }

@@ -10,6 +10,7 @@ import { Slab } from '../../../base/slab.ts'
 import type { KeyValue, KvWrite, ValueReader } from '../../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
 import { RevisionRow } from '../rows.ts'
+import { TransientPair } from '../transient-pair.ts'
 import type { Replica } from './replica.ts'
 import { SharedRows } from './shared-rows.ts'
 import { copyPair, dataBytes, ValueCache } from './value-cache.ts'
@@ -54,7 +55,11 @@ const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024
 
 /** For the values that are not cached, which are released together. */
 const slab = new Slab()
-const copyToSlab = (bytes: Bytes): Bytes => slab.own(bytes)
+
+function copyToSlab(kv: KeyValue): KeyValue {
+  const [key, value] = [slab.own(kv.key), slab.own(kv.value)]
+  return new TransientPair(key, value, kv.createRevision, kv.modRevision, kv.version, kv.lease)
+}
 
 export class Values {
   readonly #replica: Replica
@@ -191,7 +196,7 @@ export class Values {
     missing.indexes.forEach((index, i) => {
       const kv = pairs[i] as KeyValue
       if (!this.#admits(caches, kv)) {
-        values[index] = usesRow ? kv : copyPair(kv, copyToSlab)
+        values[index] = usesRow ? kv : copyToSlab(kv)
       } else {
         values[index] = copyPair(kv, ownBytes)
         this.#cache.put(versions[index] as RevisionId, values[index])

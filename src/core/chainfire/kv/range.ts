@@ -1,5 +1,6 @@
 /** Answers queries from the key index, in slices: filters, sorting, limits and counts. */
 
+import { must } from '../../../base/assert.ts'
 import {
   type Bytes,
   compareBytes,
@@ -16,8 +17,8 @@ import { type Budget, COST, forEach, type Sliced, sort, walkIndex } from './slic
 import type { KeyValue, RangeRequest, SortTarget } from './types.ts'
 import { knownLease, readSlot, type StoreView } from './view.ts'
 
-/** A selected version, with the fields that the index has. */
-export interface Match extends RevisionId {
+/** A version that a query has found, with the fields that the index has. */
+interface Match extends RevisionId {
   readonly key: KeyText
   readonly create: number
   readonly version: number
@@ -27,48 +28,98 @@ export interface Match extends RevisionId {
   readonly lease: bigint | undefined
   /** Set only while the matches are sorted by value. */
   value: Bytes
-  /** The place of its pair among all pairs of the result. */
-  position: number
 }
 
-/** The estimated memory of a match beyond its key. */
+/** The estimated memory of a match beyond its key. It is less for a match that is kept only as numbers. */
 const MATCH_BYTES = 128
+const NUMBERS_PER_MATCH = 3
 /** A sort with a limit drops its surplus whenever it has twice the limit, or at least this many. */
 const MIN_SORT_BUFFER = 64
 
-/** The versions that a result consists of. Its driver bounds `bytes` between slices. */
+/**
+ * The versions that a result consists of. Each has a position, which is the place of its pair among all pairs of the result.
+ * The driver of a selection bounds `bytes` between slices.
+ *
+ * A selection lives until the last page of its response is sent. It keeps a version as three numbers, because an object for
+ * each of 200,000 keys would outlive the young generation, and make V8 collect the whole heap.
+ */
 export class Selection {
   /** The estimated memory of the matches, and of the candidates of the current query. */
   bytes = 0
-  readonly matches: Match[] = []
   readonly totals = new Map<number, RangeTotals>()
   /** The number of matches of each operation: see `withPairs`. */
-  readonly lengths: number[] = [];
+  readonly lengths: number[] = []
+  /** `main`, `sub` and `operation` of each version, in order of position. */
+  readonly #numbers: number[] = []
+  /** The matches of which only the key is requested, by position. The index can often supply such a pair without a read. */
+  readonly #keyMatches: (Match | undefined)[] = []
+
+  /** The number of versions. Their positions count from 0. */
+  get size(): number {
+    return this.#numbers.length / NUMBERS_PER_MATCH
+  }
 
   /** Adds the keys of a lease, as the first operation. Their other fields are zero. */
   *addKeys(lists: KeyLists, lease: bigint, budget: Budget): Sliced<void> {
     for (const keys of lists)
       yield* forEach(keys, budget, (key) => {
-        const position = this.matches.length
-        const match = { ...KEY_MATCH, key, lease, position }
-        this.matches.push(match)
+        const match = { ...KEY_MATCH, key, lease }
+        this.#append(match)
         this.bytes += bytesOf(match)
       })
-    this.lengths.push(this.matches.length)
+    this.lengths.push(this.size)
   }
 
   /** Queries must be added in order of their operations, while their revisions are pinned. */
   *add(query: Query, view: StoreView, counts: RangeCounts): Sliced<void> {
+    const sizeBefore = this.size
     const scan = new RangeScan(query, view, this)
-    const isSorted = isSortedRange(query.request)
-    const found = yield* isSorted ? scan.sorted() : scan.inKeyOrder(counts)
+    const append = (match: Match) => this.#append(match)
+    yield* isSortedRange(query.request) ? scan.sorted(append) : scan.inKeyOrder(counts, append)
     while (this.lengths.length < query.operation) this.lengths.push(0)
-    this.lengths.push(found.length)
-    yield* forEach(found, view.budget, (match) => {
-      match.value = EMPTY
-      match.position = this.matches.length
-      this.matches.push(match)
-    })
+    this.lengths.push(this.size - sizeBefore)
+  }
+
+  /** Returns the version that must be read for a pair, or undefined if the index has all that is requested. */
+  versionToRead(position: number): RevisionId | undefined {
+    if (this.#keyMatches[position]?.lease !== undefined) return undefined
+    const at = position * NUMBERS_PER_MATCH
+    return { main: this.#numbers[at] as number, sub: this.#numbers[at + 1] as number }
+  }
+
+  /** Returns the number of the operation that a pair belongs to. */
+  operationAt(position: number): number {
+    return this.#numbers[position * NUMBERS_PER_MATCH + 2] as number
+  }
+
+  /** Returns the length in bytes of the key of a pair that has no `versionToRead`. */
+  keyLengthAt(position: number): number {
+    return this.#keyMatchAt(position).key.length
+  }
+
+  /** Builds a pair. `stored` is the content of its `versionToRead`, if it has one. */
+  pairAt(position: number, stored: KeyValue | undefined): KeyValue {
+    if (stored !== undefined)
+      return this.#keyMatches[position] ? { ...stored, value: EMPTY } : stored
+    const match = this.#keyMatchAt(position)
+    return {
+      key: keyBytes(match.key),
+      value: EMPTY,
+      createRevision: match.create,
+      modRevision: match.main,
+      version: match.version,
+      lease: match.lease ?? 0n,
+    }
+  }
+
+  #keyMatchAt(position: number): Match {
+    return must(this.#keyMatches[position], 'a pair that is not read is a pair without a value')
+  }
+
+  #append(match: Match): void {
+    match.value = EMPTY
+    if (match.keysOnly) this.#keyMatches[this.size] = match
+    this.#numbers.push(match.main, match.sub, match.operation)
   }
 }
 
@@ -82,26 +133,9 @@ const KEY_MATCH: Match = {
   keysOnly: true,
   lease: 0n,
   value: EMPTY,
-  position: 0,
 }
 
 const bytesOf = ({ key, value }: Match): number => MATCH_BYTES + key.length + value.length
-
-/** Whether a match's pair needs its stored version. */
-export const needsRow = (match: Match): boolean => match.lease === undefined
-
-/** Builds the pair of a match. `stored` is its version, if it `needsRow`. */
-export function pairOf(match: Match, stored: KeyValue | undefined): KeyValue {
-  if (stored !== undefined) return match.keysOnly ? { ...stored, value: EMPTY } : stored
-  return {
-    key: keyBytes(match.key),
-    value: EMPTY,
-    createRevision: match.create,
-    modRevision: match.main,
-    version: match.version,
-    lease: match.lease ?? 0n,
-  }
-}
 
 /** As in etcd, sort order `none` means ascending, and the limit applies after sorting. */
 const isSortedRange = ({ countOnly, sortTarget, sortOrder }: RangeRequest): boolean =>
@@ -139,6 +173,9 @@ const COMPARATORS: Readonly<Record<SortTarget, (a: Match, b: Match) => number>> 
   value: (a, b) => compareBytes(a.value, b.value),
 }
 
+/** Receives the matches of a query, in the order of its result. */
+type OnMatch = (match: Match) => void
+
 /** One query. The index may change between slices, but not as of the query's revision. */
 class RangeScan {
   readonly #query: Query
@@ -146,6 +183,7 @@ class RangeScan {
   readonly #selection: Selection
   readonly #span: KeySpan
   readonly #limit: number
+  /** The candidates of a sorted query. */
   #found: Match[] = []
   /** The visited keys that exist, and those of them that pass the filters. */
   #count = 0
@@ -161,37 +199,38 @@ class RangeScan {
   }
 
   /** Stops at the first key beyond the limit, and only counts from there. */
-  *inKeyOrder(counts: RangeCounts): Sliced<Match[]> {
+  *inKeyOrder(counts: RangeCounts, onMatch: OnMatch): Sliced<void> {
     const { index, budget } = this.#view
     let rest: KeyText | undefined
     yield* walkIndex(index, this.#span, budget, (key, history) => {
       const slot = this.#visit(history)
       if (slot < 0) return true
       if (this.#matched > this.#limit) rest = key
-      else this.#keep(key, history, slot)
+      else onMatch(this.#match(key, history, slot))
       return rest === undefined
     })
     if (rest !== undefined && !this.#span.single) {
       this.#count += (yield* this.#countFrom(rest, counts)) - 1
     }
-    return this.#finish()
+    this.#recordTotals()
   }
 
   /** With a limit, it holds at most about twice that many matches. */
-  *sorted(): Sliced<Match[]> {
+  *sorted(onMatch: OnMatch): Sliced<void> {
     const { index, budget } = this.#view
     const capacity = Math.max(2 * this.#limit, MIN_SORT_BUFFER)
     for (let span = this.#span, ended = false; !ended; ) {
       ended = yield* walkIndex(index, span, budget, (key, history) => {
         const slot = this.#visit(history)
-        if (slot >= 0) this.#keep(key, history, slot)
+        if (slot >= 0) this.#found.push(this.#match(key, history, slot))
         if (this.#found.length < capacity) return true
         span = { ...span, from: successor(key) }
         return false
       })
       yield* this.#sortAndTrim()
     }
-    return this.#finish()
+    this.#recordTotals()
+    yield* forEach(this.#found, budget, onMatch)
   }
 
   /** Returns the slot of a key's visible version, or -1 if there is none or a filter rejects it. */
@@ -206,7 +245,8 @@ class RangeScan {
     return slot
   }
 
-  #keep(key: KeyText, history: KeyHistory, slot: number): void {
+  /** Describes a version as a match, and adds its memory to the selection's. */
+  #match(key: KeyText, history: KeyHistory, slot: number): Match {
     const { request, operation } = this.#query
     const { keysOnly, sortTarget } = request
     const view = this.#view
@@ -220,11 +260,10 @@ class RangeScan {
       keysOnly,
       lease: keysOnly ? knownLease(history, slot) : undefined,
       value: sortTarget === 'value' ? ownBytes(readSlot(history, slot, view).value) : EMPTY,
-      position: 0,
     }
     view.budget.spend(COST.visit)
-    this.#found.push(match)
     this.#selection.bytes += bytesOf(match)
+    return match
   }
 
   *#sortAndTrim(): Sliced<void> {
@@ -268,11 +307,10 @@ class RangeScan {
     return count
   }
 
-  #finish(): Match[] {
+  #recordTotals(): void {
     const { operation, request } = this.#query
     const more = !request.countOnly && this.#matched > this.#limit
     this.#selection.totals.set(operation, { count: this.#count, more })
-    return this.#found
   }
 }
 

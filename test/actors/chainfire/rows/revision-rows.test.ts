@@ -96,10 +96,14 @@ describe('the revisions table', () => {
     assert.deepEqual(await table.content(), [['7.0', '7.1', '8.0']])
     const [first, second, third] = await table.reload()
     const { kv } = put(7) as Extract<VersionWrite, { row: 'put' }>
-    assert.deepEqual(first, { revisionId: { main: 7, sub: 0 }, key: KEY, kv })
-    assert.deepEqual([second?.revisionId.sub, second?.kv], [1, kv])
+    // The copies are plain objects, whereas a pair that is read from a row is a `TransientPair`.
+    assert.deepEqual(
+      { ...first, kv: { ...first?.kv } },
+      { revisionId: { main: 7, sub: 0 }, key: KEY, kv },
+    )
+    assert.deepEqual([second?.revisionId.sub, { ...second?.kv }], [1, kv])
     assert.deepEqual(third, { revisionId: { main: 8, sub: 0 }, key: KEY, kv: undefined })
-    assert.deepEqual(table.find({ main: 7, sub: 1 }), kv)
+    assert.deepEqual({ ...table.find({ main: 7, sub: 1 }) }, kv)
   })
 
   it('starts a new row when one is full, even within a revision', async () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { rangeOf } from '../../../../sim/chainfire/workload/requests.ts'
 import { type Bytes, keyBytes } from '../../../../src/base/bytes.ts'
 import { KvMachine, KvRestore } from '../../../../src/core/chainfire/kv/machine.ts'
-import { needsRow, pairOf, Selection } from '../../../../src/core/chainfire/kv/range.ts'
+import { Selection } from '../../../../src/core/chainfire/kv/range.ts'
 import {
   type PendingResult,
   type Result,
@@ -157,9 +157,10 @@ export class TestStore {
   *complete({ result, queries }: PendingResult, selection = new Selection()): Sliced<Result> {
     const pin = this.machine.pin(this.machine.compactRevision)
     yield* this.machine.select(queries, selection, this.io)
-    const pairs = selection.matches.map((each) =>
-      pairOf(each, needsRow(each) ? this.value(each) : undefined),
-    )
+    const pairs = Array.from({ length: selection.size }, (_, position) => {
+      const version = selection.versionToRead(position)
+      return selection.pairAt(position, version && this.value(version))
+    })
     pin.release()
     return withPairs(withTotals(result, selection.totals), selection.lengths, pairs)
   }
