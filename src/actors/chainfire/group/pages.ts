@@ -10,11 +10,8 @@ import type { RevisionRows } from '../rows.ts'
 
 type PageLimits = Pick<GroupLimits, 'pagePairs' | 'pageBytes'>
 
-/** Stands for the row of a pair that comes from the key index, and is not read. */
-const NO_ROW = -1
-
-/** Returns the positions from 0 on that fit in one page. If those are all positions, the response needs no cursor. */
-export function firstPage(
+/** Returns as many of the first positions as fit in one page. If the whole selection fits, the response needs no cursor. */
+export function positionsThatFit(
   selection: Selection,
   revisions: RevisionRows,
   limits: PageLimits,
@@ -37,14 +34,14 @@ export function endOfPage(
   const limit = Math.min(positions.length, from + pagePairs)
   if (limit - from <= 1) return limit
   let bytes = 0
-  let lastRow = NO_ROW
+  let lastRow: number | undefined
   let lastOperation = -1
   for (let to = from; to < limit; to++) {
     const position = positions[to] as number
     const row = rowAt(selection, position, revisions)
     const operation = selection.operationAt(position)
     // The versions that one operation takes from a row differ, so the row bounds their sum.
-    if (row === NO_ROW) bytes += selection.keyLengthAt(position)
+    if (row === undefined) bytes += selection.keyLengthAt(position)
     else if (row !== lastRow || operation !== lastOperation) bytes += revisions.bytesOf(row)
     if (bytes > pageBytes && to > from) return to
     lastRow = row
@@ -54,15 +51,15 @@ export function endOfPage(
 }
 
 /**
- * Returns all positions, with those of each row next to each other. Rows are in write order, so pages in key order would
- * each fetch the same rows again.
+ * Returns all positions, ordered so that the pairs of each row are adjacent. Rows are in write order, so pages in key order
+ * would each fetch the same rows again.
  */
 export function* groupByRow(
   selection: Selection,
   revisions: RevisionRows,
   budget: Budget,
 ): Sliced<number[]> {
-  const rows = new Map<number, number[]>()
+  const rows = new Map<number | undefined, number[]>()
   for (let position = 0; position < selection.size; position++) {
     if (budget.exhausted) yield
     budget.spend(2 * COST.visit)
@@ -76,7 +73,12 @@ export function* groupByRow(
   return grouped
 }
 
-function rowAt(selection: Selection, position: number, revisions: RevisionRows): number {
+/** Returns the row that holds a pair, or undefined if the key index has all that the request needs. */
+function rowAt(
+  selection: Selection,
+  position: number,
+  revisions: RevisionRows,
+): number | undefined {
   const version = selection.versionToRead(position)
-  return version === undefined ? NO_ROW : revisions.rowOf(version)
+  return version === undefined ? undefined : revisions.rowOf(version)
 }

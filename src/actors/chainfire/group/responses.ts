@@ -21,7 +21,7 @@ import type { KeyValue, KvError, RevisionHeader } from '../../../core/chainfire/
 import type { ReadIo } from '../../../core/chainfire/kv/view.ts'
 import type { Caller, SenderOf, Task } from '../../../runtime/index.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
-import { endOfPage, firstPage, groupByRow } from './pages.ts'
+import { endOfPage, groupByRow, positionsThatFit } from './pages.ts'
 import type { Answer, GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'
@@ -205,7 +205,7 @@ export class Responses {
     if (typeof pending === 'string') return pending
     yield* kv.select(pending.queries, selection, this.io)
     const result = withTotals(pending.result, selection.totals)
-    const page = firstPage(selection, revisions, options.limits)
+    const page = positionsThatFit(selection, revisions, options.limits)
     // This pays for fetching and sending the pairs.
     this.io.budget.spend(COST.read + COST.write * page.length)
     const isPaged = page.length < selection.size
@@ -322,13 +322,19 @@ export class Responses {
     onPairs: (pairs: readonly KeyValue[]) => void,
   ): void {
     const { selection } = response
-    const wanted = positions.map((position) => selection.versionToRead(position))
-    const versions = wanted.filter((version) => version !== undefined)
+    const toRead = positions.map((position) => selection.versionToRead(position))
+    const versions = toRead.filter((version) => version !== undefined)
     const caches = versions.length <= MAX_CACHED_PAIRS ? 'popular' : 'none'
     this.#values.get(versions, caches, (stored) => {
+      if (stored === undefined) {
+        this.#fail(response, caller, 'no-leader')
+        return
+      }
       let next = 0
-      if (stored === undefined) this.#fail(response, caller, 'no-leader')
-      else onPairs(positions.map((each, i) => selection.pairAt(each, wanted[i] && stored[next++])))
+      const storedPairs = toRead.map((version) =>
+        version === undefined ? undefined : stored[next++],
+      )
+      onPairs(positions.map((position, i) => selection.pairAt(position, storedPairs[i])))
     })
   }
 }

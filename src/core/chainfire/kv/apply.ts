@@ -313,7 +313,7 @@ class WriteTxn {
     this.#writeTombstone(text, history)
   }
 
-  /** The key must not be attached to a lease. */
+  /** Records the deletion of a key. The caller must already have detached the key from its lease. */
   #writeTombstone(text: KeyText, history: KeyHistory): void {
     const state = this.#state
     const revisionId = { main: this.#main, sub: this.#changes++ }

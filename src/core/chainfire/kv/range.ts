@@ -30,7 +30,7 @@ interface Match extends RevisionId {
   value: Bytes
 }
 
-/** The estimated memory of a match beyond its key. It is less for a match that is kept only as numbers. */
+/** The bytes that are charged for each match, in addition to its key. This overestimates a match that `Selection` keeps only as numbers. */
 const MATCH_BYTES = 128
 const NUMBERS_PER_MATCH = 3
 /** A sort with a limit drops its surplus whenever it has twice the limit, or at least this many. */
@@ -38,10 +38,11 @@ const MIN_SORT_BUFFER = 64
 
 /**
  * The versions that a result consists of. Each has a position, which is the place of its pair among all pairs of the result.
- * The driver of a selection bounds `bytes` between slices.
+ * A selection does not limit its own size. Its caller checks `bytes` after each slice, and fails a response that is too large.
  *
  * A selection lives until the last page of its response is sent. It keeps a version as three numbers, because an object for
- * each of 200,000 keys would outlive the young generation, and make V8 collect the whole heap.
+ * each key of a large range would be costly for the garbage collector. Only if a request asks for keys without values does it
+ * also keep each `Match`, from which it can usually build the pair without a read.
  */
 export class Selection {
   /** The estimated memory of the matches, and of the candidates of the current query. */
@@ -49,10 +50,10 @@ export class Selection {
   readonly totals = new Map<number, RangeTotals>()
   /** The number of matches of each operation: see `withPairs`. */
   readonly lengths: number[] = []
-  /** `main`, `sub` and `operation` of each version, in order of position. */
+  /** Three numbers for each position: the version's revision (`main` and `sub`), and the index of the operation that selected it. */
   readonly #numbers: number[] = []
-  /** The matches of which only the key is requested, by position. The index can often supply such a pair without a read. */
-  readonly #keyMatches: (Match | undefined)[] = []
+  /** The matches of keys-only requests, by position. The array has holes at the other positions. */
+  readonly #keysOnlyMatches: (Match | undefined)[] = []
 
   /** The number of versions. Their positions count from 0. */
   get size(): number {
@@ -82,26 +83,26 @@ export class Selection {
 
   /** Returns the version that must be read for a pair, or undefined if the index has all that is requested. */
   versionToRead(position: number): RevisionId | undefined {
-    if (this.#keyMatches[position]?.lease !== undefined) return undefined
+    if (this.#keysOnlyMatches[position]?.lease !== undefined) return undefined
     const at = position * NUMBERS_PER_MATCH
     return { main: this.#numbers[at] as number, sub: this.#numbers[at + 1] as number }
   }
 
-  /** Returns the number of the operation that a pair belongs to. */
+  /** Returns the index, within its transaction, of the operation that selected a pair. */
   operationAt(position: number): number {
     return this.#numbers[position * NUMBERS_PER_MATCH + 2] as number
   }
 
   /** Returns the length in bytes of the key of a pair that has no `versionToRead`. */
   keyLengthAt(position: number): number {
-    return this.#keyMatchAt(position).key.length
+    return this.#keysOnlyMatchAt(position).key.length
   }
 
-  /** Builds a pair. `stored` is the content of its `versionToRead`, if it has one. */
+  /** Returns the pair at `position`. Pass the pair that was read for its `versionToRead`, or undefined if there was nothing to read. */
   pairAt(position: number, stored: KeyValue | undefined): KeyValue {
     if (stored !== undefined)
-      return this.#keyMatches[position] ? { ...stored, value: EMPTY } : stored
-    const match = this.#keyMatchAt(position)
+      return this.#keysOnlyMatches[position] ? { ...stored, value: EMPTY } : stored
+    const match = this.#keysOnlyMatchAt(position)
     return {
       key: keyBytes(match.key),
       value: EMPTY,
@@ -112,13 +113,16 @@ export class Selection {
     }
   }
 
-  #keyMatchAt(position: number): Match {
-    return must(this.#keyMatches[position], 'a pair that is not read is a pair without a value')
+  #keysOnlyMatchAt(position: number): Match {
+    return must(
+      this.#keysOnlyMatches[position],
+      'only a keys-only match is answered without reading its row',
+    )
   }
 
   #append(match: Match): void {
     match.value = EMPTY
-    if (match.keysOnly) this.#keyMatches[this.size] = match
+    if (match.keysOnly) this.#keysOnlyMatches[this.size] = match
     this.#numbers.push(match.main, match.sub, match.operation)
   }
 }
@@ -206,7 +210,7 @@ class RangeScan {
       const slot = this.#visit(history)
       if (slot < 0) return true
       if (this.#matched > this.#limit) rest = key
-      else onMatch(this.#match(key, history, slot))
+      else onMatch(this.#createMatch(key, history, slot))
       return rest === undefined
     })
     if (rest !== undefined && !this.#span.single) {
@@ -222,7 +226,7 @@ class RangeScan {
     for (let span = this.#span, ended = false; !ended; ) {
       ended = yield* walkIndex(index, span, budget, (key, history) => {
         const slot = this.#visit(history)
-        if (slot >= 0) this.#found.push(this.#match(key, history, slot))
+        if (slot >= 0) this.#found.push(this.#createMatch(key, history, slot))
         if (this.#found.length < capacity) return true
         span = { ...span, from: successor(key) }
         return false
@@ -245,8 +249,8 @@ class RangeScan {
     return slot
   }
 
-  /** Describes a version as a match, and adds its memory to the selection's. */
-  #match(key: KeyText, history: KeyHistory, slot: number): Match {
+  /** Creates the match for a version, and adds its estimated size to the selection's `bytes`. */
+  #createMatch(key: KeyText, history: KeyHistory, slot: number): Match {
     const { request, operation } = this.#query
     const { keysOnly, sortTarget } = request
     const view = this.#view

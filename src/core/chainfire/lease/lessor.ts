@@ -137,8 +137,9 @@ export class Lessor {
   }
 
   /**
-   * Detaches the keys of a lease in order, and passes each to `onDetached`, until that returns false or no key is left.
-   * `onDetached` must not use the lessor. For a revoke, this is much cheaper than to call `attach` for each key.
+   * Detaches a lease's keys in key order, and calls `onDetached` for each. It stops after a key for which `onDetached` returns false.
+   * `onDetached` must not use the lessor, because the keys leave the lease's map only at the end, in one step. That is cheaper
+   * than detaching each key with `attach`.
    */
   detachKeys(id: bigint, onDetached: (key: KeyText, history: KeyHistory) => boolean): void {
     const keys = mutableKeys(this.#leases.get(id))

@@ -96,7 +96,7 @@ describe('the revisions table', () => {
     assert.deepEqual(await table.content(), [['7.0', '7.1', '8.0']])
     const [first, second, third] = await table.reload()
     const { kv } = put(7) as Extract<VersionWrite, { row: 'put' }>
-    // The copies are plain objects, whereas a pair that is read from a row is a `TransientPair`.
+    // `deepEqual` compares prototypes, so each `TransientPair` is first copied into a plain object.
     assert.deepEqual(
       { ...first, kv: { ...first?.kv } },
       { revisionId: { main: 7, sub: 0 }, key: KEY, kv },
