@@ -10,15 +10,30 @@ import { loadLogin } from './iam/login-file.ts'
 import type { ConfiguredNode } from './node-configs.ts'
 import { printNotice } from './output.ts'
 
-/** A new cluster writes its bootstrap credential within this time of its start. */
-const STARTUP_MS = 10_000
+/** A new cluster writes its bootstrap credential within this time after a majority of its nodes have met. */
+const CREDENTIAL_WAIT_MS = 10_000
+
+/** Returns the bootstrap credential of one of `nodes`, or undefined if none has it. */
+type CredentialSource = (nodes: readonly ConfiguredNode[]) => Promise<string | undefined>
 
 /**
  * Points `command` at the nodes whose config files are in the working directory, by setting its endpoints and TLS
  * flags. If those nodes use IAM and the user has no credential, it also sets `--token` to their bootstrap credential.
  * Does nothing if the user has given endpoints.
  */
-export async function useLocalNode(command: Command): Promise<void> {
+export function useLocalNode(command: Command): Promise<void> {
+  return pointAtLocalNodes(command, credentialAfterStart)
+}
+
+/** Like `useLocalNode`, but for a command that cannot work without the bootstrap credential, and therefore always waits for it. */
+export function useLocalNodeToBootstrap(command: Command): Promise<void> {
+  return pointAtLocalNodes(command, awaitedCredential)
+}
+
+async function pointAtLocalNodes(
+  command: Command,
+  bootstrapCredential: CredentialSource,
+): Promise<void> {
   if (command.getOptionValueSource('endpoints') !== 'default') return
   // Loaded on demand, because the config's schema takes long to load.
   const { findNodeConfigs } = await import('./node-configs.ts')
@@ -90,19 +105,50 @@ function textOf(path: string | undefined): string {
   }
 }
 
-async function bootstrapCredential(nodes: readonly ConfiguredNode[]): Promise<string | undefined> {
-  const files = nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
+/** Waits for the credential only if the nodes have just started, so that a user who has forgotten a token gets the error at once. */
+function credentialAfterStart(nodes: readonly ConfiguredNode[]): Promise<string | undefined> {
   const startedMs = nodes.map(
     ({ file, config }) => modifiedMs(join(config.data, 'ready.json')) || modifiedMs(file),
   )
   // A node that has joined lists no initial members, and its cluster is not new.
   const mayBeNew = nodes.some(({ config }) => config.cluster.nodes.length > 0)
-  const deadlineMs = mayBeNew ? Math.min(Date.now(), Math.max(...startedMs)) + STARTUP_MS : 0
-  for (; ; await pause(100)) {
-    const [newest] = files.filter(modifiedMs).sort((a, b) => modifiedMs(b) - modifiedMs(a))
-    if (newest !== undefined) return readFileSync(newest, 'utf8').trim()
-    if (Date.now() >= deadlineMs) return undefined
+  const sinceMs = Math.min(Date.now(), Math.max(...startedMs))
+  return pollCredential(nodes, mayBeNew ? sinceMs + CREDENTIAL_WAIT_MS : 0)
+}
+
+/**
+ * Waits for the credential however long ago the nodes started. A cluster may form long after its first node has
+ * started, for example once the names of its pods resolve, and it reports that it is ready before the file exists.
+ */
+async function awaitedCredential(nodes: readonly ConfiguredNode[]): Promise<string | undefined> {
+  const existing = readCredential(nodes)
+  if (existing !== undefined) return existing
+  printNotice(`waiting up to ${CREDENTIAL_WAIT_MS / 1000} s for the bootstrap credential`)
+  const credential = await pollCredential(nodes, Date.now() + CREDENTIAL_WAIT_MS)
+  if (credential === undefined) {
+    printNotice(
+      'plasma: no node in this directory has a bootstrap credential that you can read. Only one member writes it, once a majority of the members are running, so try the other members.',
+    )
   }
+  return credential
+}
+
+/** `deadlineMs` is in Unix milliseconds. The files are read at least once. */
+async function pollCredential(
+  nodes: readonly ConfiguredNode[],
+  deadlineMs: number,
+): Promise<string | undefined> {
+  for (; ; await pause(100)) {
+    const credential = readCredential(nodes)
+    if (credential !== undefined || Date.now() >= deadlineMs) return credential
+  }
+}
+
+/** Returns the newest bootstrap credential in the nodes' data directories. */
+function readCredential(nodes: readonly ConfiguredNode[]): string | undefined {
+  const files = nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
+  const [newest] = files.filter(modifiedMs).sort((a, b) => modifiedMs(b) - modifiedMs(a))
+  return newest && readFileSync(newest, 'utf8').trim()
 }
 
 /** 0 if the file does not exist, or belongs to another user. */

@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import { loadConfig } from '../../node/config/load.ts'
 import { requestRecovery } from '../../node/offline/recovery.ts'
 import { collect } from '../flags.ts'
-import { useLocalNode } from '../local-node.ts'
+import { useLocalNodeToBootstrap } from '../local-node.ts'
 import { withAdminSession, withClusterFlags } from '../session.ts'
 
 export function addBootstrapCommand(iam: Command): void {
@@ -16,7 +16,7 @@ export function addBootstrapCommand(iam: Command): void {
     .description(
       "Create the first administrator and print its API key (run it in the node's directory, or pass its bootstrap-credential as --token)",
     )
-    .hook('preAction', useLocalNode)
+    .hook('preAction', useLocalNodeToBootstrap)
   withClusterFlags(command).action(
     withAdminSession(async ({ client, out }, _, id = '') => {
       const record = { id, title: '', disabled: false, deleted: false }
