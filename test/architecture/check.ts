@@ -30,31 +30,33 @@ const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string
   'test tiers': ['node', 'test/runner/check.ts'],
 }
 
-/** Runs the checks, one per core at a time. Prints each result, with the command's output if it failed. */
-export async function runChecks(): Promise<CheckResult[]> {
-  const queue = Object.entries(CHECKS)
+/**
+ * Runs the checks, one per core at a time, and prints each result. It prints all the output of a command that fails,
+ * and only the lines that begin with `warning: ` of a command that passes.
+ */
+export async function runChecks(checks = CHECKS): Promise<CheckResult[]> {
+  const queue = Object.entries(checks)
   const results: CheckResult[] = []
   const runLane = async (): Promise<void> => {
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       const [name, [program, ...args]] = next
       const start = performance.now()
-      const failure = await failureOf(join(ROOT, 'node_modules/.bin', program), args)
-      const passed = failure === undefined
+      const { passed, output } = await run(join(ROOT, 'node_modules/.bin', program), args)
       const seconds = ((performance.now() - start) / 1000).toFixed(1)
       console.log(`${passed ? '✓' : '✗'} ${name} (${seconds} s)`)
-      if (!passed) console.log(failure.trimEnd().replace(/^/gm, '    '))
-      results.push({ name, error: failure })
+      for (const line of output.trimEnd().split('\n'))
+        if (!passed || line.startsWith('warning: ')) console.log(`    ${line}`)
+      results.push({ name, error: passed ? undefined : output })
     }
   }
   await Promise.all(Array.from({ length: availableParallelism() }, runLane))
   return results
 }
 
-/** Undefined if the program succeeds. */
-const failureOf = (program: string, args: readonly string[]): Promise<string | undefined> =>
-  new Promise((resolve) =>
+const run = (program: string, args: readonly string[]) =>
+  new Promise<{ passed: boolean; output: string }>((resolve) =>
     execFile(program, args, { cwd: ROOT }, (error, stdout, stderr) =>
-      resolve(error === null ? undefined : stdout + stderr || error.message),
+      resolve({ passed: error === null, output: stdout + stderr || (error?.message ?? '') }),
     ),
   )
 
