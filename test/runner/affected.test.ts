@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { findAffected } from './affected.ts'
-import { changedSince, countCommits, recentChanges } from './git.ts'
+import { changedSince, commitTimes, recentChanges } from './git.ts'
 import { EXTRA_PATHS, NOT_PATHS } from './graph.ts'
 import { allTests, isQuick } from './parts.ts'
 
@@ -16,8 +16,12 @@ function repositoryOf(files: Record<string, string>) {
   const root = mkdtempSync(join(tmpdir(), 'plasma-changed-'))
   after(() => rmSync(root, { recursive: true }))
   const identity = ['-c', 'user.name=a', '-c', 'user.email=a@b', '-c', 'commit.gpgsign=false']
-  const git = (command: string) =>
-    execFileSync('git', [...identity, ...command.split(' ')], { cwd: root, stdio: 'pipe' })
+  const git = (command: string, committerTime = 1_000_000_000) =>
+    execFileSync('git', [...identity, ...command.split(' ')], {
+      cwd: root,
+      stdio: 'pipe',
+      env: { ...process.env, GIT_COMMITTER_DATE: `${committerTime} +0000` },
+    })
   const write = (path: string, text = path) => {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), text)
@@ -39,7 +43,7 @@ it('finds committed, staged, unstaged and untracked changes since the merge base
   assert.throws(() => changedSince(root, 'mian'), /there is no commit mian/)
 })
 
-it('lists recent changes from the newest, with a merge as one change', () => {
+it('lists recent changes and the times of commits, with a merge as one commit', () => {
   const { root, git, write } = repositoryOf({ a: 'a' })
   function commit(file: string): void {
     write(file)
@@ -50,10 +54,10 @@ it('lists recent changes from the newest, with a merge as one change', () => {
   for (const file of ['b/b', 'c']) commit(file)
   git('switch main')
   commit('d')
-  git('merge work -m merge')
+  git('merge work -m merge', 1_000_000_060)
   write('uncommitted')
   assert.deepEqual(recentChanges(root, 2), [['uncommitted'], ['b/b', 'c'], ['d']])
-  assert.equal(countCommits(root), 4)
+  assert.deepEqual(commitTimes(root), [1_000_000_000, 1_000_000_000, 1_000_000_000, 1_000_000_060])
 })
 
 describe('a change', () => {

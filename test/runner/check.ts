@@ -8,6 +8,7 @@ import { type Costs, estimateSeconds, formatMinutes, type Load, readCosts } from
 import { coveredBy } from './covers.ts'
 import {
   BUDGET_SECONDS,
+  baseSeconds,
   type GatePlan,
   planGate,
   RESERVED_FOR_CHANGES_SECONDS,
@@ -29,18 +30,21 @@ export interface Repository {
   readonly coveredBy: (test: string) => readonly string[]
 }
 
-/** Returns a message for each problem, which says how to fix it. */
-export function checkTiers(repository: Repository): string[] {
+/** Returns a message for each finding, which says how to fix it. Problems fail the check, and warnings do not. */
+export function checkTiers(repository: Repository): { problems: string[]; warnings: string[] } {
   const { tests, costs } = repository
-  const plans = Array.from({ length: ROTATION_SHARES }, (_, commitCount) =>
-    planGate({ tests, costs: costs.normal, commitCount, changes: [], affectedBy: () => [] }),
+  const plans = Array.from({ length: ROTATION_SHARES }, (_, share) =>
+    planGate({ tests, costs: costs.normal, share, changes: [], affectedBy: () => [] }),
   )
-  return [
-    ...checkEveryTestRuns(repository, plans),
-    ...checkDeclarations(repository),
-    ...checkSourceIsCovered(repository),
-    ...checkCosts(repository, plans),
-  ]
+  return {
+    problems: [
+      ...checkEveryTestRuns(repository, plans),
+      ...checkDeclarations(repository),
+      ...checkSourceIsCovered(repository),
+      ...checkCosts(repository),
+    ],
+    warnings: [...checkShares(repository, plans)],
+  }
 }
 
 function* checkEveryTestRuns({ files, tests }: Repository, plans: readonly GatePlan[]) {
@@ -48,7 +52,8 @@ function* checkEveryTestRuns({ files, tests }: Repository, plans: readonly GateP
     if (/\.(test|spec)\.[cm]?[jt]sx?$/.test(file) && file !== MUTANTS_FILE && !tests.includes(file))
       yield `${file} belongs to no tier. Name it *.test.ts, and put it under test or examples.`
   }
-  const reached = new Set(plans.flatMap(selectedBy))
+  // `checkShares` warns about the tests that are over the budget.
+  const reached = new Set(plans.flatMap((plan) => [...selectedBy(plan), ...plan.overBudget]))
   for (const test of tests) {
     if (!isQuick(test) && !reached.has(test))
       yield `The gate's rotation never reaches ${test}. Fix planGate in test/runner/gate.ts.`
@@ -82,16 +87,15 @@ function* checkSourceIsCovered({ files, tests, coveredBy }: Repository) {
     yield `No test of real processes covers ${inFolder.join(', ')}. Add ${folder} to the @covers line of a test that uses it.`
 }
 
-function* checkCosts({ tests, costs }: Repository, plans: readonly GatePlan[]) {
+function* checkCosts({ tests, costs }: Repository) {
   for (const test of tests) {
     if (!isLight(test) && !isMutant(test) && costs.normal[test] === undefined)
       yield `${test} has no recorded cost. Run: npm test -- --record ${test}`
   }
-  const gateSeconds =
-    Math.max(...plans.map(({ seconds }) => seconds)) + RESERVED_FOR_CHANGES_SECONDS
+  const gateSeconds = baseSeconds(tests, costs.normal) + RESERVED_FOR_CHANGES_SECONDS
   if (gateSeconds > BUDGET_SECONDS) {
-    yield `The gate needs ${formatMinutes(gateSeconds)}, but its budget is ${formatMinutes(BUDGET_SECONDS)}. ` +
-      'Rename a costly quick test to *.slow.test.ts, split the longest test, or raise ROTATION_SHARES in test/runner/gate.ts.'
+    yield `The gate needs ${formatMinutes(gateSeconds)} even without its rotation, but its budget is ${formatMinutes(BUDGET_SECONDS)}. ` +
+      'Rename a costly quick test to *.slow.test.ts, or shorten a smoke test.'
   }
   for (const part of PARTS) {
     const seconds = estimateSeconds(
@@ -105,13 +109,25 @@ function* checkCosts({ tests, costs }: Repository, plans: readonly GatePlan[]) {
   }
 }
 
+function* checkShares({ costs }: Repository, plans: readonly GatePlan[]) {
+  for (const { share, seconds, overBudget } of plans) {
+    const gateSeconds =
+      seconds + estimateSeconds(overBudget, costs.normal) + RESERVED_FOR_CHANGES_SECONDS
+    if (gateSeconds <= BUDGET_SECONDS) continue
+    const leftOut = overBudget.length === 0 ? '' : `, and leaves out ${overBudget.join(', ')}`
+    yield `With share ${share + 1} of the rotation, the gate needs ${formatMinutes(gateSeconds)}, but its budget is ${formatMinutes(BUDGET_SECONDS)}. ` +
+      `It has less time for recent changes${leftOut}. Split the share's longest test, or raise ROTATION_SHARES in test/runner/gate.ts.`
+  }
+}
+
 if (import.meta.main) {
-  const problems = checkTiers({
+  const { problems, warnings } = checkTiers({
     files: filesOf(ROOT),
     tests: allTests(),
     costs: { normal: readCosts('normal'), full: readCosts('full') },
     coveredBy: (test) => coveredBy(ROOT, test),
   })
+  for (const warning of warnings) console.error(`warning: ${warning}`)
   for (const problem of problems) console.error(problem)
   process.exitCode = problems.length === 0 ? 0 : 1
 }

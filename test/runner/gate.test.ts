@@ -2,11 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import fc from 'fast-check'
 import { stagesOf } from './batches.ts'
 import { checkTiers, type Repository } from './check.ts'
-import { estimateSeconds } from './costs.ts'
+import { type Costs, estimateSeconds } from './costs.ts'
 import {
   BUDGET_SECONDS,
+  currentShare,
   describePlan,
   type GateInput,
   planGate,
@@ -33,12 +35,12 @@ describe('the gate', () => {
     iam: FILES.slice(60, 90),
     docs: [QUICK],
   }
-  const plan = (changes: GateInput['changes'], commitCount = 0) =>
+  const plan = (changes: GateInput['changes'], share = 0) =>
     planGate({
       tests,
       costs,
       changes,
-      commitCount,
+      share,
       affectedBy: (file) => AFFECTED[file as keyof typeof AFFECTED],
     })
   const missing = (wanted: readonly string[], changes: GateInput['changes']) => {
@@ -47,7 +49,7 @@ describe('the gate', () => {
   }
 
   it('runs the smoke tests for every commit, and each other test once per rotation', () => {
-    const plans = Array.from({ length: ROTATION_SHARES }, (_, i) => plan([], 1234 + i))
+    const plans = Array.from({ length: ROTATION_SHARES }, (_, i) => plan([], i))
     for (const { smoke } of plans) assert.deepEqual(smoke, SMOKE_TESTS)
     assert.deepEqual(
       plans.flatMap(({ rotation }) => rotation).sort(),
@@ -88,6 +90,94 @@ describe('the gate', () => {
     const changes = [...Array(20).fill(['docs']), ['raft'], ...Array(10).fill(['iam'])]
     assert.deepEqual(missing(AFFECTED.raft, changes), [])
     assert.notDeepEqual(missing(AFFECTED.iam, changes), [])
+  })
+})
+
+describe('the shares of the rotation', () => {
+  const plansOf = (costs: Costs) =>
+    Array.from({ length: ROTATION_SHARES }, (_, share) =>
+      planGate({ tests: Object.keys(costs), costs, share, changes: [], affectedBy: () => [] }),
+    )
+  const sharesOf = (costs: Costs) => plansOf(costs).map(({ rotation }) => rotation)
+
+  it('differ from their average cost by at most one test, and mix the kinds of tests', () => {
+    // A timed test runs alone, so it adds 60 seconds to a run where the other two kinds add 30 and 1.
+    const kinds = [numbered(40, (i) => `test/cluster/t${i}.timed.test.ts`), FILES, MUTANTS]
+    const mixed = Object.fromEntries(
+      kinds.flat().map((test) => [test, MUTANTS.includes(test) ? 2 : 60]),
+    )
+    const average = estimateSeconds(kinds.flat(), mixed) / ROTATION_SHARES
+    for (const share of sharesOf(mixed)) {
+      assert.ok(Math.abs(estimateSeconds(share, mixed) - average) <= 60)
+      assert.ok(kinds.every((kind) => kind.some((test) => share.includes(test))))
+    }
+  })
+
+  it('include the tests that cost nothing', () => {
+    const free = { ...Object.fromEntries(MUTANTS.map((test) => [test, 0])), 'mutants/costly': 1 }
+    assert.equal(sharesOf(free).flat().length, MUTANTS.length + 1)
+  })
+
+  it('pass at most one test across each cut when a cheap test is added or measured again', () => {
+    const before = sharesOf(costs)
+    // No test costs less than 20 seconds, so a cut that moves by less cannot pass two of them.
+    for (const changed of ['test/cli/new.test.ts', 'mutants/new', ...MUTANTS.slice(0, 3)]) {
+      const after = sharesOf({ ...costs, [changed]: (costs[changed] ?? 0) + 19 })
+      const moved = before.flatMap((share, i) => share.filter((test) => !after[i]?.includes(test)))
+      assert.ok(moved.length < ROTATION_SHARES, `${changed} moved ${moved}`)
+    }
+  })
+
+  it('are cut to the budget if they are too heavy', () => {
+    const plans = plansOf({ ...costs, 'test/cli/huge.test.ts': 2 * BUDGET_SECONDS })
+    for (const { seconds } of plans) assert.ok(seconds <= BUDGET_SECONDS)
+    assert.deepEqual(
+      plans.flatMap(({ overBudget }) => overBudget),
+      ['test/cli/huge.test.ts'],
+    )
+  })
+})
+
+describe('the turn of a share', () => {
+  const MINUTE = 60
+  const HOUR = 60 * MINUTE
+  /** Returns the share for a history whose commits are separated by these gaps, in seconds. */
+  function shareAfter(gaps: readonly number[]): number {
+    let time = 1_000_000_000
+    return currentShare([0, ...gaps].map((gap) => (time += gap)))
+  }
+  const halfHours = (count: number): number[] => Array(count).fill(30 * MINUTE)
+
+  it('lasts for three and a half hours of work, and comes again after all the others', () => {
+    assert.equal(shareAfter([]), 0)
+    assert.equal(shareAfter([...halfHours(6), 30 * MINUTE - 1]), 0)
+    for (let turn = 1; turn <= 2 * ROTATION_SHARES; turn++)
+      assert.equal(shareAfter(halfHours(7 * turn)), turn % ROTATION_SHARES)
+  })
+
+  it('counts a long pause as half an hour, and a step back in time as nothing', () => {
+    assert.equal(shareAfter([...halfHours(5), 30 * MINUTE - 1, 100 * HOUR]), 0)
+    assert.equal(shareAfter([...halfHours(6), 100 * HOUR]), 1)
+    assert.equal(shareAfter([...halfHours(6), -HOUR]), 0)
+    assert.equal(shareAfter([...halfHours(7), -HOUR]), 1)
+  })
+
+  it('is never skipped by submissions of up to three hours of work, whatever the pauses between them', () => {
+    const submission = fc.record({
+      pause: fc.integer({ min: -HOUR, max: 1000 * HOUR }),
+      work: fc.integer({ min: 0, max: 3 * HOUR }),
+      gapCount: fc.integer({ min: 1, max: 40 }),
+    })
+    fc.assert(
+      fc.property(fc.array(submission, { maxLength: 40, size: 'max' }), (submissions) => {
+        const gaps: number[] = []
+        for (const { pause, work, gapCount } of submissions) {
+          const previous = shareAfter(gaps)
+          gaps.push(pause, ...Array(gapCount).fill(Math.floor(work / gapCount)))
+          assert.ok([previous, (previous + 1) % ROTATION_SHARES].includes(shareAfter(gaps)))
+        }
+      }),
+    )
   })
 })
 
@@ -132,21 +222,30 @@ describe('the check of the tiers', () => {
       /--record test\/cli\/new/,
     ],
     'quick tests that leave no time for changes': [
-      costing('normal', QUICK, 3000),
-      /The gate needs/,
-    ],
-    'a test that no share of the rotation has time for': [
-      costing('normal', first, 3000),
+      costing('normal', QUICK, 4000),
       /The gate needs/,
     ],
     'a part that takes too long': [costing('full', first, 3000), /of the full tier needs/],
   }
 
-  it('accepts a valid repository', () => assert.deepEqual(checkTiers(valid), []))
+  it('accepts a valid repository', () =>
+    assert.deepEqual(checkTiers(valid), { problems: [], warnings: [] }))
+
+  for (const [name, seconds, message] of [
+    ['leaves too little time for changes', 2400, /share \d+ .* less time for recent changes\./],
+    ['does not fit into the budget', 5000, /share \d+ .* leaves out test\/cluster\/a0.test.ts\./],
+  ] as const) {
+    it(`only warns about a share that ${name}`, () => {
+      const { problems, warnings } = checkTiers({ ...valid, ...costing('normal', first, seconds) })
+      assert.deepEqual(problems, [])
+      assert.equal(warnings.length, 1)
+      assert.match(warnings.join(), message)
+    })
+  }
 
   for (const [name, [change, message]] of Object.entries(CASES)) {
     it(`reports ${name}`, () => {
-      const [problem = '', ...others] = checkTiers({ ...valid, ...change })
+      const [problem = '', ...others] = checkTiers({ ...valid, ...change }).problems
       assert.match(problem, message)
       assert.deepEqual(others, [])
     })

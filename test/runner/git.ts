@@ -28,9 +28,12 @@ export function changedSince(root: string, ref: string): string[] {
 export const isShallow = (root: string): boolean =>
   git(root, 'rev-parse', '--is-shallow-repository')[0]?.trim() === 'true'
 
-/** Returns the number of commits that lead to the current one, including itself. A merge counts as one. */
-export const countCommits = (root: string): number =>
-  Number(git(root, 'rev-list', '--count', '--first-parent', 'HEAD')[0])
+/** Returns the committer date of each commit up to the current one, in seconds, oldest first. A merge counts as one. */
+export function commitTimes(root: string): number[] {
+  const format = ['--no-commit-header', '--format=%ct']
+  const [times = ''] = git(root, 'rev-list', '--first-parent', '--reverse', ...format, 'HEAD')
+  return times.trim().split('\n').map(Number)
+}
 
 /**
  * Returns the uncommitted files, and then the files of each of the last `count` commits, newest first. A merge counts

@@ -4,8 +4,8 @@ import { normalize, relative, resolve } from 'node:path'
 import { byRelevance, findAffected } from './affected.ts'
 import { type Costs, describeCost, takeWithin } from './costs.ts'
 import { expandFeature, FEATURES } from './features.ts'
-import { describePlan, planGate, RECENT_COMMITS, selectedBy } from './gate.ts'
-import { countCommits, filesOf, isShallow, recentChanges } from './git.ts'
+import { currentShare, describePlan, planGate, RECENT_COMMITS, selectedBy } from './gate.ts'
+import { commitTimes, filesOf, isShallow, recentChanges } from './git.ts'
 import { matching } from './graph.ts'
 import { isMutant, MUTANTS_FILE, PARTS, partOf, ROOT } from './parts.ts'
 
@@ -72,7 +72,13 @@ export async function selectForGate(tests: readonly string[], costs: Costs): Pro
     )
   const changes = recentChanges(ROOT, RECENT_COMMITS)
   const affectedBy = await findAffected(ROOT, tests, [...new Set(changes.flat())])
-  const plan = planGate({ tests, costs, changes, affectedBy, commitCount: countCommits(ROOT) })
+  const plan = planGate({
+    tests,
+    costs,
+    changes,
+    affectedBy,
+    share: currentShare(commitTimes(ROOT)),
+  })
   console.error(describePlan(plan, costs))
   return selectedBy(plan).sort()
 }
