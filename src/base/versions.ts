@@ -15,8 +15,11 @@ export const FIRST_VERSION = 23
 /** The cluster version of Plasma 0.5. A format that 0.4.0 cannot read is written only from this version on. */
 export const VERSION_0_5 = 24
 
+/** The cluster version of Plasma 0.6. A format that 0.5.0 cannot read is written only from this version on. */
+export const VERSION_0_6 = 25
+
 /** The cluster versions of this build. In a release, `min` is the `max` of the previous minor release. */
-export const VERSIONS: VersionRange = { min: 23, max: 24 }
+export const VERSIONS: VersionRange = { min: 24, max: 25 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max
