@@ -32,12 +32,15 @@ export function concatBytes(...parts: readonly Bytes[]): Bytes {
   return result
 }
 
+/** Returns a copy that shares no memory with `bytes`. Use it instead of `slice`, which does not copy a `Buffer`. */
+export const copyBytes = (bytes: Bytes): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)
+
 /**
  * Copies `bytes` unless it spans its entire buffer. The result can be transferred to another
  * thread.
  */
 export function exactBytes(bytes: Bytes): Bytes {
-  return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
+  return bytes.byteLength === bytes.buffer.byteLength ? bytes : copyBytes(bytes)
 }
 
 /**
@@ -45,7 +48,7 @@ export function exactBytes(bytes: Bytes): Bytes {
  * buffer.
  */
 export function ownBytes(bytes: Bytes): Bytes {
-  return 2 * bytes.byteLength >= bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
+  return 2 * bytes.byteLength >= bytes.buffer.byteLength ? bytes : copyBytes(bytes)
 }
 
 /**
@@ -56,7 +59,7 @@ export function prefixEnd(prefix: Bytes): Bytes | undefined {
   for (let i = prefix.length - 1; i >= 0; i--) {
     const byte = prefix[i] as number
     if (byte < 0xff) {
-      const end = prefix.slice(0, i + 1)
+      const end = copyBytes(prefix.subarray(0, i + 1))
       end[i] = byte + 1
       return end
     }

@@ -132,7 +132,7 @@ function decompress(body: Bytes): Bytes {
   const maxOutputLength = MAX_FRAME_BYTES - HEADER_BYTES
   try {
     const { buffer, byteOffset, length } = zstdDecompressSync(body, { maxOutputLength })
-    // Not a Buffer, whose `slice` returns a view where callers expect a copy.
+    // Return a plain Uint8Array, like the body of a frame that is not compressed.
     return new Uint8Array(buffer, byteOffset, length)
   } catch {
     throw new MalformedMessage('frame.body', `zstd data of at most ${maxOutputLength} bytes`)

@@ -5,7 +5,7 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
-import { type Bytes, concatBytes } from '../../src/base/bytes.ts'
+import { type Bytes, concatBytes, copyBytes } from '../../src/base/bytes.ts'
 import { pack, unpack } from '../../src/base/msgpack.ts'
 import { MalformedMessage } from '../../src/base/schema.ts'
 import {
@@ -68,7 +68,7 @@ describe('frames', () => {
       zstdCompressSync(new Uint8Array(MAX_FRAME_BYTES)),
     )
     assert.throws(() => decodeFrame(bomb, 0), MalformedMessage)
-    assert.throws(() => decodeFrame(short.slice(0, -3), 0), MalformedMessage)
+    assert.throws(() => decodeFrame(copyBytes(short.subarray(0, -3)), 0), MalformedMessage)
     const notZstd = concatBytes(short.subarray(0, 8), Uint8Array.of(1, 2, 3))
     assert.throws(() => decodeFrame(notZstd, 0), MalformedMessage)
   })
@@ -134,7 +134,7 @@ describe('malformed frames', () => {
   }
   const cases: readonly (readonly [string, Bytes, string])[] = [
     ['empty', new Uint8Array(0), 'frame'],
-    ['header only', singleFrame([[1]]).slice(0, 8), 'frame'],
+    ['header only', copyBytes(singleFrame([[1]]).subarray(0, 8)), 'frame'],
     ['over the cap', new Uint8Array(MAX_FRAME_BYTES + 1), 'frame'],
     ['foreign', edited((f) => f.fill(0, 0, 2)), 'frame.magic'],
     ['of layout 0', edited((f) => f.fill(0, 2, 3)), 'frame.layout'],
@@ -143,7 +143,7 @@ describe('malformed frames', () => {
     ['without tuples', edited((f) => f.fill(0, 6, 8)), 'frame.count'],
     ['inconsistent with its tuple count', edited((f) => f.fill(1, 7, 8)), 'frame.body'],
     ['not an array', edited((f) => f.fill(0xc0, 8, 9)), 'frame.body'],
-    ['truncated', singleFrame([[1, 'two']]).slice(0, -1), 'body'],
+    ['truncated', copyBytes(singleFrame([[1, 'two']]).subarray(0, -1)), 'body'],
     ['followed by extra bytes', Uint8Array.of(...singleFrame([[1]]), 0), 'body'],
   ]
   for (const [description, frame, path] of cases) {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { copyBytes } from '../../src/base/bytes.ts'
 import {
   type ChannelBinding,
   decodeIntroduction,
@@ -72,7 +73,7 @@ describe('proof of an introduction', () => {
   it('covers every field', () => {
     const bytes = encodeIntroduction(introduction, 'next', binding)
     for (let offset = 0; offset < bytes.length; offset++) {
-      const edited = bytes.slice()
+      const edited = copyBytes(bytes)
       edited[offset] = (edited[offset] as number) ^ 1
       let read: Introduction | undefined
       try {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'
+import { copyBytes } from '../../src/base/bytes.ts'
 import {
   CorruptRecord,
   formatKey,
@@ -30,7 +31,7 @@ describe('checksummed records', () => {
   it('detect every flipped bit, and name the key', () => {
     const sealed = sealRecord(key, payload)
     for (let bit = 0; bit < sealed.length * 8; bit++) {
-      const corrupt = sealed.slice()
+      const corrupt = copyBytes(sealed)
       corrupt[bit >> 3]! ^= 1 << (bit & 7)
       assert.throws(
         () => openRecord(key, corrupt),

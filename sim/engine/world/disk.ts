@@ -14,7 +14,7 @@
  */
 
 import { assert, must } from '../../../src/base/assert.ts'
-import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
+import { type Bytes, copyBytes, exactBytes } from '../../../src/base/bytes.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import type { LogOp } from '../../../src/storage/raft-log.ts'
@@ -149,7 +149,7 @@ export class SimDisk {
     const pathOf = (segment: number): string => `segment ${series}-${segment}`
     const read = (segment: number, offset: number, length: number): Bytes => {
       if (!files.has(segment)) throw new CorruptRecord(`${pathOf(segment)} is missing`)
-      const bytes = files.content(segment).slice(offset, offset + length)
+      const bytes = copyBytes(files.content(segment).subarray(offset, offset + length))
       if (bytes.length < length) throw new CorruptRecord(`${pathOf(segment)} has lost its end`)
       return bytes
     }
@@ -327,7 +327,7 @@ export class SimDisk {
 
   #reportRecord({ files, bytes, offset }: PendingAppend): void {
     if (files === this.#files.get('values')) return
-    const record = bytes.slice()
+    const record = copyBytes(bytes)
     for (const { type, group, index, commit, ...block } of opsOf(record)) {
       const bytes = record.subarray(block.offset - offset).subarray(0, block.length)
       const entries = must(decodeBlock(bytes, index), 'a new block is valid')
@@ -351,9 +351,8 @@ export class SimDisk {
     const pointer = op.type === 'put' && decodePointer(op.key, op.value)
     if (!pointer) return op
     const { segment, offset, length } = pointer
-    const value = this.files('values')
-      .synced(segment)
-      .slice(offset, offset + length)
+    const synced = this.files('values').synced(segment)
+    const value = copyBytes(synced.subarray(offset, offset + length))
     assert(value.length === length, 'a value is durable before its pointer')
     return { type: 'put', key: op.key, value }
   }

@@ -1,7 +1,7 @@
 /** The segment files of a simulated disk, and what a crash does to the parts that are not synced. */
 
 import { assert, must } from '../../../src/base/assert.ts'
-import { type Bytes, concatBytes, EMPTY } from '../../../src/base/bytes.ts'
+import { type Bytes, concatBytes, copyBytes, EMPTY } from '../../../src/base/bytes.ts'
 import type { RandomStream } from './random.ts'
 
 interface File {
@@ -45,7 +45,10 @@ export class SimFiles {
   }
 
   truncate(segment: number, length: number): void {
-    this.#files.set(segment, { bytes: this.content(segment).slice(0, length), synced: length })
+    this.#files.set(segment, {
+      bytes: copyBytes(this.content(segment).subarray(0, length)),
+      synced: length,
+    })
     this.#removed.clear()
   }
 

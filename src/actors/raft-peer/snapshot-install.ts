@@ -61,7 +61,7 @@ export function installSnapshot(
 
   function copy(): void {
     const prefix = staging.from.length
-    const put = ([key, value]: Row): StoreOp => ({ type: 'put', key: key.slice(prefix), value })
+    const put = ([key, value]: Row): StoreOp => ({ type: 'put', key: key.subarray(prefix), value })
     rewriteRanges(disk, plan.copy ? [staging] : [], put, finish)
   }
 

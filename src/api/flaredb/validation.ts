@@ -139,4 +139,5 @@ export function scanLimit(limit: number): number | Status {
 }
 
 /** Formats the start of a key for an error message. */
-const formatKey = (key: Bytes): string => JSON.stringify(new TextDecoder().decode(key.slice(0, 64)))
+const formatKey = (key: Bytes): string =>
+  JSON.stringify(new TextDecoder().decode(key.subarray(0, 64)))

@@ -28,7 +28,7 @@ import {
   metadataRows,
   startRecord,
 } from '../../../src/actors/iam/rows.ts'
-import type { Bytes } from '../../../src/base/bytes.ts'
+import { type Bytes, copyBytes } from '../../../src/base/bytes.ts'
 import { createSigner, sha256 } from '../../../src/base/crypto.ts'
 import type { VersionWrite } from '../../../src/core/chainfire/kv/types.ts'
 import {
@@ -144,7 +144,7 @@ describe('audit chains in the data directories of stopped nodes', () => {
 
   it('reports an edited record, even if its checksums were recomputed', async () => {
     const value = linkOp(5, links[4] as Bytes) as { readonly value: Bytes }
-    const corrupted = value.value.slice()
+    const corrupted = copyBytes(value.value)
     corrupted[60]! ^= 1
     await change(first, [{ type: 'put', key: linkKey(5), value: corrupted }])
     assert.deepEqual(await findingsIn(first), ['edited 5-5'])

@@ -9,6 +9,7 @@
  */
 
 import type { z } from 'zod'
+import { copyBytes } from '../../../base/bytes.ts'
 import { isMarker, needsMarker, parseJson, strictJson, stringifyJson } from '../../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../../core/durable/limits.ts'
 import type { ActorMemory } from '../handler.ts'
@@ -137,7 +138,7 @@ class Tracker implements ProxyHandler<Members> {
    * write.
    */
   #copyBytes(key: string, bytes: Uint8Array): Uint8Array {
-    const copy = this.#copies?.get(key) ?? bytes.slice()
+    const copy = this.#copies?.get(key) ?? copyBytes(bytes)
     if (this.#run.isReadOnly) this.#copies = (this.#copies ?? new Map()).set(key, copy)
     else this.set(this.target, key, copy)
     return copy

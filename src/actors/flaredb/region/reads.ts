@@ -314,7 +314,7 @@ function expecting(query: VersionQuery, cached: QueryResult): ReadCaller {
       assert(
         endedEarly
           ? equalBytes(onDisk, inCache.subarray(0, onDisk.length))
-          : equalBytes(pack(stored).slice(), pack(cached)),
+          : equalBytes(pack(stored), pack(cached)),
         'SCAN-CACHE-I1: the cache and the disk must give the same result',
       )
     },

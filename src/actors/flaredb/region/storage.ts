@@ -1,7 +1,7 @@
 /** Reads a region peer's state from disk. */
 
 import { must } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes } from '../../../base/bytes.ts'
 import { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import type {
   MergeSourceState,
@@ -50,7 +50,8 @@ export function loadPeerState(
   scanRanges(context, ranges, {
     onRows(rows, rangeIndex) {
       if (rangeIndex === 0) sessions.push(...rows.map(readSession))
-      else locks.push(...rows.map(([key, value]) => readLockRow([key.slice(), value.slice()])))
+      else
+        locks.push(...rows.map(([key, value]) => readLockRow([copyBytes(key), copyBytes(value)])))
     },
     onEnd: () => onLoaded({ meta, sessions, locks }),
   })

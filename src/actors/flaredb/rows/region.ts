@@ -6,6 +6,7 @@
 import { ByteWriter } from '../../../base/binary.ts'
 import {
   type Bytes,
+  copyBytes,
   getBigUint64,
   getUint64,
   putBigUint64,
@@ -141,7 +142,7 @@ export function readReplicaMeta(
 function readDescriptorState(keys: GroupKeys, value: Bytes): DescriptorState {
   const key = descriptorKey(keys)
   // Copy, because the descriptor is long-lived and its keys alias the payload.
-  const payload = openRecord(key, value).slice()
+  const payload = copyBytes(openRecord(key, value))
   return decodeOrCorrupt(key, () => descriptorStateSchema.decode(unpack(payload)))
 }
 

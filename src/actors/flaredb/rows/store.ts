@@ -1,6 +1,6 @@
 /** A store's node-local records of its regions: peer markers, minimum versions and pending split children. */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes } from '../../../base/bytes.ts'
 import { type PeerId, peerIdSchema as peer } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import { bool, count, list, optional, type Schema, struct } from '../../../base/schema.ts'
@@ -102,5 +102,5 @@ export function readPendingChildren(
 ): readonly RegionDescriptor[] {
   const key = pendingChildrenKey(parent)
   const value = read(key)
-  return value === undefined ? [] : childrenSchema.decode(unpack(openRecord(key, value).slice()))
+  return value === undefined ? [] : childrenSchema.decode(unpack(copyBytes(openRecord(key, value))))
 }

@@ -7,7 +7,7 @@
 
 import { assert } from '../../../base/assert.ts'
 import { binarySearch } from '../../../base/binary-search.ts'
-import { compareBytes } from '../../../base/bytes.ts'
+import { compareBytes, copyBytes } from '../../../base/bytes.ts'
 import { containsKey, type Range } from './descriptor.ts'
 import { MAX_BUFFERED_CHANGE_BYTES, MAX_BUFFERED_CHANGES } from './limits.ts'
 import { isPutOrDelete, type RegionWrite, type VersionRow, versionBytes } from './rows.ts'
@@ -45,7 +45,7 @@ export class ChangeBuffer {
       // An overlapped rollback rewrites a version that was already added.
       if (!isPutOrDelete(version) || version.overlapped) continue
       // Copy, so as not to retain the entry's buffer.
-      const row = { ...version, key: version.key.slice(), value: version.value.slice() }
+      const row = { ...version, key: copyBytes(version.key), value: copyBytes(version.value) }
       this.#bytes += versionBytes(row)
       added.push(row)
     }

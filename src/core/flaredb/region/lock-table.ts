@@ -7,7 +7,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes, type KeyText, keyText } from '../../../base/bytes.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import type { Range } from './descriptor.ts'
 import type { LockRow } from './rows.ts'
@@ -46,9 +46,9 @@ export class LockTable {
     this.#remove(text)
     this.#locks.add(text, {
       ...lock,
-      key: lock.key.slice(),
-      primary: lock.primary.slice(),
-      value: lock.value.slice(),
+      key: copyBytes(lock.key),
+      primary: copyBytes(lock.primary),
+      value: copyBytes(lock.value),
     })
     this.#bytes += lockBytes(lock)
     this.#count(lock.startTs, 1)

@@ -4,7 +4,7 @@
  * cancelled until the conversion starts.
  */
 
-import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes, equalBytes } from '../../../base/bytes.ts'
 import { isLive } from '../eventual/rows.ts'
 import type { EventualRow, RegionMode } from '../eventual/types.ts'
 import type { ModeEntry } from './entry.ts'
@@ -76,7 +76,7 @@ export class EventualConverter {
     for (const { key, kind, value, expiryMs, commitTs } of rows) {
       if (kind !== 'put' && kind !== 'delete') continue
       if (this.#key !== undefined && equalBytes(this.#key, key)) continue
-      this.#key = key.slice()
+      this.#key = copyBytes(key)
       if (kind === 'delete' || (expiryMs !== 0 && expiryMs <= nowMs)) continue
       const converted: ConvertedRow = { key, version: commitTs, expiryMs, value }
       writes.push({ row: 'converted', converted })

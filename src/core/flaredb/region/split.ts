@@ -4,7 +4,7 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { type Bytes, compareBytes, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, compareBytes, copyBytes, equalBytes } from '../../../base/bytes.ts'
 import { containsKey, epochAfterSplit } from './descriptor.ts'
 import type { SplitEntry } from './entry.ts'
 import type { RegionDescriptor, Size, SplitIds } from './types.ts'
@@ -92,7 +92,7 @@ export function balancedSplitKey(
     previous = key
     before += weight
   }
-  return best?.slice()
+  return best && copyBytes(best)
 }
 
 export interface SplitPoints {
@@ -156,7 +156,7 @@ export class SplitSampler {
   }
 
   #addSample(key: Bytes): void {
-    this.#samples.push({ key: key.slice(), before: this.size })
+    this.#samples.push({ key: copyBytes(key), before: this.size })
     if (this.#samples.length < MAX_SAMPLES) return
     this.#samples = this.#samples.filter((_, index) => index % 2 === 1)
     this.#step *= 2

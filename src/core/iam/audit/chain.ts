@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, getUint64, keyBytes, putUint64 } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes, getUint64, keyBytes, putUint64 } from '../../../base/bytes.ts'
 import type { Digest, Signer, VerifySignature } from '../../../base/ports.ts'
 
 const HASH_BYTES = 32
@@ -47,7 +47,7 @@ export function nextLink(head: ChainHead, body: Bytes, digest: Digest): Bytes {
 
 export const headOf = (link: Bytes): ChainHead => ({
   seq: getUint64(link, 0),
-  hash: link.slice(HASH_OFFSET, BODY_OFFSET),
+  hash: copyBytes(link.subarray(HASH_OFFSET, BODY_OFFSET)),
 })
 
 /** Returns views into `bytes`, or undefined if the link is malformed or its hash is wrong. */

@@ -4,7 +4,7 @@
  * checkpoints.
  */
 
-import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, copyBytes, equalBytes } from '../../../base/bytes.ts'
 import type { Digest } from '../../../base/ports.ts'
 import { type ChainHead, type ChainLink, readLink } from './chain.ts'
 
@@ -80,7 +80,7 @@ export class ChainVerifier {
         `is misplaced: record ${link.seq} is stored in its position`,
       )
     } else this.#checkPredecessor(link)
-    this.#hash = link?.seq === seq ? link.hash.slice() : undefined
+    this.#hash = link?.seq === seq ? copyBytes(link.hash) : undefined
     this.#last = seq
     this.#checkClaims(seq)
   }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type DigestResult, regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { ALL_DATA } from '../../../../src/actors/flaredb/rows/keyspace.ts'
+import { copyBytes } from '../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { sealRecord } from '../../../../src/storage/record.ts'
@@ -81,7 +82,7 @@ async function tamper(
 }
 
 function flipLastBit([key, record]: Row): Row {
-  const broken = record.slice()
+  const broken = copyBytes(record)
   broken[broken.length - 1] = (broken.at(-1) as number) ^ 1
   return [key, broken]
 }
@@ -142,7 +143,7 @@ test('an altered or missing row changes the hash of that peer only', async () =>
   const [, follower, last] = cluster.names as [NodeName, NodeName, NodeName]
   const [before] = await checkAll(cluster)
   await tamper(cluster, follower, ([key, record]) => {
-    const payload = record.slice(5)
+    const payload = copyBytes(record.subarray(5))
     payload[payload.length - 1] = (payload.at(-1) as number) ^ 1
     return [key, sealRecord(key, payload)]
   })

@@ -7,6 +7,7 @@ import {
   decodeRegionEntry,
   encodeRegionEntry,
 } from '../../../../src/actors/flaredb/region/log-entry.ts'
+import { copyBytes } from '../../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
 import { MalformedMessage } from '../../../../src/base/schema.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
@@ -134,10 +135,10 @@ describe("A region's log entry", () => {
     fc.assert(
       fc.property(entry, fc.nat(), (original, length) => {
         const data = encodeRegionEntry(original)
-        const short = data.slice(0, length % data.length)
+        const short = copyBytes(data.subarray(0, length % data.length))
         assert.throws(() => decodeRegionEntry(short), MalformedMessage)
         assert.throws(() => decodeRegionEntry(Uint8Array.of(...data, 0)), MalformedMessage)
-        assert.throws(() => decodeRegionEntry(Uint8Array.of(2, ...data.slice(1))), /version/)
+        assert.throws(() => decodeRegionEntry(Uint8Array.of(2, ...data.subarray(1))), /version/)
       }),
     )
   })
@@ -148,7 +149,7 @@ describe("A region's log entry", () => {
         entry,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }),
         (original, corruptions) => {
-          const data = encodeRegionEntry(original).slice()
+          const data = copyBytes(encodeRegionEntry(original))
           for (const [offset, byte] of corruptions) data[offset % data.length] = byte
           try {
             decodeRegionEntry(data)

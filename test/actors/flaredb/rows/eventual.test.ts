@@ -15,7 +15,7 @@ import {
   readEventualState,
   recordTimestamp,
 } from '../../../../src/actors/flaredb/rows/eventual.ts'
-import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
+import { compareBytes, copyBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { bootstrapState, type EventualRow } from '../../../../src/core/flaredb/eventual/types.ts'
 import { namespaceId, regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
@@ -82,7 +82,7 @@ test('corruption anywhere in a row is detected', () => {
   }
   const [key, record] = eventualRow(keys, row)
   for (let index = 0; index < record.length; index++) {
-    const broken = record.slice()
+    const broken = copyBytes(record)
     broken[index] = (broken[index] as number) ^ 0x10
     assert.throws(() => readEventualRow([key, broken]), CorruptRecord)
   }

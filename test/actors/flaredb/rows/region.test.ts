@@ -22,7 +22,7 @@ import {
   peerMarkerRange,
   readPeerMarker,
 } from '../../../../src/actors/flaredb/rows/store.ts'
-import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
+import { compareBytes, copyBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { groupId, nodeName, peerId } from '../../../../src/base/ids.ts'
 import type {
   ReplicaMeta,
@@ -159,7 +159,7 @@ describe("A region's rows on disk", () => {
     const [found] = (await scan(store, namespace.versions(everything))).rows
     assert.ok(found)
     for (let offset = 0; offset < found[1].length; offset++) {
-      const bad = found[1].slice()
+      const bad = copyBytes(found[1])
       bad[offset] = (bad[offset] as number) ^ 0x10
       assert.throws(() => readVersionRow([found[0], bad]), CorruptRecord)
     }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { copyBytes } from '../../../../src/base/bytes.ts'
 import { MalformedMessage } from '../../../../src/base/schema.ts'
 import {
   type ResultRow,
@@ -58,13 +59,13 @@ test('a packed list is malformed if truncated, extended or with unknown flags', 
   const encodedSample = bytesOf(writes.encode([sample]))
   for (let end = 0; end < encodedSample.length; end++) {
     assert.throws(
-      () => writes.decode(encodedSample.slice(0, end)),
+      () => writes.decode(copyBytes(encodedSample.subarray(0, end))),
       MalformedMessage,
       `truncated at ${end}`,
     )
   }
   assert.throws(() => writes.decode(Uint8Array.of(...encodedSample, 0)), MalformedMessage)
-  const badFlags = encodedSample.slice()
+  const badFlags = copyBytes(encodedSample)
   badFlags[4] = 0x80
   assert.throws(() => writes.decode(badFlags), MalformedMessage)
   assert.throws(() => writes.decode([]), MalformedMessage)
@@ -85,7 +86,7 @@ test('decoding a packed list enforces its limits', () => {
   }
   const many = rows.encode(new Array(LIMITS.items + 1).fill(one))
   assert.throws(() => rows.decode(many), MalformedMessage)
-  const badCount = bytesOf(rows.encode([one])).slice()
+  const badCount = copyBytes(bytesOf(rows.encode([one])))
   badCount[3] = 2
   assert.throws(() => rows.decode(badCount), MalformedMessage)
 })

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { rowOf } from '../../../../src/api/flaredb/conversions.ts'
+import { copyBytes } from '../../../../src/base/bytes.ts'
 import { packRows, unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { type ResultRow, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { ScanResponse } from '../../../../src/rpc/proto/flaredb/v1/flaredb.ts'
@@ -48,7 +49,7 @@ test('truncated packed rows throw', () => {
   const [encoded] = packRows([one]).parts as [Uint8Array]
   for (let end = 1; end < encoded.length; end++) {
     assert.throws(
-      () => unpackRows({ count: 1, parts: [encoded.slice(0, end)] }),
+      () => unpackRows({ count: 1, parts: [copyBytes(encoded.subarray(0, end))] }),
       `truncated at ${end}`,
     )
   }

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/actors/flaredb/region/log-entry.ts'
 import { NamespaceKeys } from '../../../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow, regionOp } from '../../../../src/actors/flaredb/rows/region.ts'
-import { type Bytes, compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
+import { type Bytes, compareBytes, copyBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
 import { STRONG } from '../../../../src/core/flaredb/eventual/types.ts'
 import type { ChangeBuffer } from '../../../../src/core/flaredb/region/change-buffer.ts'
@@ -99,7 +99,7 @@ export class FakeDisk {
       const op = regionOp(this.keys, write)
       const index = this.#rows.findIndex(([key]) => compareBytes(key, op.key) >= 0)
       const exists = index >= 0 && compareBytes((this.#rows[index] as Row)[0], op.key) === 0
-      const row: Row[] = op.type === 'put' ? [[op.key.slice(), op.value.slice()]] : []
+      const row: Row[] = op.type === 'put' ? [[copyBytes(op.key), copyBytes(op.value)]] : []
       this.#rows.splice(index < 0 ? this.#rows.length : index, exists ? 1 : 0, ...row)
     }
   }

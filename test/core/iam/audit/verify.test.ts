@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { Bytes } from '../../../../src/base/bytes.ts'
+import { type Bytes, copyBytes } from '../../../../src/base/bytes.ts'
 import { sha256 } from '../../../../src/base/crypto.ts'
 import {
   type ChainHead,
@@ -58,7 +58,7 @@ describe('audit chain verification', () => {
     const links = chainOf(5)
     const length = links[2]!.length
     for (let index = 0; index < length; index++) {
-      const changed = links[2]!.slice()
+      const changed = copyBytes(links[2]!)
       changed[index]! ^= 1
       const stored = numbered(links)
       stored[2] = [3, changed]
@@ -134,7 +134,7 @@ describe('audit chain verification', () => {
           let stored = numbered(links)
           const index = seq - 1
           if (damage === 'edit') {
-            const changed = links[index]!.slice()
+            const changed = copyBytes(links[index]!)
             changed[random % changed.length]! ^= 1 + (random % 255)
             stored[index] = [seq, changed]
           } else if (damage === 'drop') stored.splice(index, 1)

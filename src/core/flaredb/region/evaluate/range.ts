@@ -3,7 +3,7 @@
  * tombstones for the visible keys or drop the obsolete versions.
  */
 
-import { type Bytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
+import { type Bytes, copyBytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
 import { intersect, type Range } from '../descriptor.ts'
 import { MAX_LOCKS_PER_REPLY, MAX_PAGE_ROWS } from '../limits.ts'
 import { lockInfo } from '../lock-table.ts'
@@ -85,7 +85,7 @@ class DeleteRangeScan implements RangeScan {
 
   add(rows: readonly VersionRow[], more: boolean): void {
     this.#scan.add(rows, more)
-    if (this.done) this.#keys = this.#scan.take().map(({ key }) => key.slice())
+    if (this.done) this.#keys = this.#scan.take().map(({ key }) => copyBytes(key))
   }
 
   keys(): readonly Bytes[] {

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { regionActor } from '../../../../../src/actors/flaredb/region/protocol.ts'
+import { copyBytes } from '../../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../../src/base/ids.ts'
 import type { Row } from '../../../../../src/storage/store.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
@@ -113,7 +114,9 @@ test('a replica exits instead of sending a damaged row', async () => {
   await cluster.converge()
   const [key, record] = (await cluster.diskRows(n1))[0] as Row
   const { store } = cluster.node(n1)
-  await promisify(store.commit.bind(store))([{ type: 'put', key, value: record.slice(0, -1) }])
+  await promisify(store.commit.bind(store))([
+    { type: 'put', key, value: copyBytes(record.subarray(0, -1)) },
+  ])
   const request = { kind: 'fetch-rows', keys: [bytes('k')] } as const
   cluster
     .node(n2)
