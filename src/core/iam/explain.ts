@@ -2,6 +2,7 @@
  * Explains a decision: the rules considered, how each matched, and what would change the result.
  */
 
+import { deepCopy } from '../../base/deep-copy.ts'
 import { missingKeys } from './condition.ts'
 import { compileCeiling, decide } from './decide.ts'
 import { grantsAbove } from './grants.ts'
@@ -70,7 +71,8 @@ export function explain(snapshot: Snapshot, request: AuthorizationRequest): Expl
     ...suggestChanges(decision, considered, request),
     ...describeAllowedSubranges(snapshot, request),
   ]
-  return { decision, considered, changes }
+  // The scopes and principals of the rules belong to the snapshot.
+  return { decision, considered: deepCopy(considered), changes }
 }
 
 /** For a denied range that spans projects, lists the subranges that would be allowed separately. */

@@ -1,5 +1,6 @@
 /** An immutable, compiled policy at one revision. Every decision is made against a snapshot. */
 
+import { deepCopy } from '../../base/deep-copy.ts'
 import { ConditionCache } from './condition.ts'
 import { type EffectiveGrants, GrantIndex, type GrantTable, NO_ROWS } from './grants.ts'
 import { MalformedPolicy } from './pattern.ts'
@@ -50,12 +51,12 @@ export class Snapshot {
   readonly #compiled: CompiledPolicy
   readonly #withGroups = (principal: number) => this.principals.withGroups(principal)
 
-  /** Throws `MalformedPolicy`, naming the record. */
+  /** Compiles a copy of the policy. Throws `MalformedPolicy`, naming the record. */
   constructor(policy: Policy)
   constructor(policy: Pick<Policy, 'revision'>, compiled: CompiledPolicy)
   constructor(
     policy: Pick<Policy, 'revision'>,
-    compiled: CompiledPolicy = compilePolicy(policy as Policy),
+    compiled: CompiledPolicy = compilePolicy(deepCopy(policy as Policy)),
   ) {
     const { revision } = policy
     this.revision = revision
@@ -150,7 +151,8 @@ export class Snapshot {
   }
 }
 
-function compilePolicy(policy: Policy): CompiledPolicy {
+/** The result keeps the policy's bindings and guardrails, so they must not be changed afterwards. */
+export function compilePolicy(policy: Policy): CompiledPolicy {
   const principals = indexGroups(policy.groups)
   const roles = new Map(policy.roles.map((role) => [role.name, compiledRole(role)]))
   const grantIndex = new GrantIndex()

@@ -1,7 +1,7 @@
 /** An in-memory store of all policy records at one revision, and its compiled snapshot. */
 
 import { OrderedMap } from '../../../base/ordered-map.ts'
-import { type PolicyDelta, Snapshot } from '../snapshot.ts'
+import { compilePolicy, type PolicyDelta, Snapshot } from '../snapshot.ts'
 import type { Binding, PrincipalKind, PrincipalRef } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
 import {
@@ -90,7 +90,11 @@ class PolicyCompiler {
 
   #compile(revision: number): Snapshot {
     this.#inactive = new Set()
-    return new Snapshot(policyOf(this.#records, revision, this.#isActive))
+    // Stored records never change, so a large policy need not be copied.
+    return new Snapshot(
+      { revision },
+      compilePolicy(policyOf(this.#records, revision, this.#isActive)),
+    )
   }
 
   #toDelta(changes: Changes): PolicyDelta {
