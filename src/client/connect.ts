@@ -1,6 +1,7 @@
 /** The client for actors, Chainfire and IAM. */
 
 import type { Calls, DurableActor } from '../actors/durable/definition.ts'
+import { deepCopy } from '../base/deep-copy.ts'
 import type { Workflow } from '../workflows/types.ts'
 import { Actors } from './actors/actors.ts'
 import type { ActorClientOptions, ActorOptions } from './actors/types.ts'
@@ -85,7 +86,7 @@ export class PlasmaClient {
 
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */
   watch(key: Text, options: WatchOptions = {}): AsyncGenerator<WatchBatch, void, void> {
-    return watch(this.#endpoints, key, options)
+    return watch(this.#endpoints, deepCopy(key), deepCopy(options))
   }
 
   /**

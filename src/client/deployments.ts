@@ -2,6 +2,8 @@
 
 import { hash } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
+import { copyBytes } from '../base/bytes.ts'
+import { deepCopy } from '../base/deep-copy.ts'
 import { CHUNK_BYTES } from '../core/durable/deployments.ts'
 import {
   type CheckReport,
@@ -65,6 +67,8 @@ export class Deployments {
     { file, bytes }: { readonly file: string; readonly bytes: Uint8Array },
     options: DeployOptions = {},
   ): Promise<DeployResult> {
+    bytes = copyBytes(bytes)
+    options = deepCopy(options)
     const bundle = { hash: hash('sha256', bytes), bytes: bytes.length }
     for (let index = 0; index * CHUNK_BYTES < bytes.length; index++) {
       const chunk = bytes.subarray(index * CHUNK_BYTES, (index + 1) * CHUNK_BYTES)
@@ -79,6 +83,7 @@ export class Deployments {
 
   /** Deploys the code of an earlier deployment again. Default: the previous one. */
   async rollback(number = 0, options: DeployOptions = {}): Promise<DeployResult> {
+    options = deepCopy(options)
     // A stream does not fail over, so this finds an endpoint that is up.
     await this.history().catch(() => {})
     return this.#switch({ hash: '', file: '', number }, options)

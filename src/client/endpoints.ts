@@ -12,6 +12,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
+import { deepCopy } from '../base/deep-copy.ts'
 import { PROOF_FIELD } from '../formats/local-proof.ts'
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
@@ -80,10 +81,11 @@ export interface WriteResult<Response> {
   readonly maybeApplied: boolean
 }
 
-interface Call<Request, Response> {
+/** A request with its options. It shares no memory with the caller, who may change its arguments between two attempts. */
+interface Call<Response> {
   readonly path: string
-  readonly method: UnaryMethod<Request, Response>
-  readonly request: Request
+  readonly responseType: UnaryMethod<unknown, Response>['responseType']
+  readonly encoded: Buffer
   readonly repeatable: boolean
   readonly options: CallOptions
 }
@@ -174,6 +176,7 @@ export class Endpoints {
 
   constructor(options: EndpointsOptions) {
     if (options.endpoints.length === 0) throw new Error('a client needs at least one endpoint')
+    options = deepCopy(options)
     this.#options = options
     const { token, user } = options
     const { fullName, methods } = AuthDefinition
@@ -280,8 +283,8 @@ export class Endpoints {
     request: Request,
     options: CallOptions = {},
   ): Promise<Response> {
-    const path = pathOf(service, method)
-    const result = await this.#callWithRetries({ path, method, request, repeatable: true, options })
+    const call = this.#callOf(service, method, request, true, options)
+    const result = await this.#callWithRetries(call)
     if (result.failure !== undefined) throw result.failure
     return result.response
   }
@@ -296,8 +299,8 @@ export class Endpoints {
     request: Request,
     { repeatable = false, ...options }: WriteOptions = {},
   ): Promise<WriteResult<Response>> {
-    const path = pathOf(service, method)
-    const result = await this.#callWithRetries({ path, method, request, repeatable, options })
+    const call = this.#callOf(service, method, request, repeatable, options)
+    const result = await this.#callWithRetries(call)
     const { maybeApplied, failure } = result
     if (failure !== undefined) throw maybeApplied ? failure.withUnknownOutcome() : failure
     return { response: result.response, maybeApplied }
@@ -307,15 +310,17 @@ export class Endpoints {
    * Sends a request once, for a caller with its own retries. Rejects with `CallFailed`. Later
    * requests go to another endpoint, unless this one rejected the request itself.
    */
-  attempt<Request, Response>(
+  async attempt<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
     timeoutMs: number,
   ): Promise<Response> {
-    const call = { path: pathOf(service, method), method, request, repeatable: false, options: {} }
+    const call = this.#callOf(service, method, request, false, {})
     const deadline = Date.now() + timeoutMs
-    return this.#once(deadline, (connection) => this.#unary(connection, call, deadline, false))
+    return await this.#once(deadline, (connection) =>
+      this.#unary(connection, call, deadline, false),
+    )
   }
 
   /** Like `attempt`, for a method that streams its responses. Resolves after the last one. */
@@ -389,9 +394,24 @@ export class Endpoints {
     }
   }
 
-  async #callWithRetries<Request, Response>(
-    call: Call<Request, Response>,
-  ): Promise<AttemptResult<Response>> {
+  /** Throws `CallFailed` if the request cannot be encoded. */
+  #callOf<Request, Response>(
+    service: string,
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    repeatable: boolean,
+    options: CallOptions,
+  ): Call<Response> {
+    return {
+      path: pathOf(service, method),
+      responseType: method.responseType,
+      encoded: encodeRequest(this.#selectConnection(options.endpoint), method, request),
+      repeatable,
+      options: deepCopy(options),
+    }
+  }
+
+  async #callWithRetries<Response>(call: Call<Response>): Promise<AttemptResult<Response>> {
     const { repeatable, options } = call
     const { endpoint, route } = options
     const deadline = Date.now() + (options.timeoutMs ?? this.#options.timeoutMs)
@@ -425,9 +445,9 @@ export class Endpoints {
     }
   }
 
-  #unary<Request, Response>(
+  #unary<Response>(
     connection: Connection,
-    { path, method, request, options }: Call<Request, Response>,
+    { path, responseType, encoded, options }: Call<Response>,
     deadline: number,
     mayAbandon: boolean,
   ): Promise<Response> {
@@ -436,14 +456,13 @@ export class Endpoints {
     if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
     for (const [name, value] of Object.entries({ ...route?.fields, ...options.fields }))
       metadata.set(name, value)
-    const encoded = encodeRequest(connection, method, request)
     const isSmall = encoded.length <= MAX_ABANDONED_BYTES
     const { client, interceptors } = this.#prepare(connection, mayAbandon && isSmall)
     return new Promise((resolve, reject) => {
       const call = client.makeUnaryRequest(
         path,
         (bytes: Buffer) => bytes,
-        (bytes: Buffer) => method.responseType.decode(bytes),
+        (bytes: Buffer) => responseType.decode(bytes),
         encoded,
         this.#withProof(connection, metadata),
         { deadline, interceptors },

@@ -1,6 +1,6 @@
 /** The client's value types. Revisions are numbers and ids are bigints. */
 
-import { type Bytes, prefixEnd } from '../base/bytes.ts'
+import { type Bytes, copyBytes, prefixEnd } from '../base/bytes.ts'
 import type { KeyValue as KeyValueMessage } from '../rpc/proto/mvccpb/kv.ts'
 import { encodeUtf8 } from '../rpc/protobuf.ts'
 
@@ -23,7 +23,9 @@ export interface KeyValue {
   readonly lease: bigint
 }
 
-export const bytesOf = (text: Text): Bytes => (typeof text === 'string' ? encodeUtf8(text) : text)
+/** Returns new bytes, which the client may keep even if the caller reuses its buffer. */
+export const bytesOf = (text: Text): Bytes =>
+  typeof text === 'string' ? encodeUtf8(text) : copyBytes(text)
 
 /** Decodes a key or value as UTF-8. Invalid bytes become U+FFFD, and a leading byte order mark is kept. */
 export const textOf = (bytes: Bytes): string =>

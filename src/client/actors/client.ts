@@ -11,6 +11,7 @@ import type {
   StateOf,
   Watches,
 } from '../../actors/durable/definition.ts'
+import { deepCopy } from '../../base/deep-copy.ts'
 import { parseJson } from '../../base/json.ts'
 import { propertiesOf } from '../../base/properties.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
@@ -88,6 +89,7 @@ export class ActorClient {
    * await actors.actor(counter, 'visits').add(1)
    */
   actor<A extends DurableActor>(of: A | string, key: string, options?: ActorOptions): Calls<A> {
+    options = deepCopy(options)
     const handlers = typeof of === 'string' ? undefined : of.handlers
     const kind = typeof of === 'string' ? of : of.kind
     return methodsFor(handlers, (handler, input) => {
@@ -105,6 +107,7 @@ export class ActorClient {
     key: string,
     options?: ActorOptions,
   ): WorkflowRun<W> {
+    options = deepCopy(options)
     const kind = typeof of === 'string' ? of : of.kind
     return runOf({
       call: (handler, input, more) => this.call(kind, key, handler, input, { ...options, ...more }),
@@ -155,29 +158,20 @@ export class ActorClient {
   }
 
   /** Yields the keys of a kind's actors in order. Each page is a separate read. */
-  async *list(
-    of: DurableActor | string,
-    options: ListOptions = {},
-  ): AsyncGenerator<string, void, void> {
-    const prefix = checkKey(options.prefix ?? '')
-    for (let from = '', more = true; more; ) {
-      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, from })
-      yield* page.keys
-      from = page.next ?? from
-      more = page.more
-    }
+  list(of: DurableActor | string, options: ListOptions = {}): AsyncGenerator<string, void, void> {
+    return this.#keys(of, deepCopy(options))
   }
 
   /**
    * Yields the entries of an index, in the order of their values and then of their keys. Each page sees the calls that had
    * returned before it was read. Fails with `unavailable` while the index is being built.
    */
-  async *search<A extends DurableActor>(
+  search<A extends DurableActor>(
     of: A | string,
     index: IndexOf<A>,
     options: SearchOptions = {},
   ): AsyncGenerator<IndexEntry, void, void> {
-    for await (const { entries } of this.#pages(kindOf(of), index, options, false)) yield* entries
+    return this.#entries(of, index, deepCopy(options))
   }
 
   /** Returns the number of entries that `search` would yield. */
@@ -186,6 +180,7 @@ export class ActorClient {
     index: IndexOf<A>,
     options: SearchOptions = {},
   ): Promise<number> {
+    options = deepCopy(options)
     let total = 0
     for await (const { count } of this.#pages(kindOf(of), index, options, true)) total += count
     return total
@@ -201,7 +196,7 @@ export class ActorClient {
     options: SearchOptions = {},
   ): Promise<Map<string | number, number>> {
     const totals = new Map<string | number, number>()
-    const grouped = { ...options, isGrouped: true }
+    const grouped = deepCopy({ ...options, isGrouped: true })
     for await (const { groups } of this.#pages(kindOf(of), index, grouped, true))
       for (const { value, count } of groups) totals.set(value, (totals.get(value) ?? 0) + count)
     return totals
@@ -247,10 +242,11 @@ export class ActorClient {
     { signal }: FollowOptions = {},
   ): Watches<A> {
     const follower = this.#follower
-    return methodsFor(undefined, async function* (name, input) {
+    async function* results(name: string, input: unknown) {
       const request = subscription('watch', of, key, name, input)
       for await (const { data } of follower.follow({ request: () => request, signal })) yield data
-    }) as Watches<A>
+    }
+    return methodsFor(undefined, (name, input) => results(name, deepCopy(input))) as Watches<A>
   }
 
   /**
@@ -327,6 +323,20 @@ export class ActorClient {
     return (await this.call(kindOf(of), key, RETRY, options)) as RetryPlan
   }
 
+  async *#keys(of: DurableActor | string, options: ListOptions) {
+    const prefix = checkKey(options.prefix ?? '')
+    for (let from = '', more = true; more; ) {
+      const page = await this.#read('list', { ...options, kind: kindOf(of), prefix, from })
+      yield* page.keys
+      from = page.next ?? from
+      more = page.more
+    }
+  }
+
+  async *#entries(of: DurableActor | string, index: string, options: SearchOptions) {
+    for await (const { entries } of this.#pages(kindOf(of), index, options, false)) yield* entries
+  }
+
   async *#pages(kind: string, index: string, selection: SearchOptions, countOnly: boolean) {
     refuseUndefinedValues({ [index]: selection })
     refuseUndefinedValues(selection.where ?? {})
@@ -359,7 +369,7 @@ export class ActorClient {
   async #call(plain: PlainCall, options: CallOptions, repeats: CallId | undefined) {
     const { isQuery = false, waitMs = this.#timeoutMs, signal } = options
     const retryOf = (id: CallId) => (): Promise<unknown> => {
-      const again = withoutAbortedSignal(options)
+      const again = withoutAbortedSignal({ isQuery, waitMs, signal })
       return unlessAborted(again.signal, () => this.#call(plain, again, id))
     }
     const delivery = { isQuery, repeats, signal, retryOf }

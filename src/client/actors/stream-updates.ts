@@ -37,7 +37,8 @@ export async function* updatesOf(
     known.delete(update.id)
     known.set(update.id, update.isDone ? { ...update, chunks: [] } : update)
     if (known.size > MAX_KNOWN_EFFECTS) known.delete(known.keys().next().value as number)
-    yield update
+    // `merge` counts the known chunks, so the application must not be able to remove any from that array.
+    yield { ...update, chunks: [...update.chunks] }
   }
 }
 

@@ -61,7 +61,7 @@ const CANNOT_WAIT = ['not-found', 'denied', 'no-space', 'undetermined']
 
 export function runOf<W extends Workflow>(actor: RunActor): WorkflowRun<W> {
   const own = {
-    result: (options = {}) => resultOf(actor, options),
+    result: (options = {}) => resultOf(actor, { ...options }),
     steps: async () => (await journalOf(actor)).steps,
     status: () => statusOf(actor),
     view: () => actor.call('view', undefined, QUERY),

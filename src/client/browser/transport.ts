@@ -61,7 +61,7 @@ export class SocketTransport implements ActorTransport {
     if (!options.endpoints.length || !options.endpoints.every((url) => /^https?:\/\/./.test(url))) {
       throw new TypeError('endpoints must list URLs, such as http://127.0.0.1:2379')
     }
-    this.#options = options
+    this.#options = { endpoints: [...options.endpoints], token: options.token }
     this.clock = platform
   }
 

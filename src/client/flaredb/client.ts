@@ -1,5 +1,6 @@
 /** The FlareDB client. */
 
+import { deepCopy } from '../../base/deep-copy.ts'
 import { AdminDefinition } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { ConnectOptions } from '../connect.ts'
 import { Endpoints } from '../endpoints.ts'
@@ -74,7 +75,7 @@ export class FlareClient {
     run: (transaction: Transaction) => Promise<T>,
     options: TransactOptions = {},
   ): Promise<TransactResult<T>> {
-    return transact(this.#calls, (name) => this.namespace(name), run, options)
+    return transact(this.#calls, (name) => this.namespace(name), run, deepCopy(options))
   }
 
   /** Closes all connections. */

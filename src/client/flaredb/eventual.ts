@@ -3,6 +3,7 @@
  * by last-writer-wins.
  */
 
+import { deepCopy } from '../../base/deep-copy.ts'
 import { KvRawDefinition, type RawBatchPart, type Row } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
@@ -124,6 +125,7 @@ export class EventualNamespace {
   }
 
   async page(options: EventualPageOptions = {}): Promise<EventualPage> {
+    options = deepCopy(options)
     const { startKey, endKey } = rangeOf(options)
     const { limit = 0, reverse = false, keysOnly = false } = options
     const request = { namespace: this.name, startKey, endKey, limit, reverse, keysOnly }
@@ -149,6 +151,7 @@ export class EventualNamespace {
 
   /** Deletes the keys that a scan finds, and returns their number. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    options = deepCopy(options)
     let request: EventualPageOptions | undefined = {
       ...range,
       ...options,

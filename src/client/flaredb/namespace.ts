@@ -1,6 +1,7 @@
 /** The client of a strong namespace: keys, batches and ranges. */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { deepCopy } from '../../base/deep-copy.ts'
 import {
   type BatchPart as BatchPartMessage,
   KvCasDefinition,
@@ -152,10 +153,11 @@ export class Namespace {
   async batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
     const batch = { ops: ops.map((op) => ({ ...opOf(op), expectedVersion: op.expect })) }
     const result = await this.#write(KV, KV.methods.batch, batch, batch.ops[0]?.key, options)
-    return result.response.parts.map((part) => partOf(part, ops, result.maybeApplied))
+    return result.response.parts.map((part) => partOf(part, batch.ops, result.maybeApplied))
   }
 
   async page(options: PageOptions = {}): Promise<Page> {
+    options = deepCopy(options)
     const { startKey, endKey } = rangeOf(options)
     const { reverse = false, keysOnly = false } = options
     const request = {
@@ -181,6 +183,7 @@ export class Namespace {
 
   /** Returns the number of keys deleted. Not atomic: readers may see a partial deletion. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    options = deepCopy(options)
     let { startKey, endKey } = rangeOf(range)
     let deleted = 0
     for (;;) {
@@ -201,7 +204,7 @@ export class Namespace {
   async checksum(range: Range = {}, options: ReadOptions = {}): Promise<Checksum> {
     let request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n, paged: true }
     // A page hashes up to 16 MiB, so attempts have no timeout of their own.
-    const callOptions = { tryMs: Number.POSITIVE_INFINITY, ...options }
+    const callOptions = deepCopy({ tryMs: Number.POSITIVE_INFINITY, ...options })
     const sum = { rows: 0, bytes: 0, hash: 0n }
     for (;;) {
       const page = await this.#calls.read(KV.fullName, KV.methods.checksum, request, callOptions)
@@ -226,6 +229,7 @@ export class Namespace {
     key: Bytes | undefined,
     options: CallOptions,
   ): Promise<WriteResult<Response>> {
+    options = deepCopy(options)
     const send = (session: Session | undefined) => {
       const request = { ...fields, namespace: this.name, session } as Request
       const callOptions = this.#routed(key, { ...options, repeatable: session !== undefined })
@@ -250,7 +254,7 @@ export function opOf(op: BatchOp): RawOp {
 
 function partOf(
   part: BatchPartMessage,
-  batch: readonly BatchOp[],
+  batch: readonly { readonly expectedVersion: bigint | undefined }[],
   maybeApplied: boolean,
 ): BatchPart {
   const { ops, outcome } = part
@@ -260,7 +264,7 @@ function partOf(
     case 'mismatch': {
       const { versions } = outcome.value
       const mismatchIndex = ops.findIndex((opIndex, i) => {
-        const expect = batch[opIndex]?.expect
+        const expect = batch[opIndex]?.expectedVersion
         return expect !== undefined && expect !== versions[i]
       })
       return {

@@ -1,6 +1,7 @@
 /** Key ranges, and paginated scans over them. */
 
 import { type Bytes, compareBytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
+import { deepCopy } from '../../base/deep-copy.ts'
 import type { Row } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import { bytesOf, type Text } from '../values.ts'
 
@@ -29,15 +30,24 @@ const isBefore = (a: Bytes, b: Bytes): boolean => a.length > 0 && compareBytes(a
 /** The default page size of a scan. */
 export const SCAN_PAGE_ROWS = 1000
 
-/** Yields the rows of each page in turn, starting with the page that `options` selects. */
-export async function* scanPages<Options extends { readonly limit?: number }>(
+type FetchPage<Options> = (
   options: Options,
-  fetchPage: (options: Options) => Promise<{ rows: readonly Row[]; next: Options | undefined }>,
+) => Promise<{ rows: readonly Row[]; next: Options | undefined }>
+
+/** Yields the rows of each page in turn, starting with the page that `options` selects. */
+export function scanPages<Options extends { readonly limit?: number }>(
+  options: Options,
+  fetchPage: FetchPage<Options>,
 ): AsyncGenerator<Row, void, void> {
-  for (
-    let next: Options | undefined = { limit: SCAN_PAGE_ROWS, ...options };
-    next !== undefined;
-  ) {
+  // The options are copied here, because a generator would not run until the first row is read.
+  return rowsOfPages(deepCopy({ limit: SCAN_PAGE_ROWS, ...options }), fetchPage)
+}
+
+async function* rowsOfPages<Options>(
+  first: Options,
+  fetchPage: FetchPage<Options>,
+): AsyncGenerator<Row, void, void> {
+  for (let next: Options | undefined = first; next !== undefined; ) {
     const page = await fetchPage(next)
     yield* page.rows
     next = page.next

@@ -4,7 +4,8 @@
  */
 
 import { backoffMs } from '../../base/backoff.ts'
-import { type Bytes, compareBytes, EMPTY } from '../../base/bytes.ts'
+import { type Bytes, compareBytes, copyBytes, EMPTY } from '../../base/bytes.ts'
+import { deepCopy } from '../../base/deep-copy.ts'
 import {
   type Aborted,
   Mutation_Action as Action,
@@ -85,7 +86,11 @@ export class TxnNamespace {
     })
   }
 
-  async *scan(options: ScanOptions = {}): AsyncGenerator<Row, void, void> {
+  scan(options: ScanOptions = {}): AsyncGenerator<Row, void, void> {
+    return this.#scan(deepCopy(options))
+  }
+
+  async *#scan(options: ScanOptions): AsyncGenerator<Row, void, void> {
     const { reverse = false } = options
     const sign = reverse ? -1 : 1
     const buffered = this.#bufferedWritesIn(options).sort(
@@ -161,8 +166,11 @@ export class TxnNamespace {
   }
 }
 
+/** Returns copies, so that a reader who changes a row does not change what the transaction commits. */
 const rowsOf = ({ key, action, value }: Mutation): readonly Row[] =>
-  action === Action.DELETE ? [] : [{ key, value, version: NO_VERSION, expiresMs: 0n }]
+  action === Action.DELETE
+    ? []
+    : [{ key: copyBytes(key), value: copyBytes(value), version: NO_VERSION, expiresMs: 0n }]
 
 /** A lossless string form of a key, for use in maps. */
 const nameOf = (key: Bytes): string => Buffer.from(key).toString('latin1')

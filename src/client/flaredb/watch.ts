@@ -4,6 +4,7 @@
  */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
+import { deepCopy } from '../../base/deep-copy.ts'
 import {
   Change_Action,
   type Change as ChangeMessage,
@@ -79,7 +80,7 @@ export class Watch implements AsyncIterable<Change> {
   constructor(calls: Calls, namespace: string, options: WatchOptions) {
     this.#calls = calls
     this.#namespace = namespace
-    this.#options = options
+    this.#options = deepCopy(options)
     this.#resolved = options.since ?? 0n
   }
 
