@@ -8,6 +8,7 @@ import { on } from 'node:events'
 import { hostname } from 'node:os'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import { pino } from 'pino'
+import { deepCopy } from '../base/deep-copy.ts'
 import type { Log } from '../base/ports.ts'
 import { errorOf } from '../client/actors/error.ts'
 import type { ConnectOptions } from '../client/connect.ts'
@@ -72,6 +73,7 @@ const TOKEN_MS = 10_000
  * await serve({ concurrency: 4 }, implement(resize, (input) => resizeImage(input)))
  */
 export async function serve(options: ServeOptions, ...effects: Implementation[]): Promise<void> {
+  options = { ...options }
   const data = await threadDataOf(options, effects)
   const { log = pino({ base: { worker: data.name }, timestamp: pino.stdTimeFunctions.isoTime }) } =
     options
@@ -122,9 +124,7 @@ async function threadDataOf(
   const error = checkOptions(options, effects) ?? checkQueues(name, queues)
   if (error !== undefined) throw new TypeError(`serve: ${error}`)
   return {
-    endpoints,
-    tls,
-    user,
+    ...deepCopy({ endpoints, tls, user }),
     name,
     concurrency,
     queues,
