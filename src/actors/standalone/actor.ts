@@ -86,8 +86,9 @@ function publicContext(context: runtime.Context, wire: Wire, run: RunUserCode): 
     ask(to, request, onResult, { timeoutMs = DEFAULT_TIMEOUT_MS } = {}) {
       requireCallback(onResult, 'ask(to, request, (result) => { … })')
       const options = { timeoutMs: checkedDelayMs(timeoutMs, 'timeoutMs') }
-      context.ask(...wire.request(to, request), options, (result) =>
-        run(`the callback for ${request.kind}`, () => onResult(resultOf(result) as Result<never>)),
+      const [receiver, message] = wire.request(to, request)
+      context.ask(receiver, message, options, (result) =>
+        run(`the callback for ${message.kind}`, () => onResult(resultOf(result) as Result<never>)),
       )
     },
     createTimer(callback): Timer {

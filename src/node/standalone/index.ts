@@ -51,6 +51,7 @@ export type { AskOptions, NodeOptions, RuntimeClient, RuntimeNode } from './type
  * await node.ask(gossip.at(node.name), { kind: 'add', value: 7 })
  */
 export async function startNode(options: NodeOptions): Promise<RuntimeNode> {
+  options = { ...options }
   // Simulations import this module too, and need neither hyperswarm nor LevelDB.
   const { startStandaloneNode } = await import('./start.ts')
   return (await startStandaloneNode(options, { faults: false })).node
