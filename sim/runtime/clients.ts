@@ -110,12 +110,14 @@ export class RuntimeClients<Shared> {
       },
       ask: (to, request, options = {}) => {
         const copy = copyOf(wire.request(to, request)[1])
-        return whenDue(() => this.#ask(name, to, copy, options)) as Promise<Result<never>>
+        const [receiver, settings] = [{ ...to }, { ...options }]
+        return whenDue(() => this.#ask(name, receiver, copy, settings)) as Promise<Result<never>>
       },
       send: (to, message) => {
         const copy = copyOf(wire.message(to, message)[1])
+        const receiver = { ...to }
         this.sent++
-        void whenDue(() => environment.send(to, copy))
+        void whenDue(() => environment.send(receiver, copy))
       },
     }
   }

@@ -5,6 +5,7 @@
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { must } from '../../src/base/assert.ts'
+import { deepCopy } from '../../src/base/deep-copy.ts'
 import type { ActorConnection } from '../../src/client/actors/actor-connection.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
@@ -49,7 +50,8 @@ export class RecordingClient extends ActorClient {
     original?: unknown,
     options: CallOptions = {},
   ): Promise<unknown> {
-    // The caller may change the input during the think time.
+    // The caller may change the input and the options during the think time.
+    options = deepCopy(options)
     const input = copy(original)
     const request = {
       type: handler,
@@ -65,6 +67,7 @@ export class RecordingClient extends ActorClient {
   }
 
   override inspect<A extends DurableActor>(of: A | string, key: string, options?: InspectOptions) {
+    options = deepCopy(options)
     return this.#record(idOf(of, key), { type: 'inspect' }, () =>
       super.inspect<A>(of, key, options),
     )
@@ -75,6 +78,7 @@ export class RecordingClient extends ActorClient {
     key: string,
     options?: FollowOptions,
   ) {
+    options = deepCopy(options)
     let connection: ActorConnection<A> | undefined
     await this.#record(idOf(of, key), { type: 'join' }, async () => {
       connection = await super.join<A>(of, key, options)

@@ -80,3 +80,12 @@ it('does not pass if the steps cannot finish', async () => {
   const withSeeds = scenario({ actors, seeds: 2 }, () => {})
   await assert.rejects(withSeeds, /scenario has no option seeds/)
 })
+
+it('makes a call with the options that it was given, although it is sent later', async () => {
+  await scenario({ actors, effects: { measure: () => 1 } }, async ({ cluster }) => {
+    const options = { waitMs: 0 }
+    const calling = cluster.call('gauge', 'a', 'start', undefined, options)
+    options.waitMs = -1
+    await calling
+  })
+})

@@ -25,6 +25,27 @@ const askingOnce = (actor: ReturnType<typeof defineActor<typeof protocol, object
     workload: ({ ask }) => ask(actor.at('n1'), { kind: 'run' }, { attempts: 20 }),
   }) satisfies Parameters<typeof simulateRuntime<undefined>>[0]
 
+it('a client may reuse the address and the options of a request that is still waiting', async () => {
+  const actor = defineActor({
+    kind: 'echo',
+    protocol,
+    create: () => ({ handlers: { run: (_, caller) => caller.reply(1) } }),
+  })
+  await simulateRuntime({
+    actors: [actor],
+    clients: 1,
+    seeds: 1,
+    async workload({ ask, running }) {
+      running()
+      const [to, options] = [{ ...actor.at('n1') }, { attempts: 20 }]
+      const asking = ask(to, { kind: 'run' }, options)
+      Object.assign(to, { node: 'none' })
+      options.attempts = 0
+      assert.deepEqual(await asking, { ok: true, value: 1 })
+    },
+  })
+})
+
 describe('values', () => {
   it('come back as they were', () => {
     const value = {
