@@ -7,9 +7,10 @@ import type { X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
+import { certificatePrincipal } from '../../api/iam/tokens/authenticator.ts'
 import { NAME_PATTERN } from '../../base/ids.ts'
 import { isWildcard } from '../../base/ip.ts'
-import { parseSubject } from '../../core/iam/token/claims.ts'
+import { parseSubject, subjectOf } from '../../core/iam/token/claims.ts'
 import { canonicalHost, withoutZone } from '../../node/config/addresses.ts'
 import { certificatesIn, readIssuer } from '../../node/config/tls-files.ts'
 import { NodeError } from '../../node/error.ts'
@@ -123,8 +124,34 @@ async function renew(files: readonly string[], flags: Flags): Promise<void> {
   )
   for (const { file, text } of renewed) {
     replaceFile(file, text)
-    console.log(`renewed ${file} until ${certificatesIn(text)[0]?.validToDate.toISOString()}`)
+    const [certificate] = certificatesIn(text) as [X509Certificate]
+    console.log(
+      `renewed ${file} for ${holderOf(certificate)} until ${certificate.validToDate.toISOString()}`,
+    )
   }
+}
+
+/** Names the principal of a client's certificate, or the hosts of a node's. The file's name proves neither. */
+function holderOf(certificate: X509Certificate): string {
+  const principal = certificatePrincipal(certificate)
+  if (principal !== undefined) return subjectOf(principal)
+  const names = certificate.subjectAltName ?? certificate.subject
+  return names.replaceAll(/\b(DNS|IP Address):/g, '').replaceAll('\n', ', ')
+}
+
+/**
+ * Whether the CA that would sign the new certificate has issued the old one. `plasma init` has the root CA sign the first
+ * certificates of nodes, so for a node, the root that has issued the node CA counts too. No other certificate in `ca.crt`
+ * counts, because the folder may come from the certificate's holder.
+ */
+function wasIssuedBy(
+  old: X509Certificate,
+  issuer: CertificateWithKey,
+  roots: readonly X509Certificate[],
+): boolean {
+  const [signer] = certificatesIn(issuer.cert) as [X509Certificate]
+  const parents = roots.filter(({ publicKey }) => signer.verify(publicKey))
+  return [signer, ...parents].some(({ publicKey }) => old.verify(publicKey))
 }
 
 async function renewedText(file: string, flags: Flags): Promise<string> {
@@ -137,8 +164,7 @@ async function renewedText(file: string, flags: Flags): Promise<string> {
     throw new NodeError(`${file} is a client's certificate, which has no hosts; leave out --host`)
   const issuer = isClient ? rootAuthorityIn(dir, flags) : nodeAuthorityIn(dir)
   // Otherwise a certificate that someone has made up, or that the node CA has signed for a principal, would become valid.
-  const signers = [...readCertificates(join(dir, 'ca.crt')), ...certificatesIn(issuer.cert)]
-  if (!signers.some(({ publicKey }) => old.verify(publicKey)))
+  if (!wasIssuedBy(old, issuer, isClient ? [] : readCertificates(join(dir, 'ca.crt'))))
     throw new NodeError(
       `${file} was not issued by the CA in ${dir}; name its CA's directory with --dir, or issue a new certificate`,
     )

@@ -1,0 +1,64 @@
+/** `plasma cert renew` signs only what the signing CA has issued, whatever else the certificate's folder contains. */
+
+import assert from 'node:assert/strict'
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { Command } from 'commander'
+import { defineCommand } from '../../src/cli/init/cert-command.ts'
+import { Authority, newCertificates } from '../../src/cli/init/certificates.ts'
+import { writeNewFiles } from '../../src/cli/init/write-files.ts'
+
+/** Creates a cluster's certificates in `certs`, and a copy of those that a holder may have in `returned`. */
+async function setUp(t: TestContext) {
+  const root = mkdtempSync(join(tmpdir(), 'plasma-renew-'))
+  t.after(() => rmSync(root, { recursive: true }))
+  const [certs, returned] = [join(root, 'certs'), join(root, 'returned')]
+  const caKey = join(certs, 'ca.key')
+  const nodes = [{ name: 'n1', hosts: ['10.0.0.1'], directory: certs }]
+  writeNewFiles(await newCertificates(certs, { nodes, cluster: 'prod', caKey }))
+  mkdirSync(returned)
+  for (const name of ['ca.crt', 'node_ca.crt', 'node_ca.key', 'n1.crt', 'client.crt'])
+    copyFileSync(join(certs, name), join(returned, name))
+  const log = t.mock.method(console, 'log', () => {})
+  const renew = async (name: string): Promise<string> => {
+    const cert = new Command()
+    defineCommand(cert)
+    await cert.parseAsync(['renew', join(returned, name), '--ca-key', caKey], { from: 'user' })
+    return log.mock.calls.at(-1)?.arguments[0]
+  }
+  return { returned, renew }
+}
+
+test('renew names the principal or the hosts of each certificate', async (t) => {
+  const { renew } = await setUp(t)
+  assert.match(await renew('client.crt'), /client\.crt for service-account\/client until/)
+  // The root CA has issued the node's first certificate, and the node CA its second.
+  for (let i = 0; i < 2; i++)
+    assert.match(await renew('n1.crt'), /n1\.crt for .*10\.0\.0\.1.* until/)
+})
+
+for (const [holder, names] of [
+  ['a client', { hosts: [], uri: 'spiffe://prod/user/root' }],
+  ['a node', { hosts: ['bank.example'] }],
+] as const) {
+  test(`renew refuses a forged certificate of ${holder}, even if the folder has the forger's CA`, async (t) => {
+    const { returned, renew } = await setUp(t)
+    const forger = await Authority.create('prod CA', 10)
+    const { cert } = await forger.issue({ name: 'forged', days: 10, ...names })
+    writeFileSync(join(returned, 'forged.crt'), cert)
+    for (const name of ['ca.crt', 'node_ca.crt'])
+      appendFileSync(join(returned, name), forger.issued.cert)
+    await assert.rejects(renew('forged.crt'), /was not issued by the CA/)
+    assert.equal(readFileSync(join(returned, 'forged.crt'), 'utf8'), cert)
+  })
+}
