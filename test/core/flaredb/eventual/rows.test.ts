@@ -29,18 +29,26 @@ import type { EventualRow, HybridTimestamp } from '../../../../src/core/flaredb/
 import { bytes } from '../../../support/requests.ts'
 
 /** A small domain, so that timestamps collide. */
-const timestamps: fc.Arbitrary<HybridTimestamp> = fc.record({
-  ms: fc.integer({ min: 1, max: 3 }),
-  counter: fc.integer({ min: 0, max: 2 }),
-  writer: fc.integer({ min: 1, max: 2 }),
-})
-const rows: fc.Arbitrary<EventualRow> = fc.record({
-  key: fc.constant(bytes('k')),
-  timestamp: timestamps,
-  kind: fc.constantFrom('put', 'tombstone'),
-  expiryMs: fc.constantFrom(0, 5),
-  value: fc.constantFrom(bytes(''), bytes('a'), bytes('b')),
-})
+/** Two equal rows must not differ in their prototypes, because the tests compare rows strictly. */
+const PLAIN = { noNullPrototype: true }
+const timestamps: fc.Arbitrary<HybridTimestamp> = fc.record(
+  {
+    ms: fc.integer({ min: 1, max: 3 }),
+    counter: fc.integer({ min: 0, max: 2 }),
+    writer: fc.integer({ min: 1, max: 2 }),
+  },
+  PLAIN,
+)
+const rows: fc.Arbitrary<EventualRow> = fc.record(
+  {
+    key: fc.constant(bytes('k')),
+    timestamp: timestamps,
+    kind: fc.constantFrom('put', 'tombstone'),
+    expiryMs: fc.constantFrom(0, 5),
+    value: fc.constantFrom(bytes(''), bytes('a'), bytes('b')),
+  },
+  PLAIN,
+)
 
 const check = <T extends unknown[]>(property: fc.IProperty<T>): void => fc.assert(property)
 
