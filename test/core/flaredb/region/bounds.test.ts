@@ -42,8 +42,11 @@ for (const reverse of [false, true]) {
     const total = 2 * MAX_PAGE_VERSIONS
     let reads = 0
     for (let read = 0; !scan.done && read < total; reads++) {
+      const span = scan.span()
       const next = () => tombstone(reverse ? total - ++read : read++)
-      scan.add(Array.from({ length: scan.span().rows }, next), true)
+      // A reverse scan looks up the last key of each page again.
+      if (span.reverse !== reverse) scan.add([tombstone(total - read)], false)
+      else scan.add(Array.from({ length: span.rows }, next), true)
     }
     assert.equal(textOf(scan.next ?? EMPTY), nameOf(MAX_PAGE_VERSIONS))
     assert.ok(reads < 100, `${reads} reads`)
@@ -89,22 +92,23 @@ test("a command keeps only the value of the version at its transaction's start",
 })
 
 test('the change buffer adds a large batch without comparing every pair of rows', () => {
-  let keyReads = 0
   const count = MAX_FEED_ROWS / 4
+  const buffer = new ChangeBuffer(NO_TS, 1)
+  const writes = names(count).map((_, i) => ({ row: 'version', version: tombstone(i) }) as const)
   // The buffer compares copies of the keys, and every comparison reads their length.
-  class CountingKey extends Uint8Array {
-    override get length(): number {
+  let keyReads = 0
+  Object.defineProperty(Uint8Array.prototype, 'length', {
+    configurable: true,
+    get(this: Uint8Array): number {
       keyReads++
       return this.byteLength
-    }
+    },
+  })
+  try {
+    buffer.add(writes)
+  } finally {
+    Reflect.deleteProperty(Uint8Array.prototype, 'length')
   }
-  const buffer = new ChangeBuffer(NO_TS, 1)
-  buffer.add(
-    names(count).map((name, i) => ({
-      row: 'version',
-      version: { ...tombstone(i), key: new CountingKey(bytesOf(name)) },
-    })),
-  )
   assert.ok(keyReads > count && keyReads < 100 * count, `${keyReads} reads`)
   buffer.checkInvariants()
 })

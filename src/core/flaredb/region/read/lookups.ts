@@ -24,6 +24,8 @@ export class Lookups {
   /** One element for each lookup that was started. */
   readonly #found: (ResultRow | undefined)[] = []
   #bytes = 0
+  /** When the first of the rows found so far expires. It is infinite if none does. */
+  firstExpiryMs = Infinity
 
   constructor(options: LookupOptions) {
     this.#options = options
@@ -57,6 +59,7 @@ export class Lookups {
     const [row] = scan.take()
     const bytes = this.#options.bytesOf(readId, row)
     this.#found[readId] = row
+    this.firstExpiryMs = Math.min(this.firstExpiryMs, scan.firstExpiryMs)
     this.#bytes += bytes
     this.#window.observe(bytes)
   }

@@ -2,6 +2,11 @@
  * A forward or reverse MVCC scan: returns each key's newest put at or below a timestamp, unless it
  * is deleted or expired. It consumes pages of versions and seeks past irrelevant ones between
  * pages.
+ *
+ * Each page shows the disk at one moment, but GC may drop versions between two pages. A forward scan is not affected, because
+ * it meets a key's newest version first. A reverse scan meets the oldest first. If it kept an old put from one page, and GC
+ * then dropped the newer delete, it would return a deleted key. So when a page of a reverse scan ends inside a key, the scan
+ * looks that key up again from its newest version.
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
@@ -37,6 +42,8 @@ export class MvccScan {
   #decided = false
   /** In a reverse scan, the newest eligible version of the current key so far. */
   #candidate: VersionRow | undefined
+  /** In a reverse scan, the forward scan of the key in which the last page has ended. */
+  #lookup: MvccScan | undefined
   #rows: ResultRow[] = []
   /** Includes the rows that were taken. */
   #found = 0
@@ -48,6 +55,8 @@ export class MvccScan {
    * complete.
    */
   next: Bytes | undefined
+  /** When the first of the rows found so far expires. It is infinite if none does. */
+  firstExpiryMs = Infinity
 
   constructor(options: ScanOptions) {
     this.#options = { ...options, limit: Math.min(Math.max(1, options.limit), MAX_PAGE_ROWS) }
@@ -67,6 +76,7 @@ export class MvccScan {
   }
 
   span(): VersionSpan {
+    if (this.#lookup !== undefined) return this.#lookup.span()
     const found = this.#found
     // While nothing is found, as in a run of tombstones, the reads double in size.
     const versionsPerRow = Math.max(VERSIONS_PER_ROW, this.#versions / Math.max(1, found))
@@ -76,6 +86,10 @@ export class MvccScan {
   }
 
   add(rows: readonly VersionRow[], more: boolean): void {
+    if (this.#lookup !== undefined) {
+      this.#continueLookup(this.#lookup, rows, more)
+      return
+    }
     for (const row of rows) {
       if (this.#done) return
       this.#versions++
@@ -134,10 +148,25 @@ export class MvccScan {
   }
 
   #seekBackward({ key, commitTs }: VersionRow): void {
-    const keyComplete = commitTs > this.#options.readTs
-    if (keyComplete) this.#flush()
-    if (this.#done) return
-    this.#to = { key, commitTs: keyComplete ? MAX_TS : commitTs }
+    this.#to = { key, commitTs: MAX_TS }
+    // The key's remaining versions are newer still, so the page had all that matter.
+    if (commitTs > this.#options.readTs) {
+      this.#flush()
+      return
+    }
+    this.#candidate = undefined
+    const oneKey = { from: key, to: keyAfter(key), reverse: false, limit: 1 }
+    this.#lookup = new MvccScan({ ...this.#options, ...oneKey })
+  }
+
+  #continueLookup(lookup: MvccScan, rows: readonly VersionRow[], more: boolean): void {
+    lookup.add(rows, more)
+    if (!lookup.done) return
+    this.#lookup = undefined
+    const [row] = lookup.take()
+    if (row === undefined) return
+    this.#push(row)
+    if (this.#isFull()) this.#end(row.key)
   }
 
   #isEligible(row: VersionRow): boolean {
@@ -147,9 +176,14 @@ export class MvccScan {
   #emit(row: VersionRow): void {
     if (!isVisible(row, this.#options.nowMs)) return
     const value = this.#options.keysOnly ? EMPTY : row.value
-    this.#rows.push({ key: row.key, value, version: row.commitTs, expiryMs: row.expiryMs })
+    this.#push({ key: row.key, value, version: row.commitTs, expiryMs: row.expiryMs })
+  }
+
+  #push(row: ResultRow): void {
+    this.#rows.push(row)
     this.#found++
-    this.#bytes += row.key.length + value.length
+    this.#bytes += row.key.length + row.value.length
+    if (row.expiryMs > 0) this.firstExpiryMs = Math.min(this.firstExpiryMs, row.expiryMs)
   }
 
   #sameKey(row: VersionRow): boolean {

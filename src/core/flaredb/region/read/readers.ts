@@ -174,6 +174,10 @@ abstract class RangeReader implements PageReader {
     return this.scan.done
   }
 
+  get firstExpiryMs(): number {
+    return this.scan.firstExpiryMs
+  }
+
   nextReads(): readonly PageRequest[] {
     if (this.#readInFlight || this.done) return []
     this.#readInFlight = true
@@ -252,6 +256,8 @@ export interface PageReader {
   /** Delivers a page in the span's order. `more`: the span continues after the last row. */
   onRead(readId: number, rows: readonly VersionRow[], more: boolean): void
   readonly done: boolean
+  /** When the first row of the result expires, for a reader of keys' values. It is valid once `done` is true. */
+  readonly firstExpiryMs?: number
   /** Valid once `done` is true. */
   result(): QueryResult
 }

@@ -14,6 +14,7 @@
  * SCAN-CACHE-I2: cached ranges do not overlap.
  */
 
+import { assert } from '../../../../base/assert.ts'
 import { type KeyText, keyText } from '../../../../base/bytes.ts'
 import { OrderedMap } from '../../../../base/ordered-map.ts'
 import { isPutOrDelete, type RegionWrite, type VersionRow, type VersionSpan } from '../rows.ts'
@@ -71,11 +72,9 @@ export class ScanCache {
     if (this.#ranges.size === 0) return undefined
     const { from, to } = boundsOf(span)
     const rows: VersionRow[] = []
-    // A reverse scan that resumes within a key has already seen that key's older versions.
-    const resumedKey = span.to && keyText(span.to.key)
-    const visit = (key: KeyText, row: VersionRow): boolean => {
+    const visit = (_: KeyText, row: VersionRow): boolean => {
       if (row.commitTs > readTs || rows.length === span.rows) return false
-      if (key !== resumedKey || row.commitTs > (span.to?.commitTs ?? MAX_TS)) rows.push(row)
+      rows.push(row)
       return true
     }
     const isComplete = span.reverse ? this.#walkBack(from, to, visit) : this.#walk(from, to, visit)
@@ -202,8 +201,8 @@ const contains = ({ from, to }: Bounds, key: KeyText): boolean => from <= key &&
 
 /** Returns the keys that may have a version in the span. */
 function boundsOf({ from, to }: VersionSpan): Bounds {
-  const end = to === undefined ? END : keyText(to.key)
-  return { from: keyText(from.key), to: to && to.commitTs !== MAX_TS ? after(end) : end }
+  assert(to === undefined || to.commitTs === MAX_TS, 'the span of a scan ends between two keys')
+  return { from: keyText(from.key), to: to === undefined ? END : keyText(to.key) }
 }
 
 /**
