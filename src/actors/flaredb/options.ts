@@ -22,7 +22,7 @@ export interface ClockOptions {
 }
 
 export interface OracleOptions {
-  /** How far ahead timestamps are reserved on disk. */
+  /** How far ahead timestamps are reserved on disk. After a crash, the next oracle waits for the rest of that time. */
   readonly windowMs: number
   /** How long a region may use a block of timestamps. A backup waits for up to this long. */
   readonly leaseMs: number
@@ -67,7 +67,7 @@ const MIB = 1024 * 1024
 export const FLARE_OPTIONS: FlareOptions = {
   labels: [],
   clock: { stepAfterMs: STEP_AFTER_MS, sampleTtlMs: 24 * 60 * 60 * 1000 },
-  oracle: { windowMs: 3000, leaseMs: 2000 },
+  oracle: { windowMs: 1500, leaseMs: 2000 },
   placement: PLACEMENT_LIMITS,
   region: {
     splitBytes: 64 * MIB,

@@ -2,9 +2,12 @@
  * The TSO window: the durable upper bound of all allocated timestamps, as in PD. A new leader
  * acquires it by writing its epoch together with a higher bound. Later extensions are transactions
  * that succeed only while that epoch is stored.
+ *
+ * A new leader first waits until cluster time has reached the stored bound, or its timestamps would jump ahead and expire keys
+ * early. A leader that steps down lowers the bound to its last timestamp, so an orderly change of leader causes no such wait.
  */
 
-import type { RequestOp } from '../../../core/chainfire/kv/types.ts'
+import type { Compare, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { TimestampAllocator } from '../../../core/flaredb/oracle/allocator.ts'
 import { type Context, shardOfKey, type Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
@@ -15,12 +18,22 @@ import {
   rangeOf,
   type SystemClient,
   systemClient,
+  type WriteOutcome,
 } from '../../chainfire/system/requests.ts'
 import { clockActor } from '../clock/protocol.ts'
 import { DateVerification } from '../clock/verification.ts'
-import { decodeEpoch, EPOCH_KEY, encodeEpoch, WINDOW_KEY, windowRecord } from '../system-records.ts'
+import {
+  decodeEpoch,
+  EPOCH_KEY,
+  encodeEpoch,
+  WINDOW_KEY,
+  type WindowRecord,
+  windowRecord,
+} from '../system-records.ts'
 
 const RETRY_DELAY_MS = 50
+/** While a new leader waits, it reads the bound this often, because the previous leader may lower it. */
+const WAIT_POLL_MS = 20
 
 export interface WindowOptions {
   /** The number of worker shards of this node. */
@@ -40,6 +53,8 @@ export class TimestampWindow {
   /** Incremented by `release`, to invalidate the request in flight. */
   #round = 0
   #inFlight = false
+  /** The record that this leader last wrote successfully. */
+  #stored: WindowRecord | undefined
   #onRetry = (): void => {}
 
   constructor(context: Context, allocator: TimestampAllocator, options: WindowOptions) {
@@ -70,6 +85,7 @@ export class TimestampWindow {
   }
 
   release(): void {
+    this.#giveBack()
     this.#allocator.endTerm()
     this.#round++
     this.#inFlight = false
@@ -84,18 +100,30 @@ export class TimestampWindow {
     if (term === undefined || endMs === undefined) return
     if (this.#inFlight || this.#retryTimer.pending) return
     const fence = hasValue(EPOCH_KEY, encodeEpoch(term))
+    this.#write([fence], [], { endMs, timeMs: wallMs }, (outcome) => {
+      if (outcome === 'written') {
+        this.#allocator.extend(endMs)
+        meter.count('plasma_tso_extensions_total')
+      } else if (outcome === 'refused') {
+        // The write had no effect, so the stored window is still valid.
+        this.#retry(() => this.extend())
+      } else this.#retryClaim(term)
+    })
+  }
+
+  /**
+   * Lowers the stored bound to what this leader has used. The write has no effect if any leader, even this one, has written
+   * the window since, because timestamps above the new bound may then exist. If it fails, the next leader waits longer.
+   */
+  #giveBack(): void {
+    const { term, usedEndMs } = this.#allocator
+    const stored = this.#stored
+    if (term === undefined || stored === undefined || usedEndMs === undefined) return
+    if (usedEndMs >= stored.endMs) return
     this.#client.write(
-      [fence],
-      [this.#putWindow(endMs, wallMs)],
-      this.#track((outcome) => {
-        if (outcome === 'written') {
-          this.#allocator.extend(endMs)
-          meter.count('plasma_tso_extensions_total')
-        } else if (outcome === 'refused') {
-          // The write had no effect, so the stored window is still valid.
-          this.#retry(() => this.extend())
-        } else this.#retryClaim(term)
-      }),
+      [hasValue(EPOCH_KEY, encodeEpoch(term)), hasValue(WINDOW_KEY, windowRecord.encode(stored))],
+      [putOf(WINDOW_KEY, windowRecord.encode({ ...stored, endMs: usedEndMs }))],
+      () => {},
     )
   }
 
@@ -115,36 +143,52 @@ export class TimestampWindow {
         const [[epoch] = [], [window] = []] = ranges
         // A newer leader exists; the leadership notification will follow.
         if (epoch !== undefined && decodeEpoch(epoch.value) > term) return
-        const { wallMs } = this.#context
-        const stored = window && windowRecord.decode(window.value)
-        const startMs = stored?.endMs ?? 0
+        const { endMs: startMs = 0, timeMs = 0 } = window ? windowRecord.decode(window.value) : {}
+        const wallMs = Math.max(this.#context.wallMs, timeMs)
+        if (this.#allocator.mustWaitFor(startMs, wallMs)) {
+          this.#raiseFloor(timeMs)
+          this.#retry(() => this.#claim(term), Math.min(WAIT_POLL_MS, Math.ceil(startMs - wallMs)))
+          return
+        }
         const endMs = this.#allocator.endFor(wallMs, startMs)
         const compare = [
           hasModRevision(EPOCH_KEY, epoch?.modRevision ?? 0),
           hasModRevision(WINDOW_KEY, window?.modRevision ?? 0),
         ]
-        const puts = [
-          putOf(EPOCH_KEY, encodeEpoch(term)),
-          this.#putWindow(endMs, Math.max(wallMs, stored?.timeMs ?? 0)),
-        ]
-        this.#client.write(
-          compare,
-          puts,
-          this.#track((outcome) => {
-            if (outcome === 'written') this.#allocator.startTerm(term, startMs, endMs)
-            else this.#retryClaim(term)
-          }),
-        )
+        const putEpoch = putOf(EPOCH_KEY, encodeEpoch(term))
+        this.#write(compare, [putEpoch], { endMs, timeMs: wallMs }, (outcome) => {
+          if (outcome === 'written') this.#allocator.startTerm(term, startMs, endMs)
+          else this.#retryClaim(term)
+        })
       }),
     )
   }
 
-  /** Also raises the floor of cluster time, which must never fall below a stored `timeMs`. */
-  #putWindow(endMs: number, timeMs: number): RequestOp {
+  /** Writes the window, together with `others`. */
+  #write(
+    compare: readonly Compare[],
+    others: readonly RequestOp[],
+    record: WindowRecord,
+    onOutcome: (outcome: WriteOutcome) => void,
+  ): void {
+    const sentMs = this.#context.nowMs
+    this.#raiseFloor(record.timeMs)
+    this.#client.write(
+      compare,
+      [...others, putOf(WINDOW_KEY, windowRecord.encode(record))],
+      this.#track((outcome) => {
+        if (outcome === 'written') this.#stored = record
+        this.#allocator.observeWrite(this.#context.nowMs - sentMs)
+        onOutcome(outcome)
+      }),
+    )
+  }
+
+  /** Cluster time must never fall below a stored `timeMs`. */
+  #raiseFloor(floorMs: number): void {
     const shard = shardOfKey(SYSTEM, this.#options.workers)
     const clock = clockActor.ref(this.#context.self.node, String(shard))
-    this.#context.sendNow(clock, { kind: 'raise-floor', floorMs: timeMs })
-    return putOf(WINDOW_KEY, windowRecord.encode({ endMs, timeMs }))
+    this.#context.sendNow(clock, { kind: 'raise-floor', floorMs })
   }
 
   /** The stored window is unknown: stops allocating, and reads it again after a delay. */
@@ -153,8 +197,8 @@ export class TimestampWindow {
     this.#retry(() => this.#claim(term))
   }
 
-  #retry(callback: () => void): void {
+  #retry(callback: () => void, delayMs = RETRY_DELAY_MS): void {
     this.#onRetry = callback
-    this.#retryTimer.start(RETRY_DELAY_MS)
+    this.#retryTimer.start(delayMs)
   }
 }

@@ -6,6 +6,10 @@
  * 1. Each timestamp exceeds all earlier ones of the same term.
  * 2. No timestamp reaches the durable end of the window.
  * 3. A term starts at or above the end of the previous window.
+ *
+ * Keys expire by timestamps, so timestamps must not run ahead of cluster time. The end of a window is in the future, and a
+ * new leader therefore waits for that time instead of jumping to it (`mustWaitFor`). To keep that wait short, the window is
+ * about as long as an election, and a leader that steps down gives back what it has not used (`usedEndMs`).
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -15,6 +19,12 @@ import { type Timestamp, timestamp } from '../region/types.ts'
 /** The most timestamps that one request may allocate. */
 export const MAX_TIMESTAMPS_PER_REQUEST = 1 << 20
 
+/**
+ * The longest that a window gets on a slow disk, and the window of 0.5.0. A window that ends later still is the safety margin
+ * of a restore or a recovery, which is too long to wait for.
+ */
+const MAX_WINDOW_MS = 3000
+
 interface Window {
   readonly term: number
   next: Timestamp
@@ -23,17 +33,34 @@ interface Window {
 }
 
 export class TimestampAllocator {
-  readonly #windowMs: number
+  readonly #minWindowMs: number
+  #windowMs: number
   #window: Window | undefined
 
   constructor(windowMs: number) {
     assert(windowMs >= 100, 'the window is large enough for several maximal requests')
+    this.#minWindowMs = windowMs
     this.#windowMs = windowMs
   }
 
   /** The term in which it allocates timestamps, if any. */
   get term(): number | undefined {
     return this.#window?.term
+  }
+
+  /** The lowest time that could be the end of the window, given the timestamps allocated so far. */
+  get usedEndMs(): number | undefined {
+    return this.#window && physicalMs(this.#window.next) + 1
+  }
+
+  /** Whether a term should not start yet, because cluster time will soon reach `startMs`, where the previous window ends. */
+  mustWaitFor(startMs: number, wallMs: number): boolean {
+    return wallMs < startMs && startMs - wallMs <= Math.max(this.#minWindowMs, MAX_WINDOW_MS)
+  }
+
+  /** Lengthens the window if writing it is slow. Otherwise each extension could be used up before it is durable. */
+  observeWrite(durationMs: number): void {
+    this.#windowMs = Math.max(this.#minWindowMs, Math.min(MAX_WINDOW_MS, Math.ceil(4 * durationMs)))
   }
 
   /** Starts a term whose durable window ends at `endMs`. The previous one ended at `startMs`. */

@@ -14,6 +14,7 @@ import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle
 import { nodeName } from '../../../../src/base/ids.ts'
 import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
 import { TimestampAllocator } from '../../../../src/core/flaredb/oracle/allocator.ts'
+import { composeTs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { ResultOf } from '../../../../src/runtime/index.ts'
 import { isMessage } from '../../../support/messages.ts'
 import { bytes } from '../../../support/requests.ts'
@@ -53,7 +54,7 @@ class Fixture {
   }
 
   /** The comparisons and keys of the transaction in flight. */
-  get transaction(): { compared: Record<string, unknown>; put: string[] } {
+  get transaction(): { compared: Record<string, unknown>; put: string[]; values: Uint8Array[] } {
     const request = this.requests[0]?.message
     assert.ok(request && isMessage(request, groupActor.protocol, 'write'))
     const command = decodeCommand(request.command)
@@ -61,7 +62,8 @@ class Fixture {
     const { compare, success } = command.request
     const compared = compare.map(({ key, operand }) => [textOf(key), operand.value])
     const put = success.flatMap((op) => (op.op === 'put' ? [textOf(op.request.key)] : []))
-    return { compared: Object.fromEntries(compared), put }
+    const values = success.flatMap((op) => (op.op === 'put' ? [op.request.value] : []))
+    return { compared: Object.fromEntries(compared), put, values }
   }
 
   /** Acquires a window that ends at NOW_MS + 1000, and advances close to its end. */
@@ -115,8 +117,8 @@ const storedWindow = (endMs: number, revision: number): Result =>
 test('the window is acquired only if the epoch and window are unchanged since they were read', () => {
   const fixture = new Fixture()
   fixture.window.acquire(3)
-  fixture.complete(storedWindow(NOW_MS + 500, 7))
-  assert.deepEqual(fixture.transaction, {
+  fixture.complete(storedWindow(NOW_MS - 500, 7))
+  assert.partialDeepStrictEqual(fixture.transaction, {
     compared: { 'flare/epoch': 5, 'flare/tso': 7 },
     put: ['flare/epoch', 'flare/tso'],
   })
@@ -125,9 +127,48 @@ test('the window is acquired only if the epoch and window are unchanged since th
   assert.equal(fixture.oracle.term, undefined)
   fixture.fireRetry()
   fixture.complete(storedWindow(NOW_MS + 2000, 8))
+  fixture.context.wallMs = NOW_MS + 2000
+  fixture.fireRetry()
+  fixture.complete(storedWindow(NOW_MS + 2000, 8))
   fixture.complete(writeResult(true))
   assert.equal(fixture.oracle.term, 3)
   assert.ok((fixture.oracle.allocate(1, NOW_MS) as bigint) >> 16n >= BigInt(NOW_MS + 2000))
+})
+
+test('a new leader does not wait for the safety margin of a restore', () => {
+  const fixture = new Fixture()
+  fixture.window.acquire(3)
+  const restored = windowRecord.encode({ endMs: NOW_MS + 10_000, timeMs: NOW_MS - 5000 })
+  fixture.complete(readResult([], [row('flare/tso', restored, 7)]))
+  fixture.complete(writeResult(true))
+  assert.equal(fixture.oracle.allocate(1, NOW_MS), composeTs(NOW_MS + 10_000, 0))
+})
+
+test('a leader that steps down lowers the bound to just above its last timestamp, unless the window was written since', () => {
+  const fixture = new Fixture()
+  fixture.acquireAndAge()
+  fixture.oracle.allocate(1, NOW_MS + 300)
+  fixture.window.release()
+  const { compared, values } = fixture.transaction
+  const stored = windowRecord.encode({ endMs: NOW_MS + 1000, timeMs: NOW_MS })
+  assert.deepEqual(Object.keys(compared), ['flare/epoch', 'flare/tso'])
+  assert.deepEqual([...(compared['flare/tso'] as Uint8Array)], [...stored])
+  assert.deepEqual(
+    values.map((value) => windowRecord.decode(value).endMs),
+    [NOW_MS + 301],
+  )
+})
+
+test('the window grows while writing it is slow, so that an extension is not used up before it is durable', () => {
+  const fixture = new Fixture()
+  fixture.acquireAndAge()
+  for (let i = 0; i < 2; i++) {
+    fixture.window.extend()
+    fixture.context.nowMs += 1200
+    fixture.context.wallMs += 1200
+    fixture.complete(writeResult(true))
+  }
+  assert.notEqual(fixture.oracle.allocate(1, fixture.context.wallMs), undefined)
 })
 
 test('a higher epoch ends the attempt, and a result after release is ignored', () => {
