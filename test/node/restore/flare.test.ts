@@ -180,7 +180,10 @@ test('after a restore, time has passed, and snapshots, feeds and sessions are to
     )
   })
   assert.partialDeepStrictEqual(await world.cluster.resolve(ended), { reason: 'too-old' })
-  assert.equal((await world.commit(latest, [mutationOf('k1', 'late')])).type, 'aborted')
+  assert.partialDeepStrictEqual(
+    await world.outcome(flare.commit(latest, [mutationOf('k1', 'late')])),
+    tooOld,
+  )
   const retry = await world.outcome(flare.write('', putOf('once', 'v'), session))
   assert.partialDeepStrictEqual(retry, { problem: { reason: 'undetermined' } })
 })

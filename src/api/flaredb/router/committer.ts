@@ -17,7 +17,7 @@ import type {
 } from '../../../core/flaredb/txn/types.ts'
 import type { Clients } from './clients.ts'
 import { isStillBlocked, lockWaitMs } from './lock-resolver.ts'
-import { andThen, type Failure, type OnFailure, runAll, success } from './outcome.ts'
+import { andThen, errorOutcome, type Failure, type OnFailure, runAll, success } from './outcome.ts'
 import type { TracedBackoff } from './request-trace.ts'
 
 type Respond = (response: TxnResponse) => void
@@ -32,7 +32,13 @@ interface CommitRequest {
   readonly done: (outcome: TxnOutcome) => void
 }
 
-const failed = ({ problem }: Failure): TxnResponse => ({ type: 'failed', message: problem.text })
+const LOCKED = errorOutcome('locked', 'another transaction locked a key until the deadline')
+
+const failed = ({ problem }: Failure, lost = false): TxnResponse => ({
+  type: 'failed',
+  failure: problem,
+  lost,
+})
 
 export class Committer {
   readonly #clients: Clients
@@ -90,10 +96,7 @@ export class Committer {
         locks.resolve(step.locks, call, (alive) => {
           if (!alive.ok) respond(failed(alive))
           else if (isStillBlocked(step.locks, alive.value) && lockWaitMs(backoff) === 0) {
-            respond({
-              type: 'failed',
-              message: 'another transaction locked a key until the deadline',
-            })
+            respond(failed(LOCKED))
           } else respond({ type: 'resolved', alive: alive.value.length > 0 })
         })
       }
@@ -123,8 +126,7 @@ export class Committer {
     const { backoff, firstStartTs: priority } = this.#request
     const { namespace, keys, command } = step
     let maybeApplied = resent
-    const fail: OnFailure = (failure) =>
-      respond(maybeApplied ? { type: 'unknown' } : failed(failure))
+    const fail: OnFailure = (failure) => respond(failed(failure, maybeApplied))
     const retry = () => this.#sendCommand(step, maybeApplied, respond)
     const send = (region: RoutedRegion): void => {
       if (!keys.every((key) => containsKey(region.descriptor, key))) {

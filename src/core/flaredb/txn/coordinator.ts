@@ -3,8 +3,14 @@
  * timestamp, commit the primary, then commit the secondaries. A transaction that fits in one batch
  * commits in one phase.
  *
- * It emits exactly one `end` effect. Before reporting an abort it tries to roll back its locks. Any
- * that remain are resolved by the requests that meet them.
+ * A client may repeat its `Commit`, so several coordinators can work on one transaction at once. The primary key decides for
+ * all of them:
+ * - A coordinator that finds the transaction committed adopts that commit timestamp for the other keys.
+ * - A coordinator that gives up rolls back the primary first, and the other keys only if that has succeeded. It skips the
+ *   first step only after a conflict that every coordinator would meet.
+ * - If it cannot reach the primary, it leaves the locks to the requests that meet them, and does not report an abort.
+ *
+ * A coordinator emits exactly one `end` effect.
  */
 
 import { must } from '../../../base/assert.ts'
@@ -20,37 +26,36 @@ import {
   PendingRequests,
   primaryFirst,
 } from './requests.ts'
-import type { TxnEffect, TxnMutation, TxnOutcome, TxnResponse, TxnSpec } from './types.ts'
+import type {
+  TxnEffect,
+  TxnFailure,
+  TxnMutation,
+  TxnOutcome,
+  TxnResponse,
+  TxnSpec,
+} from './types.ts'
 
-/** Neither field is set if no region responded or there was nothing to roll back. */
-interface RollbackResult {
-  /** The commit timestamp, if the transaction had committed in one phase. */
-  readonly committed: Timestamp | undefined
-  /** At least one batch is rolled back, so the transaction can never commit. */
-  readonly rolledBack: boolean
+const TOO_OLD: TxnFailure = {
+  reason: 'too-old',
+  text: 'the transaction began before the safe point, so this call committed nothing; if an earlier Commit got no answer, read the keys to learn its outcome',
 }
 
-/**
- * Rolls back the batches that may hold locks. The responses also reveal the outcome of an
- * unanswered one-phase commit.
- */
+/** Rolls back batches of a transaction that can no longer commit. Failures are ignored, because others resolve the locks. */
 function rollBack(
   startTs: Timestamp,
   batches: Iterable<Batch>,
   requests: PendingRequests,
-  done: (outcome: RollbackResult) => void,
+  done: () => void,
 ): void {
-  let outcome: RollbackResult = { committed: undefined, rolledBack: false }
   let pending = 1
-  const finishOne = (response?: TxnResponse): void => {
-    if (response !== undefined) outcome = addResponse(outcome, response)
-    if (--pending === 0) done(outcome)
+  const finishOne = (): void => {
+    if (--pending === 0) done()
   }
   const send = ({ namespace, keys, mutations }: Batch): void => {
     pending += 1
     requests.command(namespace, keys, { op: 'rollback', startTs, keys }, (response) => {
       if (response.type === 'moved') requests.group(mutations, sendAll, finishOne)
-      else finishOne(response)
+      else finishOne()
     })
   }
   const sendAll = (parts: Iterable<Batch>): void => {
@@ -58,14 +63,6 @@ function rollBack(
     finishOne()
   }
   sendAll(batches)
-}
-
-function addResponse(outcome: RollbackResult, response: TxnResponse): RollbackResult {
-  if (response.type !== 'result') return outcome
-  const { result } = response
-  if (result.op === 'rolled-back') return { ...outcome, rolledBack: true }
-  const committed = result.op === 'conflict' && result.reason === 'committed'
-  return committed ? { ...outcome, committed: result.version } : outcome
 }
 
 /** An attempt to commit the primary. */
@@ -81,6 +78,7 @@ interface CommitAttempt {
 
 export class TxnCoordinator {
   readonly #startTs: Timestamp
+  readonly #mutations: readonly TxnMutation[]
   readonly #primary: TxnMutation
   readonly #requests: PendingRequests
   readonly #prewriter: Prewriter
@@ -92,6 +90,7 @@ export class TxnCoordinator {
 
   constructor(spec: TxnSpec) {
     this.#startTs = spec.startTs
+    this.#mutations = spec.mutations
     this.#primary = must(spec.mutations[0], 'a transaction has at least one mutation')
     this.#requests = new PendingRequests(this.#primary.key.length)
     this.#prewriter = new Prewriter(spec, this.#requests, {
@@ -99,8 +98,9 @@ export class TxnCoordinator {
         this.#locked = [...this.#prewriter.maybeLocked]
         this.#allocateCommitTs(0)
       },
-      committed: (commitTs) => this.#end({ type: 'committed', commitTs }),
-      failed: (abort) => this.#abort(abort),
+      committed: (commitTs, inOneRegion) =>
+        inOneRegion ? this.#end({ type: 'committed', commitTs }) : this.#adopt(commitTs),
+      failed: (abort, isCertain) => (isCertain ? this.#rollBack(abort) : this.#abort(abort)),
       undetermined: () => this.#end({ type: 'undetermined' }),
     })
   }
@@ -165,15 +165,18 @@ export class TxnCoordinator {
     { commitTs, attempts }: CommitAttempt,
   ): void {
     if (result.op === 'committed') {
-      const rest = this.#locked.filter((other) => other !== batch)
-      if (!rest.some((other) => this.#isForeign(other))) this.#end({ type: 'committed', commitTs })
-      for (const secondary of rest) this.#commitSecondaries(secondary, commitTs)
+      this.#finishCommit(
+        this.#locked.filter((other) => other !== batch),
+        commitTs,
+      )
+    } else if (result.op === 'txn-status' && result.commitTs !== undefined) {
+      this.#adopt(result.commitTs)
     } else if (result.op !== 'conflict') {
       this.#end({ type: 'undetermined' })
     } else if (result.reason === 'commit-too-low') {
       this.#allocateCommitTs(attempts + 1)
     } else {
-      this.#abort(abortOnConflict(result))
+      this.#rollBack(abortOnConflict(result))
     }
   }
 
@@ -194,8 +197,24 @@ export class TxnCoordinator {
 
   /** Aborts only if no send of the commit can have been applied. */
   #onPrimaryFailure(response: TxnResponse, { lost }: CommitAttempt): void {
-    if (response.type === 'failed' && !lost) this.#abort(abortOnFailure(response))
+    if (response.type === 'failed' && !response.lost && !lost) this.#abort(abortOnFailure(response))
     else this.#end({ type: 'undetermined' })
+  }
+
+  /** Completes a transaction whose primary another coordinator has committed. That coordinator may have died since. */
+  #adopt(commitTs: Timestamp): void {
+    const isLocal = this.#mutations.every(({ namespace }) => namespace === this.#primary.namespace)
+    this.#requests.group(
+      this.#mutations,
+      (batches) => this.#finishCommit(batches, commitTs),
+      () => this.#end(isLocal ? { type: 'committed', commitTs } : { type: 'undetermined' }),
+    )
+  }
+
+  /** Commits the batches that may still be locked, once the primary is committed. */
+  #finishCommit(batches: readonly Batch[], commitTs: Timestamp): void {
+    if (!batches.some((batch) => this.#isForeign(batch))) this.#end({ type: 'committed', commitTs })
+    for (const batch of batches) this.#commitSecondaries(batch, commitTs)
   }
 
   /**
@@ -225,14 +244,30 @@ export class TxnCoordinator {
     return namespace !== this.#primary.namespace
   }
 
-  /** An abort is certain if a rollback succeeded or no one-phase commit can have been applied. */
+  /** Tries to abort the transaction by rolling back its primary, and lets that answer decide the outcome. */
   #abort(abort: Aborted): void {
-    const { maybeLocked, maybeCommitted } = this.#prewriter
-    rollBack(this.#startTs, maybeLocked, this.#requests, ({ committed, rolledBack }) => {
-      if (committed !== undefined) this.#end({ type: 'committed', commitTs: committed })
-      else if (rolledBack || !maybeCommitted) this.#end(abort)
-      else this.#end({ type: 'undetermined' })
+    const { namespace, key } = this.#primary
+    const command = { op: 'rollback', startTs: this.#startTs, keys: [key] } as const
+    this.#requests.command(namespace, command.keys, command, (response) => {
+      const result = response.type === 'result' ? response.result : undefined
+      if (result?.op === 'rolled-back') this.#rollBack(abort, true)
+      else if (result?.op === 'conflict' && result.reason === 'committed')
+        this.#adopt(result.version)
+      else if (this.#prewriter.maybeCommitted) this.#end({ type: 'undetermined' })
+      else
+        this.#end({
+          type: 'failed',
+          failure: response.type === 'failed' ? response.failure : TOO_OLD,
+        })
     })
+  }
+
+  /** Removes this coordinator's locks, and reports the abort. The transaction must no longer be able to commit. */
+  #rollBack(abort: Aborted, isPrimaryRolledBack = false): void {
+    const isDone = (batch: Batch): boolean =>
+      isPrimaryRolledBack && batch.keys.length === 1 && batchContains(batch, this.#primary)
+    const batches = [...this.#prewriter.maybeLocked].filter((batch) => !isDone(batch))
+    rollBack(this.#startTs, batches, this.#requests, () => this.#end(abort))
   }
 
   #end(outcome: TxnOutcome): void {

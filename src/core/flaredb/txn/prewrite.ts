@@ -20,6 +20,7 @@ import {
   mutationBytes,
   mutationsOf,
   type PendingRequests,
+  rulesOutCommit,
 } from './requests.ts'
 import type { TxnMutation, TxnSpec } from './types.ts'
 
@@ -44,10 +45,10 @@ export const MAX_COMMIT_ATTEMPTS = 12
 interface PrewriteCallbacks {
   /** All keys are locked. */
   locked(): void
-  /** The transaction committed in one phase, by this or an earlier send. */
-  committed(commitTs: Timestamp): void
-  /** The abort is not yet certain if `maybeCommitted` is set. */
-  failed(abort: Aborted): void
+  /** The transaction has committed. `inOneRegion`: all its keys are in the region that said so. */
+  committed(commitTs: Timestamp, inOneRegion: boolean): void
+  /** This coordinator gives up. Unless `isCertain`, the transaction may have committed, or may yet commit. */
+  failed(abort: Aborted, isCertain: boolean): void
   /** A one-phase commit timed out. */
   undetermined(): void
 }
@@ -132,7 +133,7 @@ export class Prewriter {
         }
         if (response.type === 'result') this.#onResult(batch, response.result, attempts)
         else if (response.type === 'moved') this.#regroup(batch)
-        else if (response.type === 'unknown' && onePhase)
+        else if (response.type === 'failed' && response.lost && onePhase)
           this.#finish(() => this.#callbacks.undetermined())
         else this.#fail(abortOnFailure(response))
       },
@@ -140,8 +141,8 @@ export class Prewriter {
   }
 
   #onResult(batch: Batch, result: CommandResult, attempts: number): void {
-    if (isFinal(result)) this.maybeCommitted = false
     if (result.op === 'prewritten') {
+      this.maybeCommitted = false
       this.minCommitTs = laterTs(this.minCommitTs, result.minCommitTs)
       this.#onPrewritten(batch, result.committed)
       return
@@ -149,7 +150,7 @@ export class Prewriter {
     const lost = this.#lost.has(batch)
     if (!lost && !this.maybeCommitted) this.maybeLocked.delete(batch)
     if (result.op === 'locked') this.#onLocked(batch, result.locks, attempts)
-    else if (result.op === 'conflict') this.#fail(abortOnConflict(result))
+    else if (result.op === 'conflict') this.#fail(abortOnConflict(result), rulesOutCommit(result))
     else if (result.op === 'undetermined') {
       this.#fail(
         aborted('failed', undefined, 'the start timestamp is below the GC safe point', true),
@@ -160,7 +161,8 @@ export class Prewriter {
 
   #onPrewritten(batch: Batch, committed: Timestamp | undefined): void {
     if (committed !== undefined) {
-      this.#finish(() => this.#callbacks.committed(committed))
+      const inOneRegion = batch.mutations.length === this.#spec.mutations.length
+      this.#finish(() => this.#callbacks.committed(committed, inOneRegion))
       return
     }
     this.primaryLocked ||= batchContains(batch, this.#primary)
@@ -184,8 +186,6 @@ export class Prewriter {
       !this.#holdsKeys ||
       (first !== undefined && locks.every(({ startTs }) => startTs > this.#spec.startTs))
     const abort = (): void => {
-      // Another coordinator of this transaction could still get the keys, unless it is rolled back.
-      if (!mayWait && !this.primaryLocked) this.maybeLocked.add(batch)
       const key = first?.key ?? batch.keys[0]
       this.#fail(aborted('locked', key, 'the key is locked by another transaction', true))
     }
@@ -219,8 +219,8 @@ export class Prewriter {
     })
   }
 
-  #fail(abort: Aborted): void {
-    this.#finish(() => this.#callbacks.failed(abort))
+  #fail(abort: Aborted, isCertain = false): void {
+    this.#finish(() => this.#callbacks.failed(abort, isCertain))
   }
 
   #finish(notify: () => void): void {
@@ -229,7 +229,3 @@ export class Prewriter {
     notify()
   }
 }
-
-/** Whether the result also settles all earlier sends, including those still in flight. */
-const isFinal = (result: CommandResult): boolean =>
-  result.op === 'prewritten' || (result.op === 'conflict' && result.reason !== 'exists')

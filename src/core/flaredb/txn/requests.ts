@@ -148,9 +148,16 @@ export const abortOnFailure = (response: TxnResponse): Aborted =>
   aborted(
     'failed',
     undefined,
-    response.type === 'failed' ? response.message : 'the request timed out',
+    response.type === 'failed' ? response.failure.text : `unexpected response: ${response.type}`,
     true,
   )
+
+/**
+ * Whether a result proves that no coordinator can ever commit the transaction. `exists` does not, because a delete may yet
+ * commit at or below the start timestamp.
+ */
+export const rulesOutCommit = (result: CommandResult): boolean =>
+  result.op === 'conflict' && (result.reason === 'newer-version' || result.reason === 'rolled-back')
 
 export function abortOnConflict({
   reason,

@@ -1,6 +1,7 @@
 /**
  * A randomized workload over two regions: compare-and-swaps, transactions, and snapshot reads that
- * resolve locks. Leaders fail, requests are delayed or duplicated, and clients crash at any step.
+ * resolve locks. Leaders fail, requests are delayed or duplicated, a transaction may have several coordinators,
+ * and clients crash at any step.
  * It records every result for comparison with the versions on disk.
  */
 
@@ -46,6 +47,7 @@ import {
 
 const KEYS = ['a', 'b', 'c', 'p', 'q', 'r']
 const SPLIT_KEY = 'm'
+const UNAVAILABLE = { reason: 'unavailable', text: 'the deadline has passed' }
 
 export interface Txn {
   readonly startTs: Timestamp
@@ -77,7 +79,7 @@ export class Workload {
   readonly txns: Txn[] = []
   readonly reads: RecordedRead[] = []
   /** Counts of the coordinator's outcomes. */
-  readonly outcomeCounts = { committed: 0, aborted: 0, undetermined: 0 }
+  readonly outcomeCounts = { committed: 0, aborted: 0, failed: 0, undetermined: 0 }
   /** Acknowledged plain writes. */
   readonly acked: {
     key: string
@@ -290,14 +292,19 @@ export class Workload {
     }
   }
 
-  /** Runs the real coordinator with lost responses and simulated splits. */
+  /** Runs the real coordinator with lost responses and simulated splits. Half of the transactions are sent again meanwhile. */
   *#coordinate(txn: Txn): Generator<void, void, void> {
     const { startTs, keys } = txn
     const mutations = keys.map((key) => ({
       namespace: namespaceId(3),
       ...mutation(key, this.randomBelow(4) === 0 ? undefined : `${startTs}:${key}`),
     }))
-    const coordinator = new TxnCoordinator({ startTs, elapsedMs: 0, mutations })
+    if (this.randomBelow(2) === 0) this.#clients.push(this.#runCoordinator(txn, mutations))
+    yield* this.#runCoordinator(txn, mutations)
+  }
+
+  *#runCoordinator(txn: Txn, mutations: readonly TxnMutation[]): Generator<void, void, void> {
+    const coordinator = new TxnCoordinator({ startTs: txn.startTs, elapsedMs: 0, mutations })
     const pending: Generator<void, void, void>[] = []
     for (;;) {
       for (const effect of coordinator.takeEffects()) {
@@ -313,12 +320,18 @@ export class Workload {
   }
 
   #recordOutcome(txn: Txn, outcome: TxnOutcome): void {
-    assert.equal(txn.outcome, undefined, 'a transaction ends once')
     this.outcomeCounts[outcome.type] += 1
     if (outcome.type === 'committed') {
+      assert.notEqual(txn.outcome, 'rolled-back', 'all coordinators agree on the outcome')
+      assert.equal(
+        txn.committed ?? outcome.commitTs,
+        outcome.commitTs,
+        'all coordinators agree on the timestamp',
+      )
       txn.outcome = 'committed'
       txn.committed = outcome.commitTs
     } else if (outcome.type === 'aborted') {
+      assert.notEqual(txn.outcome, 'committed', 'all coordinators agree on the outcome')
       txn.outcome = 'rolled-back'
     }
   }
@@ -329,7 +342,7 @@ export class Workload {
   ): Generator<void, void, void> {
     yield
     if (this.randomBelow(200) === 0)
-      coordinator.onResponse(effect.id, { type: 'failed', message: 'deadline exceeded' })
+      coordinator.onResponse(effect.id, { type: 'failed', failure: UNAVAILABLE, lost: false })
     else if (effect.type === 'command') coordinator.onResponse(effect.id, yield* this.#send(effect))
     else if (effect.type === 'timestamp') {
       coordinator.onResponse(effect.id, { type: 'timestamp', ts: this.oracle.next() })
@@ -352,7 +365,7 @@ export class Workload {
       if (outcome.type === 'result' && this.randomBelow(8) > 0) return { ...outcome, lost }
       if (outcome.type === 'result') lost = true
     }
-    return lost ? { type: 'unknown' } : { type: 'failed', message: 'too many rejections' }
+    return { type: 'failed', failure: UNAVAILABLE, lost }
   }
 
   /** Groups by region, and sometimes more finely, which must be harmless. */

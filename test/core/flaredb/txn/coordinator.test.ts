@@ -39,7 +39,9 @@ const result = (item: CommandResult, lost = false): TxnResponse => ({
   lost,
 })
 const MOVED_LOST: TxnResponse = { type: 'moved', lost: true }
-const FAILED: TxnResponse = { type: 'failed', message: 'no route' }
+const UNAVAILABLE = { reason: 'unavailable', text: 'no route' }
+const FAILED: TxnResponse = { type: 'failed', failure: UNAVAILABLE, lost: false }
+const UNANSWERED: TxnResponse = { type: 'failed', failure: UNAVAILABLE, lost: true }
 const prewritten = (change: { committed?: Timestamp; minCommitTs?: Timestamp }): TxnResponse =>
   result({ op: 'prewritten', committed: undefined, minCommitTs: NO_TS, ...change })
 const PREWRITTEN = prewritten({})
@@ -172,14 +174,14 @@ describe('TxnCoordinator', () => {
   it('also rolls back batches whose prewrite got no response', () => {
     const { requests, outcome } = commit(
       ['x', 'a'],
-      respondTo('prewrite', [PREWRITTEN, { type: 'unknown' }]),
+      respondTo('prewrite', [PREWRITTEN, UNANSWERED]),
     )
     assert.deepEqual(requests.slice(3), ['rollback x', 'rollback a'])
     assert.ok(outcome.type === 'aborted', 'the abort is certain because no commit was sent')
   })
 
   it("is undetermined and does not roll back if the primary's commit gets no response", () => {
-    const { requests, outcome } = commit(['x', 'a'], respondTo('commit', [{ type: 'unknown' }]))
+    const { requests, outcome } = commit(['x', 'a'], respondTo('commit', [UNANSWERED]))
     assert.equal(requests.at(-1), 'commit x')
     assert.deepEqual(outcome, { type: 'undetermined' })
   })
@@ -189,7 +191,7 @@ describe('TxnCoordinator', () => {
     const rest = (...responses: readonly TxnResponse[]) =>
       commit(['x', 'a'], respondTo('commit', [DONE, ...responses])).outcome.type
     assert.equal(rest(MOVED_LOST), 'committed')
-    assert.equal(rest({ type: 'unknown' }), 'undetermined')
+    assert.equal(rest(UNANSWERED), 'undetermined')
     assert.equal(rest(MOVED_LOST, FAILED), 'undetermined')
     const failing = respondTo('commit', [DONE, FAILED])
     const oneNamespace = commit(['x', 'y'], (request) =>
@@ -201,7 +203,7 @@ describe('TxnCoordinator', () => {
   })
 
   it('is undetermined if a one-phase commit gets no response', () => {
-    const { outcome } = commit(['a'], respondTo('prewrite', [{ type: 'unknown' }]))
+    const { outcome } = commit(['a'], respondTo('prewrite', [UNANSWERED]))
     assert.deepEqual(outcome, { type: 'undetermined' })
   })
 
@@ -212,7 +214,7 @@ describe('TxnCoordinator', () => {
         return request.type === 'group' && request.id > 1 ? FAILED : undefined
       })
     assert.deepEqual(afterSplit(true).outcome, { type: 'undetermined' })
-    assert.equal(afterSplit(false).outcome.type, 'aborted')
+    assert.equal(afterSplit(false).outcome.type, 'failed')
   })
 
   it('is undetermined if a retry fails after a lost primary commit and a split', () => {
@@ -244,7 +246,7 @@ describe('TxnCoordinator', () => {
     }
     const done = commit(['a'], always(result(committed)))
     assert.deepEqual(done.outcome, { type: 'committed', commitTs: timestamp(170n) })
-    for (const noResponse of [{ type: 'unknown' }, FAILED] as const) {
+    for (const noResponse of [UNANSWERED, FAILED] as const) {
       assert.deepEqual(commit(['a'], always(noResponse)).outcome, { type: 'undetermined' })
     }
   })
@@ -262,12 +264,15 @@ describe('TxnCoordinator', () => {
     assert.deepEqual(requests.slice(-3), ['prewrite x', 'rollback a', 'rollback x'])
   })
 
-  it('does not roll back a batch that was certainly never locked', () => {
-    const locked = result({ op: 'locked', locks: [lockOf('a')] })
-    const { requests, outcome } = commit(['a'], (request) =>
-      request.type === 'command' ? locked : undefined,
-    )
-    assert.ok(!requests.includes('rollback a'))
+  it('rolls back nothing after a conflict that every coordinator would meet', () => {
+    const conflict = result({
+      op: 'conflict',
+      key: bytesOf('a'),
+      reason: 'newer-version',
+      version: COMMIT_TS,
+    })
+    const { requests, outcome } = commit(['a'], respondTo('prewrite', [conflict]))
+    assert.deepEqual(requests, ['group', 'one-phase a'])
     assert.equal(outcome.type, 'aborted')
   })
 
@@ -275,7 +280,46 @@ describe('TxnCoordinator', () => {
     const earlier = prewritten({ committed: timestamp(170n) })
     const { requests, outcome } = commit(['x', 'a'], respondTo('prewrite', [earlier]))
     assert.deepEqual(outcome, { type: 'committed', commitTs: timestamp(170n) })
-    assert.deepEqual(requests, ['group', 'prewrite x'])
+    assert.deepEqual(requests, ['group', 'prewrite x', 'group', 'commit a', 'commit x'])
+  })
+
+  it('adopts the timestamp at which another coordinator has committed the primary', () => {
+    const commitTs = timestamp(170n)
+    const status = respondTo('commit', [
+      result({ op: 'txn-status', status: 'committed', commitTs, ttlMs: 0 }),
+    ])
+    const sent: string[] = []
+    const { outcome } = commit(['x', 'a'], (request) => {
+      if (request.type === 'command' && request.command.op === 'commit')
+        sent.push(`${summarize(request)} at ${request.command.commitTs}`)
+      return status(request)
+    })
+    assert.deepEqual(sent, ['commit x at 200', 'commit a at 170', 'commit x at 170'])
+    assert.deepEqual(outcome, { type: 'committed', commitTs })
+  })
+
+  it('rolls back no other key if the primary turns out to be committed, or cannot be reached', () => {
+    const givingUp = (rollback: TxnResponse) => {
+      const replies = [
+        respondTo('prewrite', [PREWRITTEN, UNANSWERED]),
+        respondTo('rollback', [rollback]),
+      ]
+      return commit(['x', 'a'], (request) => replies[0]?.(request) ?? replies[1]?.(request))
+    }
+    const version = timestamp(170n)
+    const overtaken = givingUp(
+      result({ op: 'conflict', key: bytesOf('x'), reason: 'committed', version }),
+    )
+    assert.deepEqual(overtaken.requests.slice(3), ['rollback x', 'group', 'commit a', 'commit x'])
+    assert.deepEqual(overtaken.outcome, { type: 'committed', commitTs: version })
+    const cutOff = givingUp(UNANSWERED)
+    assert.deepEqual(cutOff.requests.slice(3), ['rollback x'])
+    assert.deepEqual(cutOff.outcome, { type: 'failed', failure: UNAVAILABLE })
+    const tooOld = givingUp(result({ op: 'undetermined' }))
+    assert.partialDeepStrictEqual(tooOld.outcome, {
+      type: 'failed',
+      failure: { reason: 'too-old' },
+    })
   })
 
   it('allocates timestamps until one reaches minCommitTs', () => {
@@ -327,8 +371,7 @@ describe('TxnCoordinator', () => {
       'one-phase a',
     ])
     assert.equal(twice.outcome.type, 'committed')
-    const always: Reply = (request) => (request.type === 'command' ? locked : undefined)
-    const { outcome } = commit(['a'], always)
+    const { outcome } = commit(['a'], respondTo('prewrite', Array(100).fill(locked)))
     assert.ok(outcome.type === 'aborted' && outcome.reason === 'locked' && outcome.retryable)
   })
 

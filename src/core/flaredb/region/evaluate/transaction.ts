@@ -32,9 +32,8 @@ export function evaluatePrewrite(
   context: EvalContext,
 ): Decision {
   const { startTs, mutations, onePhase } = command
-  const [first] = mutations
-  if (first === undefined) return reply(prewritten(NO_TS))
-  if (startTs <= context.safePoint) return reply(belowSafePoint(command, first))
+  if (mutations.length === 0) return reply(prewritten(NO_TS))
+  if (startTs <= context.safePoint) return reply(RECORDS_GONE)
 
   const { unlocked, foreign, minCommitTs } = checkLocks(command, keyTexts, context)
   const blocked = foreign.length > 0 || unlocked.some(({ text }) => context.mustYield(text))
@@ -175,12 +174,8 @@ const isRollbackOf = (row: VersionRow, startTs: Timestamp): boolean =>
 const isWrittenBy = (row: VersionRow, startTs: Timestamp): boolean =>
   row.startTs === startTs && row.commitTs !== startTs
 
-/**
- * GC may have removed the transaction's records. An earlier one-phase attempt may have committed,
- * whereas a prewrite alone cannot have.
- */
-const belowSafePoint = ({ onePhase, startTs }: Prewrite, first: Mutation): CommandResult =>
-  onePhase ? { op: 'undetermined' } : rolledBack(first, startTs)
+/** The answer for a transaction that began at or below the safe point. It may have committed, and GC may have removed the record. */
+const RECORDS_GONE: CommandResult = { op: 'undetermined' }
 
 const rolledBack = ({ key }: Pick<Mutation, 'key'>, startTs: Timestamp): CommandResult => ({
   op: 'conflict',
@@ -215,7 +210,7 @@ export function evaluateCommit(
       writes.push(committedRow(lock, commitTs), { row: 'unlock', key })
       bytes += lockBytes(lock)
     } else {
-      conflict ??= checkMissingLock(key, keyTexts[index] as KeyText, startTs, context)
+      conflict ??= checkMissingLock(key, keyTexts[index] as KeyText, startTs, commitTs, context)
     }
   }
   if (context.loader.needsRead) return NEEDS_READ
@@ -239,7 +234,8 @@ export function evaluateRollback(
   if (context.loader.needsRead) return NEEDS_READ
   if (conflict !== undefined) return reply(conflict)
   const result: CommandResult = { op: 'rolled-back' }
-  return writes.length === 0 ? reply(result) : { type: 'propose', writes, result }
+  if (writes.length > 0) return { type: 'propose', writes, result }
+  return reply(startTs <= context.safePoint ? RECORDS_GONE : result)
 }
 
 function ownLock(text: KeyText, startTs: Timestamp, { locks }: EvalContext): LockRow | undefined {
@@ -309,17 +305,29 @@ function checkCommitTs(
   return { op: 'conflict', key, reason: 'commit-too-low', version: minCommitTs }
 }
 
-/** A missing lock is a conflict unless the key is already committed. */
+/**
+ * Returns the answer to a commit that finds no lock on a key, unless the key is already committed at `commitTs`. If another
+ * coordinator has committed it at another timestamp, the answer is that status, which the caller must adopt. It is not a
+ * conflict, because a coordinator of 0.5.0 would then roll back the other keys.
+ */
 function checkMissingLock(
   key: Bytes,
   text: KeyText,
   startTs: Timestamp,
+  commitTs: Timestamp,
   context: EvalContext,
 ): CommandResult | undefined {
   const status = findOutcome(key, text, startTs, context)
-  if (status !== undefined && status !== 'rolled-back') return undefined
-  return { op: 'conflict', key, reason: 'rolled-back', version: startTs }
+  if (status === undefined || status === 'rolled-back') return rolledBack({ key }, startTs)
+  return status.commitTs === commitTs ? undefined : committedStatus(status.commitTs)
 }
+
+const committedStatus = (commitTs: Timestamp): CommandResult => ({
+  op: 'txn-status',
+  status: 'committed',
+  commitTs,
+  ttlMs: 0,
+})
 
 const alreadyCommitted = (key: Bytes, commitTs: Timestamp): CommandResult => ({
   op: 'conflict',
@@ -383,7 +391,7 @@ function finishedStatus(
   if (context.loader.needsRead) return NEEDS_READ
   if (status === undefined) return undefined
   if (status === 'rolled-back') return reply(ROLLED_BACK)
-  return reply({ op: 'txn-status', status: 'committed', commitTs: status.commitTs, ttlMs: 0 })
+  return reply(committedStatus(status.commitTs))
 }
 
 /** Forces a live transaction to commit above the reader, which can then bypass its locks. */
