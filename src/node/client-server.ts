@@ -183,7 +183,7 @@ export async function startClientServer(
     roster,
   })
   const { policy, tokens, audit } = access
-  const flare = flareRouter(spec, ready.external)
+  const flare = flareRouter(spec, ready.external, thread)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const tracer = await openTracer(tree.node, log)
   const server = await openClientServer({

@@ -3,6 +3,7 @@
  */
 
 import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
+import { hasClusterVersion, type NodeActorDeps } from '../actors/options.ts'
 import type { ActorServiceDeps } from '../api/actor-server.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
@@ -36,9 +37,17 @@ export function chainfireRouter(
   return tree.groups.includes(group) ? router : { ...router, status: async () => RECOVERING_STATUS }
 }
 
-export function flareRouter({ tree }: NodeSpec, external: ExternalCaller): AsyncFlareRouter {
-  const timeoutMs = routerTimeoutMs(tree)
-  return createAsyncFlareRouter(external, { node: tree.node, timeoutMs })
+/** A router without `rosters` uses only the formats that every supported release has. */
+export function flareRouter(
+  { tree }: NodeSpec,
+  external: ExternalCaller,
+  rosters?: Pick<NodeActorDeps, 'confirmedRoster'>,
+): AsyncFlareRouter {
+  return createAsyncFlareRouter(external, {
+    node: tree.node,
+    timeoutMs: routerTimeoutMs(tree),
+    hasClusterVersion: (version) => rosters !== undefined && hasClusterVersion(rosters, version),
+  })
 }
 
 export function policyCache(

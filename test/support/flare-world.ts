@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import { driverActor } from '../../src/actors/flaredb/placement-driver/protocol.ts'
+import {
+  type DriverRequests,
+  driverActor,
+} from '../../src/actors/flaredb/placement-driver/protocol.ts'
+import type { RegionProtocol } from '../../src/actors/flaredb/region/protocol.ts'
 import {
   type AsyncFlareRouter,
   type CommitResult,
@@ -11,14 +15,19 @@ import {
   type NamedMutation,
   type Outcome,
 } from '../../src/api/flaredb/router/async-router.ts'
+import type { FlareRouterOptions } from '../../src/api/flaredb/router/router.ts'
+import { equalBytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
+import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import {
+  type RegionId,
   type ResultRow,
   regionId,
   type Timestamp,
   timestamp,
   type WriteOp,
 } from '../../src/core/flaredb/region/types.ts'
+import type { ExternalCaller, MessageOf } from '../../src/runtime/index.ts'
 import { RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
 import { key, text } from './scripted-regions.ts'
 
@@ -36,6 +45,11 @@ export const mutationOf = (name: string, value: string): NamedMutation => ({
   action: 'put',
   value: key(value),
 })
+
+type Request = MessageOf<RegionProtocol> | MessageOf<DriverRequests>
+
+/** It must call `send`, now or later, or `lose`, which lets the request time out. */
+export type Intercept = (request: Request, send: () => void, lose: () => void) => void
 
 export class FlareWorld {
   readonly cluster: RegionCluster
@@ -61,6 +75,28 @@ export class FlareWorld {
       this.#routers.set(node, router)
     }
     return router
+  }
+
+  /** A new router of a node. `intercept` sees each of its requests first, and decides when to send it. */
+  interceptedFlare(
+    node: NodeName,
+    intercept: Intercept,
+    options: Partial<FlareRouterOptions> = {},
+  ): AsyncFlareRouter {
+    const real = this.cluster.node(node).external(Math.min(1, this.cluster.workers))
+    const external: ExternalCaller = {
+      ask(to, request, timeoutMs, onResult) {
+        const lose = () =>
+          void real.after(timeoutMs, () => onResult({ ok: false, reason: 'timeout' }))
+        intercept(request as Request, () => real.ask(to, request, timeoutMs, onResult), lose)
+      },
+      send: (to, message) => real.send(to, message),
+      openPort: (...args) => real.openPort(...args),
+      nowMs: () => real.nowMs(),
+      isConnected: (name) => real.isConnected(name),
+      after: (afterMs, callback) => real.after(afterMs, callback),
+    }
+    return createAsyncFlareRouter(external, { node, timeoutMs: 15_000, ...options })
   }
 
   async outcome<T>(call: Promise<Outcome<T>>): Promise<Outcome<T>> {
@@ -106,18 +142,43 @@ export class FlareWorld {
 
   /** Splits the first region at a key, and waits until both halves have a leader. */
   async split(splitKey: string): Promise<void> {
-    const action = { action: 'split', keys: [key(splitKey)] } as const
+    const { length } = await this.#regions()
+    await this.#operate(regionId(1), { action: 'split', keys: [key(splitKey)] }, length + 1)
+  }
+
+  /** Merges a region's left neighbour into the first region, which has kept the last part of each split. */
+  async merge(): Promise<void> {
+    const regions = await this.#regions()
+    const target = regions.find(({ descriptor }) => descriptor.id === 1)?.descriptor
+    const source = regions.find(
+      ({ descriptor }) =>
+        target && descriptor.to.length > 0 && equalBytes(descriptor.to, target.from),
+    )
+    assert.ok(source, 'the first region has a left neighbour')
+    await this.#operate(
+      source.descriptor.id,
+      { action: 'merge', into: regionId(1) },
+      regions.length - 1,
+    )
+  }
+
+  async #regions() {
+    return (await this.value(this.flare().regions('', regionId(0), 10))).regions
+  }
+
+  /** Starts an operator, and waits until there are `count` regions, each with a leader. */
+  async #operate(region: RegionId, action: RegionAction, count: number): Promise<void> {
     for (let tries = 0; ; tries++) {
-      const result = await this.outcome(this.flare().addOperator(regionId(1), action))
+      const result = await this.outcome(this.flare().addOperator(region, action))
       if (result.ok) break
       assert.ok(tries < 50, inspect(result))
       await this.cluster.world.advance(200)
     }
     for (let waited = 0; waited < 20_000; waited += 200) {
-      const { regions } = await this.value(this.flare().regions('', regionId(0), 10))
-      if (regions.length === 2 && regions.every(({ leader }) => leader !== undefined)) return
+      const regions = await this.#regions()
+      if (regions.length === count && regions.every(({ leader }) => leader !== undefined)) return
       await this.cluster.world.advance(200)
     }
-    assert.fail('the region was not split')
+    assert.fail(`the ${action.action} did not finish`)
   }
 }

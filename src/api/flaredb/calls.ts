@@ -28,6 +28,7 @@ export function budgetMsOf(call: Pick<Call, 'fields'>): number {
 const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
   unavailable: Code.UNAVAILABLE,
   undetermined: Code.UNKNOWN,
+  'session-expired': Code.FAILED_PRECONDITION,
   overloaded: Code.RESOURCE_EXHAUSTED,
   'no-space': Code.RESOURCE_EXHAUSTED,
   quota: Code.RESOURCE_EXHAUSTED,

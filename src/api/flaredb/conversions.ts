@@ -12,7 +12,6 @@ import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { Expiry } from '../../core/flaredb/region/timestamps.ts'
 import {
   type Namespace as CoreNamespace,
-  type IdempotencyKey,
   type NamespaceMode as Mode,
   type ResultRow,
   type Timestamp,
@@ -34,6 +33,7 @@ import {
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../limits.ts'
 import type { RegionDigests, ReplicaDigest, ScanPage } from './router/async-router.ts'
+import type { CallSession } from './router/idempotency-keys.ts'
 
 /** 0 means that the field is not set. */
 export const optionalTimestamp = (value: bigint): Timestamp | undefined =>
@@ -65,12 +65,13 @@ export const lifetimeOf = ({ ttlMs, expiresMs }: RawOp): Expiry => ({
   expiryMs: expiresMs ? Number(expiresMs) : undefined,
 })
 
-export function sessionOf(session: Session | undefined): IdempotencyKey | undefined {
+export function sessionOf(session: Session | undefined): CallSession | undefined {
   if (session === undefined) return undefined
   return {
     session: timestamp(session.session),
     sequence: toNumber(session.sequence),
     ackedBelow: toNumber(session.answeredBelow),
+    reportsExpiry: session.reportExpiry,
   }
 }
 

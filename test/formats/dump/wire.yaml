@@ -4278,6 +4278,7 @@
             (one of): { newer-version: 0, rolled-back: 1, exists: 2, commit-too-low: 3, committed: 4 }
           version: id
         undetermined: { (tag): 11 }
+        partly-written: { (tag): 12, span: { from: count, to: count }, version: id }
     (error):
       (sample): "0xc0"
       (schemas):
@@ -6009,7 +6010,12 @@
                 0xc45d000000030e000000046b0065790000000576616c756500000000000000010000000000000002
                 000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
                 006579000000000000000000000005
-            idempotencyKeys: { (list 65536): { session: id, sequence: count, ackedBelow: count } }
+            idempotencyKeys:
+              (list 65536):
+                session: id
+                sequence: count
+                ackedBelow: count
+                span: { (added): { from: count, to: count } }
             watermarks:
               (added): { low: { timeMs: count, reason: text 400 }, floors: { (list 16): count } }
           delete-range: { (tag): 1, from: bytes 16384, to: bytes 16384, limit: count }
@@ -6081,6 +6087,7 @@
             (one of): { newer-version: 0, rolled-back: 1, exists: 2, commit-too-low: 3, committed: 4 }
           version: id
         undetermined: { (tag): 11 }
+        partly-written: { (tag): 12, span: { from: count, to: count }, version: id }
     (error):
       (sample): "0xc0"
       (schemas):

@@ -164,6 +164,21 @@ replicated.sample(
   (all) => all.map(decodeRegionEntry),
 )
 replicated.sample(
+  'region entry: data with spans of batches',
+  {
+    ...empty,
+    sessionResults: [
+      { idempotencyKey, version: timestamp(16n) },
+      {
+        idempotencyKey: { ...idempotencyKey, span: { from: 21, to: 22 } },
+        version: timestamp(16n),
+      },
+    ],
+  } as RegionEntry,
+  encodeRegionEntry,
+  decodeRegionEntry,
+)
+replicated.sample(
   'region entry: data with watermarks',
   {
     ...empty,
@@ -230,7 +245,16 @@ const meta: ReplicaMeta = {
 }
 replicated.sample(
   'region rows: applied state, descriptor and session',
-  [meta, { session: timestamp(17n), usedAt: 18, ackedBelow: 19, results: [[20, timestamp(21n)]] }],
+  [
+    meta,
+    {
+      session: timestamp(17n),
+      usedAt: 18,
+      ackedBelow: 19,
+      results: [[20, timestamp(21n)]],
+      batchResults: undefined,
+    },
+  ],
   ([state, session]) =>
     region.replicaOps(keys, {
       meta: state,

@@ -4,7 +4,8 @@
  *
  *     entry:   format version (1) | kind (1) | body
  *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed, watermarks | count (4) | rows
- *     results: count (4) | each: session (8) | sequence (8) | ackedBelow (8) | version (8)
+ *     results: count (4) | each: session (8) | sequence (8) | ackedBelow (8) | version (8) | if flagged: span
+ *     span:    from (4) | to (4), both 0 for a result that has none
  *     row:     kind (1) | length, key | fields of that kind (see `writeRow`)
  *
  * Watermarks and other entries are rare, and use msgpack. Decoding throws `MalformedMessage`, which means a bug or
@@ -43,9 +44,12 @@ const HAS_RESULTS = 0x01
 const HAS_SAFE_POINT = 0x02
 const HAS_FREED = 0x04
 const HAS_WATERMARKS = 0x08
-const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED | HAS_WATERMARKS
+/** Routers send spans only from cluster version 25 on, so an older replica never meets this flag. */
+const HAS_SPANS = 0x10
+const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED | HAS_WATERMARKS | HAS_SPANS
 const DATA_HEADER_BYTES = HEADER_BYTES + 8 + 1 + 4
 const RESULT_BYTES = 32
+const SPAN_BYTES = 8
 const SAFE_POINT_BYTES = 8
 const FREED_BYTES = 16
 
@@ -80,8 +84,10 @@ function encodeData(entry: DataEntry): Bytes {
   const { sessionResults, safePoint, freed, writes } = entry
   const hasFreed = freed.rows > 0 || freed.bytes > 0
   const packed = entry.watermarks && pack(encodeChecked(watermarks, entry.watermarks))
+  const hasSpans = sessionResults.some(({ idempotencyKey }) => idempotencyKey.span !== undefined)
   let length = DATA_HEADER_BYTES
   if (sessionResults.length > 0) length += 4 + sessionResults.length * RESULT_BYTES
+  if (hasSpans) length += sessionResults.length * SPAN_BYTES
   if (safePoint !== undefined) length += SAFE_POINT_BYTES
   if (hasFreed) length += FREED_BYTES
   if (packed !== undefined) length += 4 + packed.length
@@ -95,11 +101,12 @@ function encodeData(entry: DataEntry): Bytes {
     (sessionResults.length === 0 ? 0 : HAS_RESULTS) |
       (safePoint === undefined ? 0 : HAS_SAFE_POINT) |
       (hasFreed ? HAS_FREED : 0) |
-      (packed === undefined ? 0 : HAS_WATERMARKS),
+      (packed === undefined ? 0 : HAS_WATERMARKS) |
+      (hasSpans ? HAS_SPANS : 0),
   )
   if (sessionResults.length > 0) {
     writer.uint32(sessionResults.length)
-    for (const result of sessionResults) writeResult(writer, result)
+    for (const result of sessionResults) writeResult(writer, result, hasSpans)
   }
   if (safePoint !== undefined) writer.uint64(safePoint)
   if (hasFreed) {
@@ -116,7 +123,8 @@ function decodeData(reader: ByteReader): DataEntry {
   const version = reader.count()
   const flags = reader.byte()
   if ((flags & ~KNOWN_FLAGS) !== 0) throw new MalformedMessage('flags', 'known flags')
-  const sessionResults = (flags & HAS_RESULTS) === 0 ? [] : readResults(reader)
+  const sessionResults =
+    (flags & HAS_RESULTS) === 0 ? [] : readResults(reader, (flags & HAS_SPANS) !== 0)
   const safePoint = (flags & HAS_SAFE_POINT) === 0 ? undefined : timestamp(reader.uint64())
   const freed =
     (flags & HAS_FREED) === 0
@@ -134,24 +142,34 @@ function decodeData(reader: ByteReader): DataEntry {
   return { type: 'data', version, writes, freed, sessionResults, safePoint, ...added }
 }
 
-function writeResult(writer: ByteWriter, { idempotencyKey, version }: SessionResult): void {
+function writeResult(
+  writer: ByteWriter,
+  { idempotencyKey, version }: SessionResult,
+  hasSpans: boolean,
+): void {
   writer.uint64(idempotencyKey.session)
   writer.count(idempotencyKey.sequence)
   writer.count(idempotencyKey.ackedBelow)
   writer.uint64(version)
+  if (!hasSpans) return
+  writer.uint32(idempotencyKey.span?.from ?? 0)
+  writer.uint32(idempotencyKey.span?.to ?? 0)
 }
 
-function readResults(reader: ByteReader): SessionResult[] {
+function readResults(reader: ByteReader, hasSpans: boolean): SessionResult[] {
   const count = reader.uint32()
   if (count * RESULT_BYTES > reader.remaining)
     throw new MalformedMessage('results', 'a list of the declared length')
-  return Array.from({ length: count }, () => readResult(reader))
+  return Array.from({ length: count }, () => readResult(reader, hasSpans))
 }
 
-function readResult(reader: ByteReader): SessionResult {
+function readResult(reader: ByteReader, hasSpans: boolean): SessionResult {
   const session = timestamp(reader.uint64())
   const idempotencyKey = { session, sequence: reader.count(), ackedBelow: reader.count() }
-  return { idempotencyKey, version: timestamp(reader.uint64()) }
+  const version = timestamp(reader.uint64())
+  if (!hasSpans) return { idempotencyKey, version }
+  const span = { from: reader.uint32(), to: reader.uint32() }
+  return { idempotencyKey: span.to === 0 ? idempotencyKey : { ...idempotencyKey, span }, version }
 }
 
 function rowBytes(write: RegionWrite): number {

@@ -93,7 +93,7 @@ export class AsyncFlareRouter {
   }
 
   commit(...args: Args<FlareRouter['commit']>) {
-    return promisify(this.#router, this.#router.commit, args)
+    return byName(this.#router, this.#router.commit, args)
   }
 
   beginRetry(...args: Args<FlareRouter['beginRetry']>) {
@@ -101,7 +101,7 @@ export class AsyncFlareRouter {
   }
 
   commitRetry(...args: Args<FlareRouter['commitRetry']>) {
-    return promisify(this.#router, this.#router.commitRetry, args)
+    return byName(this.#router, this.#router.commitRetry, args)
   }
 
   release(...args: Args<FlareRouter['release']>) {

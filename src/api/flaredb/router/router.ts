@@ -9,9 +9,9 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type {
-  IdempotencyKey,
   Namespace,
   NamespaceId,
   NamespaceMode,
@@ -33,12 +33,14 @@ import {
 import { type Clients, createClients } from './clients.ts'
 import { Committer } from './committer.ts'
 import { GetBatcher } from './get-batcher.ts'
+import { type CallSession, IdempotencyKeys } from './idempotency-keys.ts'
 import {
   andThen,
   type Done,
   errorOutcome,
   type Failure,
   type OnFailure,
+  type Problem,
   success,
 } from './outcome.ts'
 import {
@@ -67,6 +69,8 @@ export interface FlareRouterOptions {
   readonly node: NodeName
   /** The longest that a call may take, including retries. */
   readonly timeoutMs: number
+  /** Whether the cluster has been finalized at this version. By default it has, for every version of this build. */
+  readonly hasClusterVersion?: (version: number) => boolean
 }
 
 export interface NamedKey {
@@ -77,7 +81,7 @@ export interface NamedKey {
 export type NamedMutation = Omit<TxnMutation, 'namespace'> & NamedKey
 
 /** The transaction has either committed completely, or will never commit. */
-export type CommitResult = Exclude<TxnOutcome, { readonly type: 'undetermined' }>
+export type CommitResult = Extract<TxnOutcome, { readonly type: 'committed' | 'aborted' }>
 
 /** The part of its time that `beginRetry` may spend in queues. The rest is for the timestamp. */
 const QUEUE_SHARE = 7 / 8
@@ -92,43 +96,40 @@ const RESERVED = errorOutcome(
   `namespace ${RESERVED_NAMESPACE.name} is reserved; ${RESERVED_NAMESPACE.advice}`,
 )
 
-interface Batchers {
+/** What the views of one router share, besides their clients. */
+interface Shared {
   readonly gets: GetBatcher
   readonly writes: WriteBatcher
+  readonly hasClusterVersion: (version: number) => boolean
 }
 
 export class FlareRouter {
   readonly #clients: Clients
-  readonly #batchers: Batchers
+  readonly #shared: Shared
   readonly #timeoutMs: number
   readonly #trace: RequestTrace | undefined
 
-  private constructor(
-    clients: Clients,
-    batchers: Batchers,
-    timeoutMs: number,
-    trace?: RequestTrace,
-  ) {
+  private constructor(clients: Clients, shared: Shared, timeoutMs: number, trace?: RequestTrace) {
     this.#clients = clients
-    this.#batchers = batchers
+    this.#shared = shared
     this.#timeoutMs = timeoutMs
     this.#trace = trace
   }
 
-  static create(external: ExternalCaller, { node, timeoutMs }: FlareRouterOptions): FlareRouter {
+  static create(external: ExternalCaller, options: FlareRouterOptions): FlareRouter {
+    const { node, timeoutMs, hasClusterVersion = () => true } = options
     const clients = createClients(external, node)
-    const batchers = { gets: new GetBatcher(clients), writes: new WriteBatcher(clients) }
-    return new FlareRouter(clients, batchers, timeoutMs)
+    const shared = {
+      gets: new GetBatcher(clients),
+      writes: new WriteBatcher(clients),
+      hasClusterVersion,
+    }
+    return new FlareRouter(clients, shared, timeoutMs)
   }
 
   /** Returns a view of this router whose calls take at most `timeoutMs` and record into `trace`. */
   within(timeoutMs: number, trace?: RequestTrace): FlareRouter {
-    return new FlareRouter(
-      this.#clients,
-      this.#batchers,
-      Math.min(timeoutMs, this.#timeoutMs),
-      trace,
-    )
+    return new FlareRouter(this.#clients, this.#shared, Math.min(timeoutMs, this.#timeoutMs), trace)
   }
 
   get admin(): AdminClient {
@@ -147,7 +148,7 @@ export class FlareRouter {
         new Reader(this.#clients, id, 'strong', backoff).get(keys, readTs, done)
       const key = keys.length === 1 && readTs === undefined ? keys[0] : undefined
       const region = key && this.#clients.cache.routes.find(id, key)
-      if (key && region) this.#batchers.gets.add(region, { key, backoff, done, sendAlone })
+      if (key && region) this.#shared.gets.add(region, { key, backoff, done, sendAlone })
       else sendAlone()
     })
   }
@@ -177,7 +178,7 @@ export class FlareRouter {
   write(
     namespace: string,
     op: WriteOp,
-    session: IdempotencyKey | undefined,
+    session: CallSession | undefined,
     done: Done<WriteResult>,
   ): void {
     const unwrap = (parts: readonly BatchPart[]): void => {
@@ -191,11 +192,13 @@ export class FlareRouter {
   batch(
     namespace: string,
     ops: readonly WriteOp[],
-    session: IdempotencyKey | undefined,
+    session: CallSession | undefined,
     done: Done<readonly BatchPart[]>,
   ): void {
+    const { writes, hasClusterVersion } = this.#shared
+    const keys = new IdempotencyKeys(ops, session, hasClusterVersion(VERSION_0_6))
     this.#prepare(namespace, 'strong', session?.session, done, (id, backoff) =>
-      new Writer(this.#clients, id, backoff).writeStrong(ops, session, this.#batchers.writes, done),
+      new Writer(this.#clients, id, backoff).writeStrong(ops, keys, writes, done),
     )
   }
 
@@ -237,12 +240,13 @@ export class FlareRouter {
   watch(namespace: string, request: WatchRequest, listener: WatchListener): WatchHandle {
     const feed = new ChangeFeed(this.#clients, request, this.#timeoutMs, listener)
     const { since } = request
-    this.#prepare(namespace, 'strong', since, feed.fail, (id, backoff) => {
+    const open = (id: NamespaceId, backoff: TracedBackoff): void => {
       const start = (timestamp: Timestamp): void => feed.start(id, timestamp)
       if (isEmptyRange(request)) feed.fail(errorOutcome('invalid', 'the range is empty'))
       else if (since !== undefined) start(since)
       else this.#clients.timestamps.next(backoff, andThen(feed.fail, start))
-    })
+    }
+    this.#prepare(namespace, 'strong', since, feed.fail, open, 'getCurrentNamespace')
     return feed
   }
 
@@ -290,8 +294,11 @@ export class FlareRouter {
     done: Done<CommitResult>,
   ): void {
     const backoff = this.#createBackoff()
-    const onOutcome = (outcome: TxnOutcome): void =>
-      done(outcome.type === 'undetermined' ? COMMIT_UNDETERMINED : success(outcome))
+    const onOutcome = (outcome: TxnOutcome): void => {
+      if (outcome.type === 'undetermined') done(COMMIT_UNDETERMINED)
+      else if (outcome.type === 'failed') done({ ok: false, problem: outcome.failure as Problem })
+      else done(success(outcome))
+    }
     this.#resolveNamespaces(mutations, new Map(), done, (resolved) =>
       this.#clients.timestamps.validate(startTs, backoff, done, () =>
         new Committer(this.#clients, {
@@ -342,6 +349,7 @@ export class FlareRouter {
     timestamp: Timestamp | undefined,
     fail: OnFailure,
     run: (id: NamespaceId, backoff: TracedBackoff) => void,
+    lookup: 'getNamespace' | 'getCurrentNamespace' = 'getNamespace',
   ): void {
     if (name === RESERVED_NAMESPACE.name) {
       fail(RESERVED)
@@ -357,7 +365,7 @@ export class FlareRouter {
         } else if (reloaded) fail(wrongMode(namespace))
         else cache.reloadNamespace(namespaceOrDefault(name), backoff, checkMode(true))
       })
-    cache.getNamespace(namespaceOrDefault(name), backoff, checkMode(false))
+    cache[lookup](namespaceOrDefault(name), backoff, checkMode(false))
   }
 }
 

@@ -45,7 +45,8 @@ const MAX_GAP_MS = 10
 interface PendingWrite {
   /** Unconditional, and all in one region. */
   readonly ops: readonly WriteOp[]
-  readonly idempotencyKey: IdempotencyKey | undefined
+  /** Empty if the write has no session. */
+  readonly idempotencyKeys: readonly IdempotencyKey[]
   readonly backoff: TracedBackoff
   readonly onWritten: (version: Timestamp) => void
   /** Called before `fail` or `sendAlone` if the combined command may have been applied. */
@@ -104,13 +105,14 @@ export class WriteBatcher {
 
   #selectBatch(
     region: RoutedRegion,
-    { idempotencyKey }: PendingWrite,
+    { idempotencyKeys }: PendingWrite,
     keys: readonly KeyText[],
     bytes: number,
     deadlineMs: number,
   ): Batch {
     const bucket = Math.floor(deadlineMs / DEADLINE_BUCKET_MS) % DEADLINE_BUCKETS
-    const slot = 2 * (region.descriptor.id * DEADLINE_BUCKETS + bucket) + (idempotencyKey ? 1 : 0)
+    const slot =
+      2 * (region.descriptor.id * DEADLINE_BUCKETS + bucket) + (idempotencyKeys.length > 0 ? 1 : 0)
     const open = this.#openBatches.get(slot)
     const fits =
       open !== undefined &&
@@ -173,7 +175,7 @@ export class WriteBatcher {
     const { external, sender } = this.#clients
     const { region, writes, deadlineMs } = batch
     const { epoch } = region.descriptor
-    const idempotencyKeys = writes.flatMap(({ idempotencyKey }) => idempotencyKey ?? [])
+    const idempotencyKeys = writes.flatMap((write) => write.idempotencyKeys)
     const command = { op: 'write', ops: writes.flatMap(({ ops }) => ops), idempotencyKeys } as const
     // It does not wait for locks, because one key would delay the writes of all others.
     const request = { kind: 'write', epoch, command, timestamp, wait: undefined } as const
@@ -223,7 +225,7 @@ function completeWrite(write: PendingWrite, response: RegionResponse<CommandResu
   } else if (response.type === 'failed') {
     const maybeApplied = response.failure.problem.reason === 'undetermined'
     if (maybeApplied) write.onMaybeApplied()
-    if (maybeApplied && write.idempotencyKey === undefined) write.fail(response.failure)
+    if (maybeApplied && write.idempotencyKeys.length === 0) write.fail(response.failure)
     else write.sendAlone()
   } else if (response.value.op === 'written') write.onWritten(response.value.version)
   // The locked key or the duplicate idempotency key may belong to another write of the batch.

@@ -10,7 +10,6 @@ import type { Bytes } from '../../../base/bytes.ts'
 import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type {
   CommandResult,
-  IdempotencyKey,
   Lock,
   NamespaceId,
   RegionCommand,
@@ -19,6 +18,7 @@ import type {
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Clients } from './clients.ts'
+import type { IdempotencyKeys } from './idempotency-keys.ts'
 import { isStillBlocked, lockWaitMs } from './lock-resolver.ts'
 import {
   andThen,
@@ -43,6 +43,10 @@ const LOCKED = errorOutcome(
 const UNDETERMINED = errorOutcome(
   'undetermined',
   'the result of this write is unknown, so it may have been applied; read before writing again',
+)
+const SESSION_EXPIRED = errorOutcome(
+  'session-expired',
+  'the region cannot tell whether this session has sent the write before, so this attempt wrote nothing; if it was the first, send the write in a new session',
 )
 /** The error of an undetermined write contains these words if a full disk or quota has ended its retries. */
 export const RETRY_REFUSED = 'its retry was refused'
@@ -152,7 +156,7 @@ export class Writer {
   /** Unconditional writes are first tried through `batcher`, together with those of other calls. */
   writeStrong(
     ops: readonly WriteOp[],
-    session: IdempotencyKey | undefined,
+    keys: IdempotencyKeys,
     batcher: WriteBatcher,
     done: Done<readonly BatchPart[]>,
   ): void {
@@ -178,23 +182,28 @@ export class Writer {
           progress.complete(items, { type: 'written', version: result.version })
         } else if (result.op === 'mismatch' && !anyMaybeApplied(items)) {
           progress.complete(items, { type: 'mismatch', versions: result.versions })
-        } else fail(UNDETERMINED)
+        } else if (result.op === 'partly-written') {
+          const { before, within, after } = keys.divide(items, result.span)
+          progress.complete(within, { type: 'written', version: result.version })
+          for (const rest of [before, after]) this.#dispatch(progress, rest, sendAlone)
+        } else
+          fail(result.op === 'undetermined' && keys.reportsExpiry ? SESSION_EXPIRED : UNDETERMINED)
       })
-      const idempotencyKeys = session === undefined ? [] : [session]
+      const idempotencyKeys = keys.of(items)
       const command: RegionCommand = {
         op: 'write',
         ops: items.map(({ op }) => op),
         idempotencyKeys,
       }
       const wait = { priority, waitMs: lockWaitMs(backoff) }
-      const options = { idempotent: session !== undefined, backoff, wait }
+      const options = { idempotent: idempotencyKeys.length > 0, backoff, wait }
       this.#clients.sender.write(region, command, options, onResponse)
     }
 
     const sendBatched = (region: RoutedRegion, items: readonly Item<WriteOp>[]): void =>
       batcher.add(region, {
         ops: items.map(({ op }) => op),
-        idempotencyKey: session,
+        idempotencyKeys: keys.of(items),
         backoff,
         onWritten: (version) => progress.complete(items, { type: 'written', version }),
         onMaybeApplied: () => markMaybeApplied(items),
@@ -225,17 +234,24 @@ export class Writer {
     this.#dispatch(progress, progress.items, send)
   }
 
-  /** Deletes up to `limit` keys in key order, with one atomic command after another. */
+  /**
+   * Deletes up to `limit` keys in key order, with one atomic command after another. If a command is refused after earlier
+   * ones have deleted keys, the call succeeds with that progress, because an error would say that nothing has changed.
+   */
   deleteRange(range: ScanRange, limit: number, done: Done<DeleteRangeResult>): void {
     const backoff = this.#backoff
     let { from } = range
     let keys = 0
     let replies = 0
+    const fail: OnFailure = (failure) => {
+      const isCertain = failure.problem.reason !== 'undetermined'
+      done(isCertain && keys > 0 ? success({ keys, next: from }) : failure)
+    }
     const deleteIn = (region: RoutedRegion): void => {
       const boundary = nextBoundary(range, region, false)
-      const onResponse = handleResponse<CommandResult>(backoff, locate, done, (result) => {
+      const onResponse = handleResponse<CommandResult>(backoff, locate, fail, (result) => {
         if (result.op === 'locked') {
-          this.#awaitLocks(result.locks, locate, done)
+          this.#awaitLocks(result.locks, locate, fail)
           return
         }
         const deleted = result as Extract<CommandResult, { op: 'deleted' }>
@@ -259,7 +275,7 @@ export class Writer {
     }
     const locate = (): void => {
       const position = { namespace: this.#namespace, key: from }
-      this.#clients.cache.locate(position, backoff, andThen(done, deleteIn))
+      this.#clients.cache.locate(position, backoff, andThen(fail, deleteIn))
     }
     if (isEmptyRange(range)) done(success({ keys, next: undefined }))
     else locate()

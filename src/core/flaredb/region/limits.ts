@@ -50,6 +50,8 @@ export const MAX_FEED_POLLS = 256
 /** Sessions per region, and results per session. */
 export const MAX_SESSIONS = 1024
 export const SESSION_WINDOW = 128
+/** A session's results of batches. A batch has one for each region that it wrote, and those regions may have merged. */
+export const MAX_BATCH_RESULTS = 4 * SESSION_WINDOW
 
 /** Peers that are announced but not yet in the configuration. */
 export const MAX_ANNOUNCED_PEERS = 8

@@ -1,13 +1,19 @@
 /** The replicated state of a region apart from its rows, and the result of applying a log entry. */
 
-import { count, type Infer, list, pair, struct } from '../../../base/schema.ts'
+import { added, count, type Infer, list, pair, struct } from '../../../base/schema.ts'
 import type { Configuration } from '../../raft/types.ts'
 import type { RegionMode } from '../eventual/types.ts'
 import type { ModeEntry } from './entry.ts'
 import type { ModeState } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
 import type { Size } from './types.ts'
-import { type RegionDescriptor, type RegionPeer, type Timestamp, timestampSchema } from './types.ts'
+import {
+  batchSpan,
+  type RegionDescriptor,
+  type RegionPeer,
+  type Timestamp,
+  timestampSchema,
+} from './types.ts'
 import type { Watermarks } from './watermarks.ts'
 
 export interface AppliedEntry {
@@ -75,6 +81,10 @@ export interface ReplicaMeta {
 
 const MAX_SESSION_RESULTS = 1 << 12
 
+/** The result of a command that wrote some or all keys of a batch. */
+export interface BatchResult extends Infer<typeof batchResult> {}
+const batchResult = struct({ sequence: count, span: batchSpan, version: timestampSchema })
+
 /** The results of one client session's idempotent writes. */
 export interface SessionRecord extends Infer<typeof sessionSchema> {}
 export const sessionSchema = struct({
@@ -82,8 +92,10 @@ export const sessionSchema = struct({
   /** The value of the region's use counter at the last use, for LRU eviction. */
   usedAt: count,
   ackedBelow: count,
-  /** The sequence number and the version of each write. */
+  /** The sequence number and the version of each write that had no span. */
   results: list(pair(count, timestampSchema), MAX_SESSION_RESULTS),
+  /** It is undefined instead of empty, so that a release without this field can read the record. */
+  batchResults: added(list(batchResult, MAX_SESSION_RESULTS)),
 })
 
 /** Session rows to write and to delete. */

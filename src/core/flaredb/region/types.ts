@@ -100,7 +100,10 @@ export interface RegionDescriptor {
   readonly to: Bytes
   readonly epoch: RegionEpoch
   readonly peers: readonly RegionPeer[]
-  /** The cluster time of the latest restore or forced recovery, which may have lost writes to these keys. */
+  /**
+   * The cluster time of the latest event that may have lost writes to these keys: a restore, a forced recovery, or the
+   * creation of the namespace, whose name a dropped one may have had. The region has no history before that time.
+   */
   readonly recoveredMs?: number | undefined
 }
 export const descriptor = struct<RegionDescriptor>({
@@ -360,14 +363,23 @@ const mutation = struct({
   value,
 })
 
+/**
+ * Some neighbouring keys of a batch: those from position `from` up to, but not including, position `to` when all the
+ * batch's keys are sorted. A region's share of a batch is always such a span, and every node gives a key the same position.
+ */
+export interface BatchSpan extends Infer<typeof batchSpan> {}
+export const batchSpan = struct({ from: count, to: count })
+
 /** Makes a retried write take effect at most once. */
-export interface IdempotencyKey extends Infer<typeof idempotencyKey> {}
+export type IdempotencyKey = WithOptional<Infer<typeof idempotencyKey>, 'span'>
 const idempotencyKey = struct({
   /** An oracle timestamp that the client allocates once. */
   session: timestampSchema,
   sequence: count,
   /** The client has the results of all lower sequence numbers, so the region may drop them. */
   ackedBelow: count,
+  /** The keys of the batch that the command has. It is undefined for a write of one key, and before cluster version 25. */
+  span: added(batchSpan),
 })
 
 /** Makes a `write`, `prewrite`, `reserve` or `await-unlock` wait at the leader while it is blocked. */
@@ -385,7 +397,7 @@ const commandFields = union('op', {
   write: struct({
     ops: writeOps,
     /** One for each request in the batch, or empty if the requests are not idempotent. */
-    idempotencyKeys: list(idempotencyKey, MAX_ROWS),
+    idempotencyKeys: list(idempotencyKey as Schema<IdempotencyKey>, MAX_ROWS),
     /** Only a coprocessor sets them. */
     watermarks: added(watermarks),
   }),
@@ -474,9 +486,12 @@ export const commandResult = union('op', {
     version: timestampSchema,
   }),
   /**
-   * The write may have been applied: its result was evicted, or part of its batch is a duplicate.
+   * This command wrote nothing, but the region cannot tell whether an earlier copy of it did. The session's results or
+   * the transaction's records are gone, or one of several idempotency keys is a duplicate.
    */
   undetermined: struct({}),
+  /** This command wrote nothing, because an earlier attempt has written the keys in `span`, which are only some of its keys. */
+  'partly-written': struct({ span: batchSpan, version: timestampSchema }),
 })
 
 // Region errors

@@ -207,6 +207,7 @@ describe("A region's rows on disk", () => {
       usedAt: 4,
       ackedBelow: 2,
       results: [[3, timestamp(MAX_TS)]],
+      batchResults: [{ sequence: 4, span: { from: 1, to: 3 }, version: timestamp(9n) }],
     }
     const store = new MemoryStore()
     const sessions = { changed: [session], evicted: [] }

@@ -193,7 +193,7 @@ describe('Merging session tables', () => {
       for (let i = 0; i < 2000; i++) other.add({ idempotencyKey: idempotencyKeyOf(5, 1), version })
       const [target, source] = evicting === 'the target' ? [full, other] : [other, full]
       target.merge(source.records(), source.evicted)
-      assert.equal(target.lookup(idempotencyKeyOf(5, 2)).status, 'evicted')
+      assert.equal(target.lookup(idempotencyKeyOf(5, 2)).status, 'unknown')
       assert.equal(target.lookup(idempotencyKeyOf(1100, 2)).status, 'applied')
       assert.equal(target.lookup(idempotencyKeyOf(1101, 1)).status, 'new')
     })

@@ -71,6 +71,11 @@ export interface Session {
   readonly sequence: bigint;
   /** The client has received responses for all lower sequence numbers. */
   readonly answeredBelow: bigint;
+  /**
+   * If a region has forgotten the session, the write fails as `session-expired` instead of `undetermined`. That reason
+   * says only that this attempt wrote nothing, so set this only if you know whether you have made an earlier attempt.
+   */
+  readonly reportExpiry: boolean;
 }
 
 export interface Row {
@@ -255,7 +260,7 @@ export interface GetRequest {
   readonly namespace: string;
   /** At most 1024. */
   readonly keys: readonly Uint8Array[];
-  /** The snapshot timestamp; 0 reads the latest version of each key. */
+  /** The snapshot timestamp; 0 for a snapshot of the latest state. */
   readonly at: bigint;
 }
 
@@ -351,7 +356,7 @@ export interface ScanRequest {
   /** Scan in descending order. */
   readonly reverse: boolean;
   readonly keysOnly: boolean;
-  /** The snapshot timestamp; 0 reads the latest state of each region. */
+  /** The snapshot timestamp; 0 for a snapshot of the latest state, which is a new one for each page. */
   readonly at: bigint;
 }
 
@@ -373,6 +378,7 @@ export interface DeleteRangeRequest {
 
 export interface DeleteRangeResponse {
   readonly deleted: bigint;
+  /** Continue at `next_key`. A call also ends early if a region refuses it after others have deleted keys. */
   readonly hasMore: boolean;
   readonly nextKey: Uint8Array;
 }
@@ -517,7 +523,7 @@ export interface CommitResponse {
   readonly committed: boolean;
   /** The commit timestamp, which is the version of all written keys. */
   readonly version: bigint;
-  /** Set if the transaction was aborted, in which case none of its writes take effect. */
+  /** Set if the transaction was aborted. None of its writes takes effect then, even if the Commit was sent more than once. */
   readonly aborted: Aborted | undefined;
 }
 
@@ -817,7 +823,7 @@ export interface TimestampsResponse {
 }
 
 function createBaseSession(): Session {
-  return { session: 0n, sequence: 0n, answeredBelow: 0n };
+  return { session: 0n, sequence: 0n, answeredBelow: 0n, reportExpiry: false };
 }
 
 export const Session: MessageFns<Session> = {
@@ -839,6 +845,9 @@ export const Session: MessageFns<Session> = {
         throw new globalThis.Error("value provided for field message.answeredBelow of type uint64 too large");
       }
       writer.uint32(24).uint64(message.answeredBelow);
+    }
+    if (message.reportExpiry !== false) {
+      writer.uint32(32).bool(message.reportExpiry);
     }
     return writer;
   },
@@ -878,6 +887,14 @@ export const Session: MessageFns<Session> = {
             }
 
             message.answeredBelow = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.reportExpiry = reader.bool();
             continue;
           }
         }
