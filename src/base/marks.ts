@@ -125,6 +125,7 @@ export const MARKS = [
   'region.pipelined-write-dropped',
   'region.prepare-merge',
   'region.refuse-merge',
+  'region.read-met-expiry',
   'region.reservation-expired',
   'region.rollback-merge',
   'region.rows-deleted',

@@ -213,8 +213,16 @@ export class Commands {
     this.#timestamps.tick()
     for (const [taskId, { deadlineMs }] of this.#pending) {
       if (deadlineMs > this.#replica.context.nowMs) return
-      this.#takeCaller(taskId)?.rejectNow(UNDETERMINED)
+      this.#onDeadline(taskId)
     }
+  }
+
+  /** A command that has only waited, for a timestamp, a latch or the disk, is withdrawn, so that its caller can retry it. */
+  #onDeadline(taskId: number): void {
+    this.evaluate()
+    const isWithdrawn = this.#leadership.evaluator?.cancel(taskId) ?? true
+    this.evaluate()
+    this.#takeCaller(taskId)?.rejectNow(isWithdrawn ? BUSY : UNDETERMINED)
   }
 
   #expireWaits(): void {
@@ -264,7 +272,6 @@ export class Commands {
     if (timestamp === undefined && needsTimestamp(command)) {
       this.#timestamps.add({ taskId, submit: { ...request, wait } })
     } else {
-      if (timestamp !== undefined) this.#leadership.observeTimestamp(timestamp)
       this.#leadership.evaluator?.submit(taskId, command, timestamp, wait)
     }
     this.#replica.raftPeer.scheduleFlush()
@@ -272,13 +279,14 @@ export class Commands {
 
   #onTimestamp(request: TimestampRequest, timestamp: Timestamp | undefined): void {
     const { taskId, submit } = request
+    // The command has reached its deadline, and its caller was told that it had no effect.
+    if (!this.#pending.has(taskId)) return
     if (timestamp === undefined) {
       if (submit === undefined) this.#timestamps.defer(request)
       else this.#reject(taskId, BUSY)
       return
     }
     const { evaluator } = this.#leadership
-    this.#leadership.observeTimestamp(timestamp)
     if (submit === undefined) {
       evaluator?.onTimestamp(taskId, timestamp)
       return

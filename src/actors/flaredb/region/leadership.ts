@@ -8,7 +8,6 @@
 
 import type { MergeEntry, SplitEntry } from '../../../core/flaredb/region/entry.ts'
 import { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
-import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { RegionError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
@@ -17,7 +16,6 @@ export class Leadership {
   #evaluator: Evaluator | undefined
   /** The pending max_ts request. Replies to earlier ones are ignored. */
   #sync: { readonly term: number } | undefined
-  #oracleOffsetMs = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
@@ -35,16 +33,6 @@ export class Leadership {
 
   get maxTs(): Timestamp {
     return this.#evaluator?.maxTs ?? this.#replica.state.maxCommitTs
-  }
-
-  /** A lower bound of the oracle's time. TTLs expire by this clock. */
-  get oracleMs(): number {
-    return this.#replica.context.nowMs + this.#oracleOffsetMs
-  }
-
-  /** Sets `oracleMs` from a timestamp that the oracle has just issued. */
-  observeTimestamp(timestamp: Timestamp): void {
-    this.#oracleOffsetMs = physicalMs(timestamp) - this.#replica.context.nowMs
   }
 
   /** Returns the error for clients, or undefined if this peer serves. */
@@ -67,7 +55,6 @@ export class Leadership {
       if (this.#sync !== sync) return
       this.#sync = undefined
       if (maxTs === undefined || !replica.isLeader || replica.term !== term) return
-      this.observeTimestamp(maxTs)
       this.#evaluator = new Evaluator(replica.state, maxTs, replica.cacheBudgets.versions)
     })
   }

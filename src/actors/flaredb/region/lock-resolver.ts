@@ -35,7 +35,7 @@ const MAX_KEYS_PER_COMMAND = 64
 
 export class LockResolver {
   readonly #replica: Replica
-  readonly #leadership: Pick<Leadership, 'evaluator' | 'oracleMs'>
+  readonly #leadership: Pick<Leadership, 'evaluator'>
   readonly #commands: Pick<Commands, 'submitInternal'>
   /** The transaction being resolved. Replies about any other are ignored. */
   #current: ExpiredTxn | undefined
@@ -44,7 +44,7 @@ export class LockResolver {
 
   constructor(
     replica: Replica,
-    leadership: Pick<Leadership, 'evaluator' | 'oracleMs'>,
+    leadership: Pick<Leadership, 'evaluator'>,
     commands: Pick<Commands, 'submitInternal'>,
   ) {
     this.#replica = replica
@@ -71,14 +71,14 @@ export class LockResolver {
 
   /** Returns the first expired transaction after the cursor. */
   #findExpired(): ExpiredTxn | undefined {
-    const { oracleMs } = this.#leadership
+    const { wallMs } = this.#replica.context
     let scanned = 0
     let first: LockRow | undefined
     const keys: Bytes[] = []
     const reachedEnd = this.#replica.state.locks.walk({ from: this.#cursor, to: EMPTY }, (lock) => {
       scanned += 1
       this.#cursor = keyAfter(lock.key)
-      if (first === undefined && isExpired(lock, oracleMs)) first = lock
+      if (first === undefined && isExpired(lock, wallMs)) first = lock
       if (lock.startTs === first?.startTs) keys.push(lock.key)
       return scanned < MAX_LOCKS_PER_SCAN && keys.length < MAX_KEYS_PER_COMMAND
     })
@@ -108,7 +108,7 @@ export class LockResolver {
     }
     const { context } = this.#replica
     const { id, epoch } = region.descriptor
-    const now = composeTs(Math.floor(this.#leadership.oracleMs), 0)
+    const now = composeTs(Math.floor(context.wallMs), 0)
     const command: RegionCommand = { op: 'check-txn', primary, startTs, now, readerTs: undefined }
     const request = {
       kind: 'write',
@@ -144,8 +144,8 @@ export class LockResolver {
   }
 }
 
-const isExpired = ({ startTs, ttlMs }: LockRow, oracleMs: number): boolean =>
-  oracleMs > physicalMs(startTs) + Math.max(ttlMs, MIN_LOCK_AGE_MS)
+const isExpired = ({ startTs, ttlMs }: LockRow, wallMs: number): boolean =>
+  wallMs > physicalMs(startTs) + Math.max(ttlMs, MIN_LOCK_AGE_MS)
 
 function resolveCommand(
   { startTs, keys }: ExpiredTxn,

@@ -254,6 +254,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
 
   onFlush(): void {
     this.#commands.flush()
+    this.#reads.flush()
   }
 
   onLeaderChange(): void {

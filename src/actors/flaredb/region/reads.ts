@@ -5,6 +5,10 @@
  * locks and gets its timestamp from the evaluator, so that no later command can commit at or below it. It
  * waits for commands that are in the log already, and finally reads pages of versions, from a cache or from disk in the
  * background. The region epoch is checked at each stage.
+ *
+ * Keys expire by the read's timestamp, and never by this node's clock, so all reads and writes agree on which keys exist. In an
+ * idle region, the timestamp of a read of the latest values can be old. If such a read finds a key whose time seems to be up, it
+ * gets a new timestamp from the oracle, and starts again.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -37,18 +41,21 @@ import { readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
+import { TimestampBatcher } from './timestamp-batcher.ts'
 
 export type ReadCaller = Pick<Caller<QueryResult, RegionError>, 'replyNow' | 'rejectNow'>
 
 type VersionQuery = DataQuery | Extract<RegionQuery, { op: 'changes' }>
 
-type Serving = Pick<Leadership, 'evaluator' | 'oracleMs' | 'checkServing'>
+type Serving = Pick<Leadership, 'evaluator' | 'checkServing'>
 
 interface Request {
   readonly query: RegionQuery
   readonly epoch: RegionEpoch
   readonly caller: ReadCaller
   readonly deadlineMs: number
+  /** Whether the read has started again with a new timestamp. */
+  readonly isRefreshed?: boolean
 }
 
 /** A read that has its timestamp and is not blocked by a lock. */
@@ -74,12 +81,15 @@ export class Reads {
   readonly #leadership: Serving
   readonly #commands: Pick<Commands, 'evaluate'>
   readonly #scans = new ChurnMap<Scan, true>()
+  /** The reads that wait for a new timestamp. */
+  readonly #refreshing: TimestampBatcher<Request>
 
   constructor(replica: Replica, leadership: Serving, commands: Pick<Commands, 'evaluate'>) {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
     this.scanCache = new ScanCache(replica.cacheBudgets.scans)
+    this.#refreshing = new TimestampBatcher(replica, this.#restartAt.bind(this))
   }
 
   /** Returns why this peer cannot serve a read under `epoch`. */
@@ -103,7 +113,10 @@ export class Reads {
       caller.rejectNow(error)
       return
     }
-    if (raftPeer.pendingReads + this.#scans.size >= options.limits.maxWaiting) {
+    if (
+      raftPeer.pendingReads + this.#scans.size + this.#refreshing.size >=
+      options.limits.maxWaiting
+    ) {
       caller.rejectNow({ reason: 'busy', retryMs: BUSY_RETRY_MS })
       return
     }
@@ -117,10 +130,16 @@ export class Reads {
     else this.#begin(request)
   }
 
+  /** Requests the timestamps that reads wait for. */
+  flush(): void {
+    this.#refreshing.flush()
+  }
+
   /** Empties the scan cache, and fails the waiting reads. Those that are scanning may finish unless the rows are replaced. */
   abort(): void {
     this.scanCache.clear()
     this.#replica.raftPeer.abortReads()
+    for (const request of this.#refreshing.clear()) this.#fail(request)
     if (this.#replica.intact) return
     for (const { request } of this.#scans.keys()) this.#fail(request)
     this.#scans.clear()
@@ -179,7 +198,7 @@ export class Reads {
 
   #openReader(query: VersionQuery, readTs: Timestamp): ReadStart {
     const { state, descriptor, changeBuffer } = this.#replica
-    const { locks, safePoint } = state
+    const { locks, oldestTs: safePoint } = state
     const oldest = query.op === 'changes' ? query.since : query.readTs
     if (oldest !== undefined && oldest < safePoint) {
       return { type: 'result', result: { op: 'too-old', safePoint } }
@@ -187,9 +206,8 @@ export class Reads {
     const maxRows = this.#replica.flare.region.pageRows
     if (query.op === 'changes')
       return beginChanges(query, readTs, { descriptor, locks, buffer: changeBuffer, maxRows })
-    const nowMs = query.readTs === undefined ? this.#leadership.oracleMs : physicalMs(readTs)
     const page = query.op === 'scan' ? { ...query, limit: Math.min(query.limit, maxRows) } : query
-    return beginRead(page, descriptor, locks, { readTs, nowMs })
+    return beginRead(page, descriptor, locks, { readTs, nowMs: physicalMs(readTs) })
   }
 
   /** The entries that the read waited for may have added locks. */
@@ -270,9 +288,32 @@ export class Reads {
     const { request, query, readTs } = scan
     const { safePoint } = this.#replica.state
     const oldest = query.op === 'changes' ? query.since : readTs
-    if (oldest >= safePoint) this.#reply(scan)
-    else if (query.op !== 'changes' && query.readTs === undefined) this.#fail(request)
-    else request.caller.replyNow({ op: 'too-old', safePoint })
+    const isLatest = query.op !== 'changes' && query.readTs === undefined
+    if (oldest < safePoint) {
+      if (isLatest) this.#fail(request)
+      else request.caller.replyNow({ op: 'too-old', safePoint })
+    } else if (isLatest && this.#mayHaveExpiredRow(scan)) {
+      this.#replica.context.mark('region.read-met-expiry')
+      this.#refreshing.add(request)
+      this.#replica.raftPeer.scheduleFlush()
+    } else this.#reply(scan)
+  }
+
+  #mayHaveExpiredRow({ request, reader }: Scan): boolean {
+    return (
+      !request.isRefreshed && (reader.firstExpiryMs ?? Infinity) <= this.#replica.context.wallMs
+    )
+  }
+
+  #restartAt(request: Request, timestamp: Timestamp | undefined): void {
+    if (timestamp === undefined) {
+      request.caller.rejectNow({ reason: 'not-ready' })
+      return
+    }
+    this.#leadership.evaluator?.advanceTo(timestamp)
+    // A successor may have renewed the key before that timestamp, so the leadership must be confirmed again.
+    const refreshed = { ...request, isRefreshed: true }
+    this.#replica.raftPeer.leaseRead(this.#toPendingRead(refreshed, () => this.#begin(refreshed)))
   }
 
   #reply(scan: Scan): void {
@@ -284,7 +325,7 @@ export class Reads {
     this.#startScan({
       ...scan,
       ...onDisk,
-      request: { ...request, caller: expecting(scan.query, result) },
+      request: { ...request, isRefreshed: true, caller: expecting(scan.query, result) },
     })
   }
 

@@ -1,4 +1,4 @@
-/** Batches the timestamp requests of a region's commands into few requests to the oracle. */
+/** Batches the timestamp requests of a region's commands or reads into few requests to the oracle. */
 
 import { type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
@@ -26,6 +26,13 @@ export class TimestampBatcher<Item> {
     this.#replica = replica
     this.#onResult = onResult
     this.#request = request
+  }
+
+  /** The number of items that have no result yet. */
+  get size(): number {
+    let size = this.#queued.length + this.#deferred.length
+    for (const batch of this.#inFlight) size += batch.length
+    return size
   }
 
   add(item: Item): void {

@@ -55,7 +55,7 @@ import { lockInfo } from './lock-table.ts'
 import type { RegionReplica } from './replica.ts'
 import { RESERVED_NAMESPACE } from './reserved-namespace.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
-import { earlierTs, laterTs, MAX_TS, NO_TS, nextTs } from './timestamps.ts'
+import { composeTs, earlierTs, laterTs, MAX_TS, NO_TS, nextTs } from './timestamps.ts'
 import type {
   ChangesRequest,
   CommandResult,
@@ -133,7 +133,7 @@ export class Evaluator {
   #bytes = 0
   #lastReadId = 0
   #frozen = false
-  /** The replica's safe point, or that of a GC command in progress. */
+  /** The replica's `oldestTs`, or the safe point of a GC command in progress. */
   #safePoint: Timestamp
 
   /**
@@ -145,7 +145,7 @@ export class Evaluator {
     this.#cache = new VersionCache(initialTs, budget)
     this.#clock = new CommitClock(initialTs, this.#cache)
     this.#waits = new LockWaits(replica.locks)
-    this.#safePoint = replica.safePoint
+    this.#safePoint = replica.oldestTs
   }
 
   get maxTs(): Timestamp {
@@ -267,9 +267,23 @@ export class Evaluator {
     this.#frozen = false
   }
 
-  /** Call when leadership ends. Every task is rejected or reported as undetermined. */
+  /** Gives up a command, unless its entry may be in the log. Returns whether it did. Take all effects first. */
+  cancel(taskId: number): boolean {
+    const task = this.#tasks.get(taskId)
+    if (task?.proposal !== undefined) return false
+    if (task !== undefined) this.#reject(task, BUSY)
+    return true
+  }
+
+  /** Call when leadership ends. A task is reported as undetermined if it may be in the log, and is rejected otherwise. */
   close(): void {
     this.#frozen = true
+    // Raft has not seen the proposals that are still among the effects, and now it never will.
+    for (const { type, taskId } of this.#effects) {
+      const task = this.#tasks.get(taskId)
+      if (type === 'propose' && task !== undefined) task.proposal = undefined
+    }
+    this.#effects = this.#effects.filter(({ type }) => type !== 'propose')
     for (const { taskId, proposal, resumeIndex } of this.#tasks.values()) {
       const error: RegionError = { reason: 'not-leader', leader: undefined }
       this.#effects.push(
@@ -295,6 +309,9 @@ export class Evaluator {
    * Chooses a read's timestamp and raises max ts. Call after the read index is applied and all
    * effects are taken. If `wait` is set, the read must wait for the pending entries and check locks
    * again.
+   *
+   * A read of the latest values is at or after every earlier read. Keys expire by a read's timestamp, so a key that one read has
+   * found expired is expired for all later ones.
    */
   beginRead(query: RegionQuery): { readonly readTs: Timestamp; readonly wait: boolean } {
     if (query.op === 'locks') return { readTs: MAX_TS, wait: false }
@@ -303,12 +320,18 @@ export class Evaluator {
     const readTs =
       query.op === 'changes'
         ? this.#feedLimit(query)
-        : (requested ?? laterTs(this.#replica.maxCommitTs, this.#safePoint))
+        : (requested ?? laterTs(this.maxTs, this.#safePoint))
     this.#clock.observeRead(readTs)
     const lowest = this.#inFlight.lowest()
     // A pending prewrite may get exactly this commit timestamp if the oracle has not issued it yet.
     const ahead = this.#pendingPrewrites.size > 0 && readTs > this.#clock.maxIssuedTs
     return { readTs, wait: ahead || (lowest !== undefined && lowest <= readTs) }
+  }
+
+  /** Moves later reads and commits up to a timestamp that the oracle has issued, so that they see the keys expired by then. */
+  advanceTo(ts: Timestamp): void {
+    this.#clock.observeIssued(ts)
+    this.#clock.observeRead(ts)
   }
 
   /**
@@ -443,6 +466,7 @@ export class Evaluator {
         const abovePipeline = nextTs(this.#latches.pipelineTs(keyTexts))
         return this.#clock.chooseCommitTs(task.ts, keyTexts, laterTs(atLeast, abovePipeline))
       },
+      observeTime: (timeMs) => this.#clock.observeRead(composeTs(timeMs, 0)),
       mustYield: (text) => this.#waits.mustYield(text, task.priority),
     }
   }
@@ -512,8 +536,7 @@ export class Evaluator {
 
   #startScan(task: Task, command: RangeCommand): void {
     if (command.op === 'collect' && !this.#prepareGc(task, command.safePoint)) return
-    const { descriptor, safePoint } = this.#replica
-    task.scan = createRangeScan(command, descriptor, task.ts, safePoint)
+    task.scan = createRangeScan(command, task.ts, this.#replica)
     if (task.scan === undefined) this.#reject(task, STALE_EPOCH)
     else this.#requestRead(task, undefined, task.scan.span())
   }

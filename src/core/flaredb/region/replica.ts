@@ -30,7 +30,7 @@ import type {
 import { type LockRow, type RegionWrite, versionBytes } from './rows.ts'
 import { SessionTable } from './sessions.ts'
 import { INITIAL_LOG_INDEX, sizeAfterSplit, splitDescriptors, validateSplit } from './split.ts'
-import { laterTs } from './timestamps.ts'
+import { composeTs, laterTs, previousTs } from './timestamps.ts'
 import type { RegionDescriptor, Size, Timestamp } from './types.ts'
 
 interface EntryId {
@@ -93,6 +93,16 @@ export class RegionReplica {
 
   get safePoint(): Timestamp {
     return this.#meta.safePoint
+  }
+
+  /**
+   * The oldest timestamp at which the region can be read. It is the safe point, unless the region's history begins later: a
+   * reader from before a recovery, or from before its namespace was created, would silently miss changes.
+   */
+  get oldestTs(): Timestamp {
+    const { recoveredMs } = this.descriptor
+    if (recoveredMs === undefined) return this.safePoint
+    return laterTs(this.safePoint, previousTs(composeTs(recoveredMs, 0)))
   }
 
   get maxCommitTs(): Timestamp {

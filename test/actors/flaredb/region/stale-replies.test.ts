@@ -56,7 +56,8 @@ test('the status of one transaction does not resolve the locks of another', () =
   const commands = {
     submitInternal: (command: RegionCommand) => submitted.push(command),
   }
-  const leadership = { evaluator: fixture.evaluator, oracleMs: 1e6 }
+  context.wallMs = 1e6
+  const leadership = { evaluator: fixture.evaluator }
   const resolver = new LockResolver(replica, leadership, commands)
   const lock = (key: string) => {
     const startTs = fixture.oracle.next()

@@ -6,7 +6,17 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { composeTs, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
-import { checkTxn, commit, del, mutation, prewrite, put, scan, write } from './commands.ts'
+import {
+  checkTxn,
+  commit,
+  del,
+  mutation,
+  prewrite,
+  put,
+  rollback,
+  scan,
+  write,
+} from './commands.ts'
 import { bytesOf, RegionFixture, textOf } from './region-fixture.ts'
 
 const keysOf = (fixture: RegionFixture, ts?: Timestamp): string[] => {
@@ -55,6 +65,25 @@ describe('DeleteRange', () => {
     fixture.result(prewrite(fixture.oracle.next(), 'b', [mutation('b', '1')]))
     assert.equal(fixture.result(deleteRange('', '')).op, 'locked')
     assert.equal(fixture.result(deleteRange('', 'b')).op, 'deleted')
+  })
+
+  it('does not miss a key whose lock becomes a version behind its scan', () => {
+    const fixture = new RegionFixture()
+    fixture.result(write(['b', 'c', 'd'].flatMap((key) => [0, 1, 2, 3].map((i) => del(key + i)))))
+    const startTs = fixture.oracle.next()
+    // The primary is in another region, and the transaction has been acknowledged.
+    fixture.result(prewrite(startTs, 'primary', [mutation('a', '1')]))
+    const taskId = fixture.submit(deleteRange('', '', 1))
+    fixture.step(0)
+    fixture.submit(commit(startTs, fixture.oracle.next(), ['a']))
+    fixture.applyNext()
+    fixture.settle()
+    assert.partialDeepStrictEqual(fixture.outcomes.get(taskId), { result: { op: 'locked' } })
+    assert.deepEqual(fixture.result(deleteRange('', '')), {
+      op: 'deleted',
+      keys: 1,
+      next: undefined,
+    })
   })
 })
 
@@ -132,7 +161,8 @@ describe('GC', () => {
     fixture.result(collect(fixture.oracle.next()))
     fixture.changeLeader(0)
     const late = fixture.result(prewrite(startTs, 'a', [mutation('a', '1')]))
-    assert.ok(late.op === 'conflict' && late.reason === 'rolled-back')
+    assert.equal(late.op, 'undetermined', 'the transaction may have committed long ago')
+    assert.equal(fixture.result(rollback(startTs, ['a'])).op, 'undetermined')
     const onePhase = fixture.result(
       prewrite(startTs, 'a', [mutation('a', '1')], { onePhase: true }),
     )

@@ -263,7 +263,7 @@ export class RegionFixture {
     while (wait && this.proposals.length > 0) this.applyNext()
     const { descriptor, locks } = this.replica
     if (query.op === 'locks') return scanLocks(locks, query, descriptor)
-    const nowMs = physicalMs(query.readTs ?? this.oracle.next())
+    const nowMs = physicalMs(index)
     const started = beginRead(query, descriptor, locks, { readTs: index, nowMs })
     if (started.type === 'result') return started.result
     return this.#readAll(started.reader)

@@ -30,6 +30,11 @@ export interface EvalContext {
    * needed.
    */
   chooseCommitTs(keyTexts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined
+  /**
+   * Call this if the command's answer depends on keys having expired by `timeMs`. All later reads and commits are then at
+   * or after that time, so none of them finds such a key alive.
+   */
+  observeTime(timeMs: number): void
   /** Whether a reservation or a waiter comes before this command on an unlocked key. */
   mustYield(keyText: KeyText): boolean
 }

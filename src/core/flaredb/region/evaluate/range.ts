@@ -4,11 +4,12 @@
  */
 
 import { type Bytes, copyBytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
-import { intersect, type Range } from '../descriptor.ts'
+import { containsKey, intersect, type Range } from '../descriptor.ts'
 import { MAX_LOCKS_PER_REPLY, MAX_PAGE_ROWS } from '../limits.ts'
 import { lockInfo } from '../lock-table.ts'
 import { GcScan } from '../read/gc-scan.ts'
 import { MvccScan } from '../read/mvcc-scan.ts'
+import type { RegionReplica } from '../replica.ts'
 import {
   type LockRow,
   newVersion,
@@ -34,17 +35,22 @@ export interface RangeScan {
 /** Returns undefined if the command's range does not overlap the region. */
 export function createRangeScan(
   command: RangeCommand,
-  region: Range,
   ts: Timestamp,
-  appliedSafePoint: Timestamp,
+  replica: Pick<RegionReplica, 'descriptor' | 'safePoint' | 'locks'>,
 ): RangeScan | undefined {
   const requested = command.op === 'collect' ? { from: command.from, to: EMPTY } : command
-  const range = intersect(requested, region)
+  const range = intersect(requested, replica.descriptor)
   if (range === undefined) return undefined
   const limit = Math.min(command.limit, MAX_PAGE_ROWS)
-  if (command.op === 'delete-range') return new DeleteRangeScan(range, limit, ts)
+  if (command.op === 'delete-range')
+    return new DeleteRangeScan(
+      range,
+      limit,
+      ts,
+      locksIn(range, replica, () => true),
+    )
   const { safePoint, excess = { rows: 0, bytes: 0 } } = command
-  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, appliedSafePoint, excess)
+  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, replica.safePoint, excess)
 }
 
 /**
@@ -63,15 +69,23 @@ export function checkLocksBeforeGc(
 /**
  * A value written between the scan and the evaluation is deleted too: it is ordered before the
  * delete.
+ *
+ * A lock blocks the delete even if it is gone by the end of the scan. Its transaction may have been acknowledged before the
+ * delete began, and the scan may have passed the key before the lock became a version.
  */
 class DeleteRangeScan implements RangeScan {
   readonly #range: Range
   readonly #scan: MvccScan
+  /** The first locks in the range when the scan began. */
+  readonly #earlierLocks: readonly Lock[]
+  readonly #nowMs: number
   #keys: readonly Bytes[] = []
 
-  constructor(range: Range, limit: number, ts: Timestamp) {
+  constructor(range: Range, limit: number, ts: Timestamp, locks: readonly Lock[]) {
     this.#range = range
-    const readPoint = { readTs: MAX_TS, nowMs: physicalMs(ts) }
+    this.#earlierLocks = locks
+    this.#nowMs = physicalMs(ts)
+    const readPoint = { readTs: MAX_TS, nowMs: this.#nowMs }
     this.#scan = new MvccScan({ ...range, ...readPoint, limit, reverse: false, keysOnly: true })
   }
 
@@ -95,8 +109,14 @@ class DeleteRangeScan implements RangeScan {
   evaluate(keyTexts: readonly KeyText[], context: EvalContext): Decision {
     const { next } = this.#scan
     const scanned = { from: this.#range.from, to: next ?? this.#range.to }
-    const locks = locksIn(scanned, context, () => true)
+    const current = locksIn(scanned, context, () => true)
+    const locks =
+      current.length > 0
+        ? current
+        : this.#earlierLocks.filter(({ key }) => containsKey(scanned, key))
     if (locks.length > 0) return reply({ op: 'locked', locks })
+    // The scan has skipped the expired keys.
+    context.observeTime(this.#nowMs)
     const keys = this.#keys.length
     if (keys === 0) return reply({ op: 'deleted', keys, next })
     const commitTs = context.chooseCommitTs(keyTexts, NO_TS)

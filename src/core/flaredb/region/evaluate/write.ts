@@ -8,7 +8,14 @@ import { MAX_LOCKS_PER_REPLY } from '../limits.ts'
 import { lockInfo } from '../lock-table.ts'
 import { newVersion, type RegionWrite } from '../rows.ts'
 import { expiryOf, NO_TS, physicalMs } from '../timestamps.ts'
-import type { Lock, RegionCommand, Timestamp, WriteOp } from '../types.ts'
+import type {
+  CommandResult,
+  IdempotencyKey,
+  Lock,
+  RegionCommand,
+  Timestamp,
+  WriteOp,
+} from '../types.ts'
 import { type Decision, type EvalContext, NEEDS_READ, NEEDS_TIMESTAMP, reply } from './context.ts'
 
 type Write = Extract<RegionCommand, { op: 'write' }>
@@ -19,21 +26,16 @@ export function evaluateWrite(
   keyTexts: readonly KeyText[],
   context: EvalContext,
 ): Decision {
-  const known = idempotencyKeys
-    .map((key) => context.sessions.lookup(key))
-    .find(({ status }) => status !== 'new')
-  if (known !== undefined) {
-    const isDuplicate = idempotencyKeys.length === 1 && known.status === 'applied'
-    return reply(isDuplicate ? { op: 'written', version: known.version } : { op: 'undetermined' })
-  }
+  const duplicate = checkDuplicate(idempotencyKeys, context)
+  if (duplicate !== undefined) return reply(duplicate)
   if (ops.length === 0) return reply({ op: 'written', version: context.ts })
   const blocked = checkBlocked(keyTexts, context)
   if (blocked !== undefined) return blocked
-  const unexpected = checkExpectations(ops, keyTexts, context)
-  if (context.loader.needsRead) return NEEDS_READ
-  if (unexpected !== undefined) return reply({ op: 'mismatch', versions: unexpected })
   const commitTs = context.chooseCommitTs(keyTexts, NO_TS)
   if (commitTs === undefined) return NEEDS_TIMESTAMP
+  const unexpected = checkExpectations(ops, keyTexts, physicalMs(commitTs), context)
+  if (context.loader.needsRead) return NEEDS_READ
+  if (unexpected !== undefined) return reply({ op: 'mismatch', versions: unexpected })
   return {
     type: 'propose',
     writes: ops.map((op) => writeRow(op, commitTs)),
@@ -45,6 +47,23 @@ export function evaluateWrite(
       version: commitTs,
     })),
   }
+}
+
+/** Returns the answer to a command that must not be applied, because an earlier attempt was, or may have been. */
+function checkDuplicate(
+  idempotencyKeys: readonly IdempotencyKey[],
+  { sessions }: EvalContext,
+): CommandResult | undefined {
+  const known = idempotencyKeys
+    .map((key) => sessions.lookup(key))
+    .find(({ status }) => status !== 'new')
+  if (known === undefined) return undefined
+  // One answer cannot describe several requests, so the router must send each by itself.
+  if (idempotencyKeys.length > 1 || !('version' in known)) return { op: 'undetermined' }
+  const { version } = known
+  return 'span' in known
+    ? { op: 'partly-written', span: known.span, version }
+    : { op: 'written', version }
 }
 
 /** Returns a `locked` reply if a key is locked, or others come first on it. */
@@ -65,6 +84,7 @@ export function checkBlocked(
 function checkExpectations(
   ops: readonly WriteOp[],
   keyTexts: readonly KeyText[],
+  commitMs: number,
   context: EvalContext,
 ): readonly Timestamp[] | undefined {
   if (!ops.some(({ expect }) => expect !== undefined)) return undefined
@@ -72,19 +92,25 @@ function checkExpectations(
   const versions = ops.map(() => NO_TS)
   for (const [index, { key, expect }] of ops.entries()) {
     if (expect === undefined) continue
-    const found = currentVersion(key, keyTexts[index] as KeyText, context)
+    const found = currentVersion(key, keyTexts[index] as KeyText, commitMs, context)
     versions[index] = found
     differs ||= found !== expect
   }
   return differs ? versions : undefined
 }
 
-/** A value that has expired at the command's timestamp counts as absent. */
-function currentVersion(key: Bytes, text: KeyText, { loader, ts }: EvalContext): Timestamp {
-  const live = loader.live(key, text)
+/** A value that has expired by the time of the commit counts as absent. */
+function currentVersion(
+  key: Bytes,
+  text: KeyText,
+  commitMs: number,
+  context: EvalContext,
+): Timestamp {
+  const live = context.loader.live(key, text)
   if (live === undefined) return NO_TS
-  const expired = live.expiryMs > 0 && live.expiryMs <= physicalMs(ts)
-  return expired ? NO_TS : live.version
+  if (live.expiryMs === 0 || live.expiryMs > commitMs) return live.version
+  context.observeTime(live.expiryMs)
+  return NO_TS
 }
 
 function writeRow(op: WriteOp, commitTs: Timestamp): RegionWrite {

@@ -1,0 +1,55 @@
+/** A region calls a command undetermined only if it may be in the Raft log. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
+import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import { put, write } from '../../../core/flaredb/region/commands.ts'
+import { RegionFixture } from '../../../core/flaredb/region/region-fixture.ts'
+import { FIRST, RegionCluster, rejectionOf } from '../../../support/region-cluster.ts'
+
+test('a leader that steps down rejects the commands that it has not yet passed to Raft', () => {
+  const { evaluator, oracle } = new RegionFixture()
+  evaluator.submit(1, write([put('a', 'proposed')]), oracle.next())
+  evaluator.takeEffects()
+  evaluator.submit(2, write([put('b', 'only evaluated')]), oracle.next())
+  evaluator.close()
+  const effects = evaluator.takeEffects().map(({ type, taskId }) => `${type} ${taskId}`)
+  assert.deepEqual(effects, ['undetermined 1', 'reject 2'])
+})
+
+test('a command that reaches its deadline while it waits for a latch is rejected, and is never applied', async () => {
+  const cluster = new RegionCluster({ nodes: 1 })
+  await cluster.bootstrap()
+  await cluster.leader(20_000, SYSTEM)
+  const node = await cluster.waitForServing()
+  const { epoch } = cluster.descriptorOf(FIRST, node)
+  const [first, second] = [await cluster.timestamp(), await cluster.timestamp()]
+  const resume = cluster.stallDisk(node)
+  const errors: unknown[] = []
+  // The second put has a condition, so it waits until the first is applied.
+  const waiting = put('k', 'second', { expect: first })
+  for (const [op, timestamp] of [
+    [put('k', 'first'), first],
+    [waiting, second],
+  ] as const) {
+    const request = {
+      kind: 'write',
+      epoch,
+      command: write([op]),
+      timestamp,
+      wait: undefined,
+    } as const
+    cluster
+      .node(node)
+      .external(1)
+      .ask(regionActor.ref(node, String(FIRST)), request, 60_000, (result) =>
+        errors.push(rejectionOf(result)?.reason),
+      )
+  }
+  await cluster.until(() => errors.length === 2, 'both commands have reached their deadline')
+  assert.deepEqual(errors, ['undetermined', 'busy'])
+  resume()
+  await cluster.world.advance(1000)
+  assert.equal(await cluster.get('k'), 'first')
+})
