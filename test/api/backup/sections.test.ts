@@ -120,5 +120,5 @@ test('a backup fails if a namespace changes its mode', async () => {
     await world.cluster.world.advance(10_000)
     await change('strong')(world)
   }
-  assert.match(await errorAfter('strong', thereAndBack), /no longer available, because .* the mode/)
+  assert.match(await errorAfter('strong', thereAndBack), /no longer available, because .* its mode/)
 })

@@ -145,10 +145,10 @@ export class LeaderState {
     this.context.ask<P, K>(to, request, { timeoutMs: ASK_TIMEOUT_MS }, onResult)
   }
 
-  /** Yields undefined if the oracle is unavailable. */
-  getTimestamp(onTimestamp: (timestamp: Timestamp | undefined) => void): void {
+  /** Yields the first of `count` timestamps, or undefined if the oracle is unavailable. */
+  getTimestamp(onTimestamp: (timestamp: Timestamp | undefined) => void, count = 1): void {
     const oracle = oracleActor.ref(this.context.self.node, SYSTEM)
-    this.ask(oracle, { kind: 'get-timestamps', count: 1, use: 'once' }, (result) =>
+    this.ask(oracle, { kind: 'get-timestamps', count, use: 'once' }, (result) =>
       onTimestamp(result.ok ? result.value.first : undefined),
     )
   }

@@ -12,8 +12,9 @@ import {
   listNamespaces,
   usageOf,
 } from '../../../core/flaredb/placement/namespaces.ts'
-import type { NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
+import type { NamespaceRecord, StoreRecord } from '../../../core/flaredb/placement/records.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
+import { COUNTERS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   Namespace,
   NamespaceMode,
@@ -23,7 +24,13 @@ import type {
 import type { Handlers } from '../../../runtime/index.ts'
 import { storeActor } from '../store/protocol.ts'
 import { removeAllPeers } from './heartbeats.ts'
-import { type AnyCaller, type DriverCaller, type LeaderState, reject } from './leader-state.ts'
+import {
+  type AnyCaller,
+  type DriverCaller,
+  type DriverRequest,
+  type LeaderState,
+  reject,
+} from './leader-state.ts'
 import type { ModeChanges } from './mode-changes.ts'
 import type { DriverRequests } from './protocol.ts'
 
@@ -44,33 +51,36 @@ export class Namespaces {
   readonly handlers: Handlers<NamespaceRequests> = {
     'list-namespaces': ({ name }, caller) => {
       const isImplicit = name === DEFAULT_NAMESPACE || name === RESERVED_NAMESPACE.name
-      const create = isImplicit && !this.#state.cluster.namespaces.has(name)
-      if (create && this.#create(name, 'strong', caller) === undefined) return
+      if (isImplicit && !this.#state.cluster.namespaces.has(name)) {
+        const stores = this.#pickStores(caller)
+        if (stores === undefined) return
+        this.#create(name, 'strong', stores)
+      }
       this.#replyWithList(name, caller)
     },
     'create-namespace': ({ name, mode }, caller) => {
       if (!isNamespaceName(name)) {
         reject(caller, 'invalid', `${name} is not a valid namespace name: ${NAME_RULE}`)
-      } else if (this.#state.cluster.namespaces.has(name)) {
-        reject(caller, 'exists', `namespace ${name} already exists`)
-      } else {
-        const namespace = this.#create(name, mode, caller)
-        if (namespace !== undefined) this.#state.reply(caller, { namespace })
-      }
-    },
-    'drop-namespace': ({ name, unlessLimited }, caller) => {
-      const { cluster, context } = this.#state
-      const quota = this.#findUnreserved(name, caller)?.quota
-      if (quota === undefined) return
-      if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
-        const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
-        reject(caller, 'busy', text)
         return
       }
-      const regions = dropNamespace(cluster, name)
-      this.#state.reply(caller, undefined)
-      this.#state.whenDurable(() => {
-        for (const descriptor of regions) removeAllPeers(context, descriptor)
+      if (!this.#isFree(name, caller)) return
+      this.#withOracleTime(caller, (nowMs) => {
+        const stores = this.#isFree(name, caller) ? this.#pickStores(caller) : undefined
+        if (stores !== undefined)
+          this.#state.reply(caller, { namespace: this.#create(name, mode, stores, nowMs) })
+      })
+    },
+    'drop-namespace': (request, caller) => {
+      if (request.name !== DEFAULT_NAMESPACE) {
+        if (this.#drop(request, caller)) this.#state.reply(caller, undefined)
+        return
+      }
+      // If its next use created the default namespace again, readers from before the drop would not notice the drop.
+      this.#withOracleTime(caller, (nowMs) => {
+        const stores = this.#pickStores(caller)
+        if (stores === undefined || !this.#drop(request, caller)) return
+        this.#create(DEFAULT_NAMESPACE, 'strong', stores, nowMs)
+        this.#state.reply(caller, undefined)
       })
     },
     'set-namespace-quota': ({ name, bytes, keys }, caller) => {
@@ -157,21 +167,63 @@ export class Namespaces {
     this.#state.reply(caller, { namespaces: listNamespaces(this.#state.cluster, name, describe) })
   }
 
-  /** Rejects the caller and returns undefined if too few stores are available. */
-  #create(name: string, mode: NamespaceMode, caller: AnyCaller): Namespace | undefined {
-    const { cluster, ids } = this.#state
+  /** Rejects the caller if a namespace has the name. */
+  #isFree(name: string, caller: AnyCaller): boolean {
+    const exists = this.#state.cluster.namespaces.has(name)
+    if (exists) reject(caller, 'exists', `namespace ${name} already exists`)
+    return !exists
+  }
+
+  /**
+   * Yields a time in milliseconds that is above every timestamp issued so far, and that every later one has reached. To
+   * get such a time, it uses up one millisecond's timestamps.
+   */
+  #withOracleTime(caller: AnyCaller, next: (nowMs: number) => void): void {
+    this.#state.getTimestamp((first) => {
+      if (first !== undefined) next(physicalMs(first) + 1)
+      else reject(caller, 'no-leader', 'the timestamp oracle is unavailable; try again')
+    }, COUNTERS)
+  }
+
+  /** Chooses the stores of a new namespace. Rejects the caller and returns undefined if too few are available. */
+  #pickStores(caller: AnyCaller): readonly StoreRecord[] | undefined {
     const view = this.#state.view()
     const stores = pickStores(view)
     // A new leader waits for heartbeats from this many stores.
     const minStores = Math.max(1, Math.min(view.replication.replicas, this.#expectedStores()))
-    if (stores.length === 0 || (stores.length < minStores && !view.isWarmedUp)) {
-      const text = `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
-      reject(caller, 'no-leader', text)
-      return undefined
-    }
-    const namespace = createNamespace(cluster, ids, name, mode, stores)
+    if (stores.length > 0 && (stores.length >= minStores || view.isWarmedUp)) return stores
+    const text = `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
+    reject(caller, 'no-leader', text)
+    return undefined
+  }
+
+  #create(
+    name: string,
+    mode: NamespaceMode,
+    stores: readonly StoreRecord[],
+    createdMs?: number,
+  ): Namespace {
+    const { cluster, ids } = this.#state
+    const namespace = createNamespace(cluster, ids, name, mode, stores, createdMs)
     this.bootstrapRegions()
     return namespace
+  }
+
+  /** Rejects the caller and returns false if the namespace cannot be dropped. */
+  #drop({ name, unlessLimited }: DriverRequest<'drop-namespace'>, caller: AnyCaller): boolean {
+    const { cluster, context } = this.#state
+    const quota = this.#findUnreserved(name, caller)?.quota
+    if (quota === undefined) return false
+    if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
+      const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
+      reject(caller, 'busy', text)
+      return false
+    }
+    const regions = dropNamespace(cluster, name)
+    this.#state.whenDurable(() => {
+      for (const descriptor of regions) removeAllPeers(context, descriptor)
+    })
+    return true
   }
 
   #bootstrap(descriptor: RegionDescriptor, store: NodeName): void {

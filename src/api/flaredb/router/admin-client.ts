@@ -114,7 +114,7 @@ export class AdminClient {
       driver.read({ kind: 'list-regions', namespace, from, limit }, this.#createBackoff(), done)
     if (name === undefined) list(undefined)
     else {
-      cache.getNamespace(namespaceOrDefault(name), this.#createBackoff(), (namespace) =>
+      cache.getCurrentNamespace(namespaceOrDefault(name), this.#createBackoff(), (namespace) =>
         namespace.ok ? list(namespace.value.id) : done(namespace),
       )
     }

@@ -310,6 +310,6 @@ const DISTURBANCES: Readonly<Partial<Record<Problem['reason'], string>>> = {
   'namespace-mode':
     'its mode changed during the backup; start the backup again when the change is complete',
   'too-old':
-    'its snapshot is no longer available, because the backup stalled, the mode of the namespace ' +
-    'changed, or a region was recovered; start the backup again',
+    'its snapshot is no longer available, because the backup stalled, the namespace was just ' +
+    'created or changed its mode, or a region was recovered; start the backup again',
 }

@@ -1,7 +1,8 @@
 /**
  * Reads across regions: from the leaders of a strong namespace, or from any replicas of an eventual
- * one. Without a timestamp, each region returns its latest data. If such a read meets a lock, it is
- * repeated at a new timestamp. A read waits for the locks of young transactions, and bypasses those
+ * one. In a strong namespace, the result of a call is one snapshot. A call without a timestamp first tries to
+ * read the latest data of one region, which needs no oracle. If it meets a lock, or needs more than one reply, it starts
+ * again at a new timestamp. A read waits for the locks of young transactions, and bypasses those
  * of older live ones.
  */
 
@@ -75,7 +76,7 @@ export interface ScanRequest extends ScanRange {
   readonly limit: number
   readonly reverse: boolean
   readonly keysOnly: boolean
-  /** Undefined reads the latest data of each region, which is not a snapshot across regions. */
+  /** Undefined reads a snapshot of the latest data. */
   readonly readTs: Timestamp | undefined
 }
 
@@ -200,9 +201,10 @@ export class Reader {
       })
     }
     this.#clients.cache.groupByRegion(this.#namespace, keys, this.#backoff, (groups) => {
-      if (groups.ok)
+      const retry = (next: Snapshot) => this.#getKeys(next, keys, buffer, done)
+      if (!groups.ok) done(groups)
+      else if (groups.value.length <= 1 || !this.#retryAtTimestamp(snapshot, retry, done))
         runAll(groups.value, getGroup, done, () => done(success(undefined)), MAX_REGIONS_PER_GET)
-      else done(groups)
     })
   }
 
@@ -221,12 +223,12 @@ export class Reader {
         const count = page.count + reply.rows.count
         const bytes = reply.rows.parts.reduce((sum, part) => sum + part.length, page.bytes)
         const isFull = count >= request.limit || bytes >= PAGE_BYTES
-        const needsMore = !isFull && reply.next !== undefined
+        const next = reply.next ?? nextBoundary(request, region, reverse)
+        const needsMore = !isFull && next !== undefined
         if (needsMore && this.#retryAtTimestamp(snapshot, retry, done)) return
         page.count = count
         page.bytes = bytes
         page.parts.push(...reply.rows.parts)
-        const next = reply.next ?? nextBoundary(request, region, reverse)
         if (next === undefined || isFull || ++page.replies >= MAX_REPLIES_PER_PAGE) {
           done(success({ rows: { count: page.count, parts: page.parts }, next }))
           return
@@ -265,7 +267,7 @@ export class Reader {
   }
 
   /**
-   * Several replies of one region are a snapshot only if they share a timestamp. Returns false if the
+   * Several replies are one snapshot only if they share a timestamp. Returns false if the
    * read has one already, or needs none.
    */
   #retryAtTimestamp(
@@ -350,7 +352,7 @@ export class Reader {
 export const tooOld = (safePoint: Timestamp): Failure =>
   errorOutcome(
     'too-old',
-    `versions at or below ${safePoint} were garbage-collected: use a newer timestamp`,
+    `versions at or below ${safePoint} were garbage-collected, or the namespace was created since: use a newer timestamp`,
   )
 
 export const isEmptyRange = ({ from, to }: ScanRange): boolean =>

@@ -72,6 +72,14 @@ export class RegionCache {
       done(success(cached.namespace))
       return
     }
+    this.getCurrentNamespace(name, backoff, done)
+  }
+
+  /**
+   * Asks the driver even if the namespace is cached, because the name may now belong to a new namespace. It is for the calls
+   * that are not repeated when a cached ID turns out to be stale. Falls back to the cache if the driver is unavailable.
+   */
+  getCurrentNamespace(name: string, backoff: TracedBackoff, done: Done<Namespace>): void {
     this.#loadNamespace(name, (loaded) => {
       if (loaded.ok || loaded.problem.reason !== 'unavailable') done(loaded)
       else this.getNamespace(name, backoff, done)

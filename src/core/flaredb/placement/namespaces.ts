@@ -48,7 +48,7 @@ export function quotasOf(cluster: ClusterState): readonly Quota[] {
   return limited
 }
 
-/** Created on first use. */
+/** It is created on first use, and again as soon as it is dropped. */
 export const DEFAULT_NAMESPACE = 'default'
 
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/
@@ -57,6 +57,8 @@ export const isNamespaceName = (name: string): boolean => NAME.test(name)
 
 /**
  * Creates a namespace with one region, which covers all keys and has a voter on each of `stores`.
+ *
+ * @param createdMs The oracle's time, if a dropped namespace may have had the name. The region refuses earlier timestamps.
  */
 export function createNamespace(
   cluster: ClusterState,
@@ -64,6 +66,7 @@ export function createNamespace(
   name: string,
   mode: NamespaceMode,
   stores: readonly StoreRecord[],
+  createdMs?: number,
 ): Namespace {
   const namespace: Namespace = {
     id:
@@ -89,7 +92,7 @@ export function createNamespace(
       incarnation,
       role: 'voter' as const,
     })),
-    recoveredMs: cluster.ids.recoveredMs,
+    recoveredMs: createdMs ?? cluster.ids.recoveredMs,
   }
   cluster.put(
     {
