@@ -23,9 +23,14 @@ export interface KeyValue {
   readonly lease: bigint
 }
 
-/** Returns new bytes, which the client may keep even if the caller reuses its buffer. */
-export const bytesOf = (text: Text): Bytes =>
-  typeof text === 'string' ? encodeUtf8(text) : copyBytes(text)
+/**
+ * Returns new bytes, which the client may keep even if the caller reuses its buffer. Any other value is left for the encoding
+ * of the request to refuse, because a copy would turn the number 5 into five zero bytes.
+ */
+export function bytesOf(text: Text): Bytes {
+  if (typeof text === 'string') return encodeUtf8(text)
+  return ArrayBuffer.isView(text) ? copyBytes(text) : text
+}
 
 /** Decodes a key or value as UTF-8. Invalid bytes become U+FFFD, and a leading byte order mark is kept. */
 export const textOf = (bytes: Bytes): string =>

@@ -46,6 +46,32 @@ export class Conflict extends FlareError {
   override readonly name = 'Conflict'
 }
 
+/** A range delete has failed after it deleted some keys. Its `cause` is the failure. */
+export class PartlyDeleted extends FlareError {
+  override readonly name = 'PartlyDeleted'
+  /** The number of keys that were deleted. */
+  readonly deleted: number
+  /** The part of the range below this key was deleted. To continue, pass the key as `from`. */
+  readonly next: Uint8Array
+
+  constructor(deleted: number, next: Uint8Array, cause: FlareError) {
+    const key = JSON.stringify(new TextDecoder().decode(next))
+    super(
+      'partly-deleted',
+      `${deleted} of the range's keys were deleted; deleting the rest, from the key ${key} on, failed as ${cause.reason}: ${cause.message}`,
+      { cause },
+    )
+    this.deleted = deleted
+    this.next = next
+  }
+}
+
+/** Returns the error of a range delete whose last request has failed. The request's own error may say that nothing changed. */
+export function rangeDeleteError(error: unknown, deleted: number, next: Uint8Array): unknown {
+  const isRefusal = error instanceof FlareError && !(error instanceof Undetermined)
+  return isRefusal && deleted > 0 ? new PartlyDeleted(deleted, next, error) : error
+}
+
 const TEXT = /^flaredb: ([a-z-]+): (.*)$/s
 const CLASSES: Readonly<Record<string, typeof FlareError>> = {
   undetermined: Undetermined,

@@ -8,7 +8,7 @@ import { KvRawDefinition, type RawBatchPart, type Row } from '../../rpc/proto/fl
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
-import { FlareError, Undetermined } from './errors.ts'
+import { FlareError, rangeDeleteError, Undetermined } from './errors.ts'
 import { opOf, type PutOptions } from './namespace.ts'
 import { type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
 
@@ -149,7 +149,7 @@ export class EventualNamespace {
     return scanPages(options, (request) => this.page(request))
   }
 
-  /** Deletes the keys that a scan finds, and returns their number. */
+  /** Deletes the keys that a scan finds, and returns their number. Throws `PartlyDeleted` if it fails after it has deleted some. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     options = deepCopy(options)
     let request: EventualPageOptions | undefined = {
@@ -159,13 +159,23 @@ export class EventualNamespace {
       limit: SCAN_PAGE_ROWS,
     }
     let deleted = 0
-    while (request !== undefined) {
-      const page: EventualPage = await this.page(request)
-      const ops = page.rows.map(({ key }) => ({ op: 'delete', key }) as const)
-      const parts = ops.length === 0 ? [] : await this.batch(ops, options)
-      for (const { error } of parts) if (error !== undefined) throw error
-      deleted += ops.length
-      request = page.next
+    let next = rangeOf(range).startKey
+    try {
+      while (request !== undefined) {
+        next = rangeOf(request).startKey
+        const page: EventualPage = await this.page(request)
+        const ops = page.rows.map(({ key }) => ({ op: 'delete', key }) as const)
+        const parts = ops.length === 0 ? [] : await this.batch(ops, options)
+        for (const part of parts) if (part.error === undefined) deleted += part.ops.length
+        const failed = parts.filter(({ error }) => error !== undefined)
+        if (failed[0] !== undefined) {
+          next = ops[failed[0].ops[0] as number]?.key as Uint8Array
+          throw (failed.find(({ error }) => error instanceof Undetermined) ?? failed[0]).error
+        }
+        request = page.next
+      }
+    } catch (error) {
+      throw rangeDeleteError(error, deleted, next)
     }
     return deleted
   }

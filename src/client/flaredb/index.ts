@@ -22,7 +22,14 @@ export type {
   Stores,
 } from './admin.ts'
 export { connect, type FlareClient, type FlareOptions, type Timestamps } from './client.ts'
-export { Conflict, FlareError, NamespaceMode, Undetermined, VersionMismatch } from './errors.ts'
+export {
+  Conflict,
+  FlareError,
+  NamespaceMode,
+  PartlyDeleted,
+  Undetermined,
+  VersionMismatch,
+} from './errors.ts'
 export type {
   EventualDeleteOptions,
   EventualNamespace,

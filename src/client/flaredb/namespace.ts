@@ -9,21 +9,24 @@ import {
   type RawOp,
   type Row,
   type Session,
+  type WriteOp,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions, UnaryMethod, WriteResult } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
-import { FlareError, Undetermined, VersionMismatch } from './errors.ts'
+import { FlareError, rangeDeleteError, Undetermined, VersionMismatch } from './errors.ts'
 import { type Range, rangeOf, scanPages } from './range.ts'
 import type { Sessions } from './session.ts'
 import { Watch, type WatchOptions } from './watch.ts'
 
 const KV = KvDefinition
 const CAS = KvCasDefinition
+/** A write is tried in this many sessions. Even a new one expires if a thousand others reach the region before it. */
+const MAX_SESSIONS_PER_WRITE = 4
 
 /** The options of a read from a strong namespace. */
 export interface ReadOptions extends CallOptions {
-  /** The snapshot timestamp. By default, each key is read linearizably. */
+  /** The snapshot timestamp. By default, a call reads a snapshot that has every write acknowledged before the call. */
   readonly at?: bigint
 }
 
@@ -151,9 +154,8 @@ export class Namespace {
 
   /** Atomic per region only. Each operation appears in exactly one part of the result. */
   async batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
-    const batch = { ops: ops.map((op) => ({ ...opOf(op), expectedVersion: op.expect })) }
-    const result = await this.#write(KV, KV.methods.batch, batch, batch.ops[0]?.key, options)
-    return result.response.parts.map((part) => partOf(part, batch.ops, result.maybeApplied))
+    const messages = ops.map((op) => ({ ...opOf(op), expectedVersion: op.expect }))
+    return await this.#batch(messages, deepCopy(options), MAX_SESSIONS_PER_WRITE)
   }
 
   async page(options: PageOptions = {}): Promise<Page> {
@@ -181,14 +183,21 @@ export class Namespace {
     return scanPages(options, (request) => this.page(request))
   }
 
-  /** Returns the number of keys deleted. Not atomic: readers may see a partial deletion. */
+  /**
+   * Deletes the keys of a range in key order, and returns their number. It is not atomic, so readers may see a partial
+   * deletion. Throws `PartlyDeleted` if it fails after it has deleted some keys.
+   */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     options = deepCopy(options)
     let { startKey, endKey } = rangeOf(range)
     let deleted = 0
     for (;;) {
       const request = { namespace: this.name, startKey, endKey, limit: 0 }
-      const result = await this.#calls.write(KV.fullName, KV.methods.deleteRange, request, options)
+      const result = await this.#calls
+        .write(KV.fullName, KV.methods.deleteRange, request, options)
+        .catch((error: unknown) => {
+          throw rangeDeleteError(error, deleted, startKey)
+        })
       deleted += Number(result.deleted)
       if (!result.hasMore) return deleted
       startKey = result.nextKey
@@ -221,6 +230,37 @@ export class Namespace {
     return key === undefined ? options : this.#calls.routed(this.name, key, options)
   }
 
+  /** Writes a batch. The parts that a region has refused because of the session are sent again, as a batch of their own. */
+  async #batch(
+    ops: WriteOp[],
+    options: CallOptions,
+    sessionsLeft: number,
+  ): Promise<readonly BatchPart[]> {
+    const result = await this.#write(KV, KV.methods.batch, { ops }, ops[0]?.key, options)
+    const parts = result.response.parts.map((part) => partOf(part, ops, result.maybeApplied))
+    const refused = parts.filter(({ error }) => isSessionExpired(error)).flatMap((part) => part.ops)
+    if (refused.length === 0 || sessionsLeft === 1) return parts
+    this.#sessions?.retire(result.session)
+    const resent = await this.#batch(
+      refused.map((index) => ops[index] as WriteOp),
+      options,
+      sessionsLeft - 1,
+    ).catch(
+      // Other parts may have been written, so the error belongs to these operations and not to the whole batch.
+      (error: unknown) => {
+        if (!(error instanceof FlareError)) throw error
+        return [{ ops: [...refused.keys()], version: undefined, error }]
+      },
+    )
+    return [
+      ...parts.filter(({ error }) => !isSessionExpired(error)),
+      ...resent.map((part) => ({
+        ...part,
+        ops: part.ops.map((index) => refused[index] as number),
+      })),
+    ]
+  }
+
   /** A write with a session's tag is deduplicated, so it may be repeated after a lost response. */
   #write<Request, Response>(
     { fullName }: { readonly fullName: string },
@@ -228,16 +268,34 @@ export class Namespace {
     fields: Omit<Request, 'namespace' | 'session'>,
     key: Bytes | undefined,
     options: CallOptions,
-  ): Promise<WriteResult<Response>> {
+    sessionsLeft = MAX_SESSIONS_PER_WRITE,
+  ): Promise<SessionWriteResult<Response>> {
     options = deepCopy(options)
-    const send = (session: Session | undefined) => {
+    const send = async (session: Session | undefined): Promise<SessionWriteResult<Response>> => {
       const request = { ...fields, namespace: this.name, session } as Request
       const callOptions = this.#routed(key, { ...options, repeatable: session !== undefined })
-      return this.#calls.writeTracked(fullName, method, request, callOptions)
+      try {
+        return {
+          ...(await this.#calls.writeTracked(fullName, method, request, callOptions)),
+          session,
+        }
+      } catch (error) {
+        if (!isSessionExpired(error) || sessionsLeft === 1) throw error
+        this.#sessions?.retire(session)
+        return await this.#write({ fullName }, method, fields, key, options, sessionsLeft - 1)
+      }
     }
     return this.#sessions === undefined ? send(undefined) : this.#sessions.withTag(send)
   }
 }
+
+type SessionWriteResult<Response> = WriteResult<Response> & {
+  readonly session: Session | undefined
+}
+
+/** If an earlier attempt got no response, the error is `Undetermined` instead, and the write must not be sent again. */
+const isSessionExpired = (error: unknown): boolean =>
+  error instanceof FlareError && error.reason === 'session-expired'
 
 /** Converts an operation, without its condition. */
 export function opOf(op: BatchOp): RawOp {
@@ -254,7 +312,7 @@ export function opOf(op: BatchOp): RawOp {
 
 function partOf(
   part: BatchPartMessage,
-  batch: readonly { readonly expectedVersion: bigint | undefined }[],
+  batch: readonly WriteOp[],
   maybeApplied: boolean,
 ): BatchPart {
   const { ops, outcome } = part

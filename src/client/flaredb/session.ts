@@ -3,6 +3,9 @@
  * a session id, which is a timestamp, and a sequence number. Regions cache a bounded window of
  * responses, so sessions are limited in window, age and number. If all are full, a write is sent
  * untagged.
+ *
+ * A region forgets its least recently used sessions, and then refuses their writes as `session-expired`, because each might be
+ * a retry. The client knows better: if no attempt has gone unanswered, it sends the write again in a new session.
  */
 
 import type { Session as SessionTag } from '../../rpc/proto/flaredb/v1/flaredb.ts'
@@ -14,14 +17,14 @@ const MAX_SESSIONS = 16
 const MAX_AGE_MS = 60_000
 
 class Session {
-  readonly #id: bigint
+  readonly id: bigint
   readonly #createdMs: number
   /** The sequence numbers of the writes in flight, in ascending order. */
   readonly #inFlight = new Set<bigint>()
   #lastSequence = 0n
 
   constructor(id: bigint, createdMs: number) {
-    this.#id = id
+    this.id = id
     this.#createdMs = createdMs
   }
 
@@ -39,7 +42,7 @@ class Session {
   nextTag(): SessionTag {
     const sequence = ++this.#lastSequence
     this.#inFlight.add(sequence)
-    return { session: this.#id, sequence, answeredBelow: this.#lowest() }
+    return { session: this.id, sequence, answeredBelow: this.#lowest(), reportExpiry: true }
   }
 
   complete(sequence: bigint): void {
@@ -74,6 +77,11 @@ export class Sessions {
     } finally {
       if (tag !== undefined) session?.complete(tag.sequence)
     }
+  }
+
+  /** Gives no further write a tag of this session. */
+  retire(tag: SessionTag | undefined): void {
+    this.#sessions = this.#sessions.filter(({ id }) => id !== tag?.session)
   }
 
   #findAvailable(): Session | undefined {

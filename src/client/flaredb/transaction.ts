@@ -18,7 +18,7 @@ import {
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
-import { Conflict } from './errors.ts'
+import { Conflict, FlareError } from './errors.ts'
 import type { Namespace, PageOptions } from './namespace.ts'
 import { rangeOf } from './range.ts'
 
@@ -26,6 +26,8 @@ type ScanOptions = Omit<PageOptions, 'at' | 'keysOnly'>
 
 /** The version of an uncommitted row. */
 const NO_VERSION = 0n
+/** The server's limit for one request. */
+const MAX_GET_KEYS = 1024
 
 /**
  * One attempt of a FlareDB transaction, which `transact` passes to your function. Its reads see one snapshot plus its own
@@ -43,6 +45,8 @@ export class Transaction {
   }
 
   namespace(name = 'default'): TxnNamespace {
+    // The server takes an empty name for the default namespace, so both names must share one buffer.
+    if (name === '') return this.namespace()
     const scoped = this.#namespaces.get(name) ?? new TxnNamespace(this.#open(name), this.start)
     this.#namespaces.set(name, scoped)
     return scoped
@@ -52,6 +56,11 @@ export class Transaction {
   mutations(): Mutation[] {
     return [...this.#namespaces.values()].flatMap((scoped) => scoped.mutations())
   }
+
+  /** See `TxnNamespace.checkWithdrawnInserts`. @internal */
+  async checkWithdrawnInserts(): Promise<void> {
+    for (const scoped of this.#namespaces.values()) await scoped.checkWithdrawnInserts()
+  }
 }
 
 /** A handle that reads and writes one strong namespace within a transaction. Get one from `transaction.namespace`. */
@@ -59,6 +68,8 @@ export class TxnNamespace {
   readonly #namespace: Namespace
   readonly #startTs: bigint
   readonly #writes = new Map<string, Mutation>()
+  /** The keys that must not exist in the snapshot, because this transaction's first write of them was an insert. */
+  readonly #inserted = new Set<string>()
 
   constructor(namespace: Namespace, startTs: bigint) {
     this.#namespace = namespace
@@ -111,13 +122,15 @@ export class TxnNamespace {
     this.#write(key, Action.PUT, bytesOf(value))
   }
 
-  /** The commit fails if the key exists. */
+  /** Writes a key that must not exist. The commit fails if it does, even if the transaction goes on to overwrite or delete it. */
   insert(key: Text, value: Text): void {
-    const buffered = this.#bufferedWrite(bytesOf(key))
+    const bytes = bytesOf(key)
+    const buffered = this.#bufferedWrite(bytes)
     if (buffered?.row !== undefined)
       throw new Conflict('exists', 'this transaction already wrote the key')
     // A key that this transaction deleted may exist in the snapshot.
-    this.#write(key, buffered === undefined ? Action.INSERT : Action.PUT, bytesOf(value))
+    if (buffered === undefined) this.#inserted.add(nameOf(bytes))
+    this.#write(bytes, Action.PUT, bytesOf(value))
   }
 
   delete(key: Text): void {
@@ -134,12 +147,28 @@ export class TxnNamespace {
     return [...this.#writes.values()]
   }
 
+  /**
+   * Throws `Conflict` if the snapshot has a key that this transaction has inserted and then deleted. The commit sends only
+   * the delete, which would destroy that row. A row that is written after the snapshot conflicts with the delete.
+   * @internal
+   */
+  async checkWithdrawnInserts(): Promise<void> {
+    const keys = [...this.#inserted]
+      .map((name) => this.#writes.get(name) as Mutation)
+      .filter(({ action }) => action === Action.DELETE)
+      .map(({ key }) => key)
+    for (let i = 0; i < keys.length; i += MAX_GET_KEYS) {
+      const rows = await this.#namespace.getMany(keys.slice(i, i + MAX_GET_KEYS), {
+        at: this.#startTs,
+      })
+      if (rows.length > 0) throw new Conflict('exists', 'the key to insert already exists')
+    }
+  }
+
   #write(key: Text, action: Action, value: Bytes): void {
     const bytes = bytesOf(key)
     const name = nameOf(bytes)
-    const before = this.#writes.get(name)?.action
-    // A put after an insert keeps the check that the key does not exist.
-    const effective = before === Action.INSERT && action === Action.PUT ? Action.INSERT : action
+    const effective = action === Action.PUT && this.#inserted.has(name) ? Action.INSERT : action
     this.#writes.set(name, {
       namespace: this.#namespace.name,
       key: bytes,
@@ -217,11 +246,12 @@ export async function transact<T>(
     let response: CommitResponse | undefined
     try {
       const value = await run(transaction)
+      await transaction.checkWithdrawnInserts()
       holdMs = Math.ceil(2 * (performance.now() - startedMs)) + HOLD_MARGIN_MS
       const mutations = transaction.mutations()
       if (mutations.length === 0) return { value, version: start }
       const request = { start, mutations, firstStart: attempt > 1 ? firstStart : undefined }
-      response = await calls.write(SERVICE, METHODS.commit, request, options)
+      response = await calls.write(SERVICE, METHODS.commit, request, options).catch(abortIfTooOld)
       if (response.committed) return { value, version: response.version }
     } finally {
       const unused = response?.committed ? withoutWritten(reserved, transaction) : reserved
@@ -238,6 +268,16 @@ export async function transact<T>(
     const retry = { firstStart, keys: [...reserved], holdMs }
     start = (await calls.read(SERVICE, METHODS.retry, retry, options)).start
   }
+}
+
+/**
+ * A server cannot tell whether a very old transaction has committed, because its records may be gone. This client can: it
+ * gets `too-old`, and not `Undetermined`, only if none of its requests has gone unanswered.
+ */
+function abortIfTooOld(error: unknown): CommitResponse {
+  if (!(error instanceof FlareError) || error.reason !== 'too-old') throw error
+  const aborted = { reason: 'failed', text: error.message, key: EMPTY, again: true }
+  return { committed: false, version: 0n, aborted }
 }
 
 function withoutWritten(keys: readonly TxnKey[], transaction: Transaction): readonly TxnKey[] {

@@ -1,0 +1,141 @@
+/** What the FlareDB client reports, and what is then stored, with a real server over real regions. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import type { NodeName } from '../../src/base/ids.ts'
+import { Endpoints } from '../../src/client/endpoints.ts'
+import { connect, type FlareClient, textOf } from '../../src/client/flaredb/index.ts'
+import { MAX_SESSIONS } from '../../src/core/flaredb/region/limits.ts'
+import { timestamp } from '../../src/core/flaredb/region/types.ts'
+import { KvDefinition as KV } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { openServerOn } from '../support/client-server.ts'
+import { NO_CHAINFIRE, startFlareServer } from '../support/flare-server.ts'
+import { FlareWorld, putOf } from '../support/flare-world.ts'
+import { autoAdvanceTime } from '../support/inline-cluster.ts'
+import { key } from '../support/scripted-regions.ts'
+
+describe('the FlareDB client', { timeout: 60_000 }, () => {
+  const world = new FlareWorld({ nodes: 1 })
+  let db: FlareClient
+  let endpoint: string
+  let close: () => Promise<void>
+
+  before(async () => {
+    await world.put('ready', '')
+    await world.split('m')
+    const server = await openServerOn(NO_CHAINFIRE, { flare: world.flare() })
+    const time = autoAdvanceTime(world.cluster)
+    endpoint = `127.0.0.1:${server.port}`
+    db = connect({ endpoints: [endpoint] })
+    close = async () => {
+      db.close()
+      await server.close()
+      await time.stop()
+      world.cluster.crash(world.cluster.names[0] as NodeName)
+    }
+  })
+  after(() => close())
+
+  const stored = async (name: string) => {
+    const row = await db.namespace().get(name)
+    return row && textOf(row.value)
+  }
+
+  /** Makes the region below `m` forget all its sessions. */
+  async function crowdOutSessions(): Promise<void> {
+    const { first, count } = await db.timestamps(MAX_SESSIONS)
+    const writes = Array.from({ length: count }, (_, i) => {
+      const session = { session: timestamp(first + BigInt(i)), sequence: 1, ackedBelow: 1 }
+      return world.flare().write('', putOf(`crowd ${i}`, ''), session)
+    })
+    assert.ok((await Promise.all(writes)).every(({ ok }) => ok))
+  }
+
+  it('goes on writing after a region has forgotten its session', async () => {
+    const table = db.namespace()
+    const version = await table.put('a', 'first')
+    await crowdOutSessions()
+    await table.cas('a', 'second', version)
+    await crowdOutSessions()
+    const parts = await table.batch(
+      ['z', 'b', 'y', 'a'].map((name) => ({ op: 'put', key: name, value: 'third' })),
+    )
+    assert.deepEqual(
+      parts.map(({ ops, error }) => [ops, error]),
+      [
+        [[0, 2], undefined],
+        [[1, 3], undefined],
+      ],
+    )
+    assert.deepEqual(await Promise.all([...'abyz'].map(stored)), Array(4).fill('third'))
+  })
+
+  it('is told so only because it asks: the retry of another client is undetermined', async (t) => {
+    const plain = new Endpoints({ endpoints: [endpoint], tls: undefined, timeoutMs: 5000 })
+    t.after(() => plain.close())
+    const session = {
+      session: await db.timestamp(),
+      sequence: 1n,
+      answeredBelow: 1n,
+      reportExpiry: false,
+    }
+    const request = { namespace: '', key: key('c'), value: key(''), ttlMs: 0n, session }
+    await plain.write(KV.fullName, KV.methods.put, request)
+    await crowdOutSessions()
+    await assert.rejects(plain.write(KV.fullName, KV.methods.put, request), /flaredb: undetermined/)
+  })
+
+  it('fails a transaction that inserts an existing key, whatever it does with the key next', async () => {
+    await db.namespace().put('ada', 'the real Ada')
+    for (const steps of [
+      ['delete'],
+      ['delete', 'put'],
+      ['delete', 'insert'],
+      ['put', 'delete'],
+    ] as const) {
+      const run = (name: string) =>
+        db.transact(async (txn) => {
+          for (const step of ['insert', ...steps] as const)
+            txn.namespace()[step](name, 'a newcomer')
+        })
+      await assert.rejects(run('ada'), { name: 'Conflict', reason: 'exists' }, `${steps}`)
+      await run(`new ${steps}`)
+      assert.equal(
+        await stored(`new ${steps}`),
+        steps.at(-1) === 'delete' ? undefined : 'a newcomer',
+      )
+    }
+    assert.equal(await stored('ada'), 'the real Ada')
+  })
+
+  it('runs a transaction again if its namespace was created after it began', async () => {
+    let attempts = 0
+    await db.transact(async (txn) => {
+      if (++attempts === 1) await db.admin.createNamespace('late')
+      txn.namespace('late').put('k', 'v')
+    })
+    assert.equal(attempts, 2)
+  })
+})
+
+for (const mode of ['strong', 'eventual'] as const) {
+  it(`a range delete of a ${mode} namespace says what it has deleted before a region refused it`, async (t) => {
+    const server = await startFlareServer('m')
+    const db = connect({ endpoints: [server.endpoint] })
+    t.after(() => server.close())
+    t.after(() => db.close())
+    server.cluster.mode = mode
+    const table = mode === 'strong' ? db.namespace() : db.eventual('default')
+    for (const name of ['a', 'b', 'm']) await table.put(name, '')
+    server.cluster.intercept = (to, { kind }) =>
+      to.key === '2' && kind.endsWith('write') ? { reason: 'no-space' } : undefined
+    const partly = {
+      name: 'PartlyDeleted',
+      deleted: 2,
+      message: /from the key "m" on, failed as no-space/,
+    }
+    await assert.rejects(table.deleteRange({}), partly)
+    assert.deepEqual([...server.cluster.rows.keys()], ['m'])
+    await assert.rejects(table.deleteRange({}), { name: 'FlareError', reason: 'no-space' })
+  })
+}
