@@ -1,6 +1,5 @@
 /** A naive model of placement and fault tolerance. It reads the groups from their leaders' memory, and tries every set of nodes. */
 
-import { VERSION_0_5 } from '../../src/base/versions.ts'
 import type { FlareSpec } from '../engine/faults/schedule.ts'
 import { locationOf } from '../engine/faults/schedule.ts'
 import { GROUPS, type World } from '../engine/world/world.ts'
@@ -45,10 +44,9 @@ export class PlacementModel {
 
   /** Describes each rule of placement that does not hold now. */
   brokenRules(): string[] {
-    const isUpgraded = (this.#world.rosters.latest?.clusterVersion ?? 0) >= VERSION_0_5
-    const hosts = this.#nodesWith('voter', 'store', ...(isUpgraded ? [] : ['learner']))
+    const hosts = this.#nodesWith('voter', 'store')
     const { replicas: setting = 3, leaderZone } = this.#spec
-    const automatic = isUpgraded && this.#nodesWith('voter').length >= 5 ? 5 : 3
+    const automatic = this.#nodesWith('voter').length >= 5 ? 5 : 3
     const replicas = Math.min(hosts.length, setting === 'auto' ? automatic : setting)
     const layouts = subsetsOf(hosts).filter((nodes) => nodes.length === replicas)
     const leastCrowding = Math.min(...layouts.map((nodes) => this.#crowding(nodes)))

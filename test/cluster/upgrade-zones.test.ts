@@ -22,7 +22,7 @@ import { PLASMA } from '../support/program.ts'
 
 const VOTERS = ['n1', 'n2', 'n3', 'n4', 'n5']
 const LEARNER = VOTERS.length
-/** The learner has a zone to itself, which makes Plasma 0.4.0 put replicas on it. */
+/** The learner has a zone to itself, so a release that took it for a store would put replicas on it. */
 const ZONES = ['a', 'a', 'b', 'b', 'c', 'd']
 
 for (const previous of PREVIOUS) {
@@ -76,39 +76,36 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
     await load.progress()
   }
 
-  /** Returns the stores of each region. */
-  const placements = async () =>
-    (await collect(flare.admin.regions())).map(({ peers }) =>
+  /** Returns the different sets of stores on which regions have their voting replicas. */
+  async function placements(): Promise<string[]> {
+    const stores = (await collect(flare.admin.regions())).map(({ peers }) =>
       peers.flatMap(({ store, learner }) => (learner ? [] : store)).sort(),
     )
+    return [...new Set(stores.map((each) => each.join()))]
+  }
+  const checkPlacement = () => settles('the stores of the regions', placements, [VOTERS.join()])
 
   // This work lasts through all changes.
   const runs = new RunsInFlight(cluster.directory, 'lasting')
   await runs.start(client)
   const finishLasting = await beginWork()
-  await settles(
-    'whether the learner has a replica',
-    async () => (await placements()).flat().includes('n6'),
-    true,
-  )
+  await checkPlacement()
 
   // In each round, one release begins the work and the other finishes it.
   for (const program of [PLASMA, old, PLASMA]) {
     const finish = await beginWork()
     await install(program)
     await finish()
+    await checkPlacement()
   }
-  const sizes = async () => [...new Set((await placements()).map(({ length }) => length))]
-  await settles('the number of replicas before the finalization', sizes, [3])
 
   const finishLast = await beginWork()
   assert.equal(JSON.parse(await cluster.run(['upgrade', 'finalize'])).clusterVersion, OWN_VERSION)
-  // A voter dies while regions are being copied.
+  // A voter dies just after the finalization.
   await cluster.kill(1)
   await startNode(cluster, 1)
   await cluster.run(['deploy', actorFile('backlogs'), '--check', 'all'])
-  const stores = async () => [...new Set((await placements()).map((each) => each.join()))]
-  await settles('the stores of the regions', stores, [VOTERS.join()])
+  await checkPlacement()
 
   // With five replicas, the work can end although a whole zone is down.
   await Promise.all([2, 3].map((i) => cluster.kill(i)))

@@ -103,9 +103,7 @@ export function replicaWarningProblem(
   if (roster.version !== before.version + 1) return undefined
   // With five voters, no removal leaves fewer nodes than auto asks for.
   const replicas = setting === 'auto' ? 3 : setting
-  // Up to cluster version 23, which is that of Plasma 0.4.0, learners hold replicas too.
-  const usesLearners = roster.clusterVersion <= 23
-  const nodes = stayingIn(roster).filter(({ role }) => usesLearners || role !== 'learner').length
+  const nodes = stayingIn(roster).filter(({ role }) => role !== 'learner').length
   const state = before.members.find(({ id }) => id === member.id)?.state
   const leaves = change.type === 'remove' && (state === 'joining' || state === 'active')
   const expected = leaves && nodes < replicas ? `only ${nodes} of ${replicas} replicas` : undefined

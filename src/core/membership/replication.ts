@@ -1,7 +1,6 @@
 /** Derives from the roster how many replicas a FlareDB region has, and which nodes may hold them. */
 
 import type { NodeName } from '../../base/ids.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
 import { type Roster, stayingMembers } from './roster.ts'
 
 /** The value of `flare.replicas`. */
@@ -21,9 +20,7 @@ export function replicasFor(setting: ReplicaSetting, voters: number): number {
 }
 
 export function replicationOf(roster: Roster | undefined, setting: ReplicaSetting): Replication {
-  // Plasma 0.4.0 ignores the roster. Until the upgrade is finalized, such a node could become the leader and move everything back.
-  if (roster === undefined || roster.clusterVersion < VERSION_0_5)
-    return { replicas: replicasFor(setting, 0), learners: new Set() }
+  if (roster === undefined) return { replicas: replicasFor(setting, 0), learners: new Set() }
   // A voter and its replacement count as one throughout, so that regions do not shrink and grow again.
   const voters = stayingMembers(roster).filter(({ role }) => role === 'voter')
   const learners = roster.members.filter(
