@@ -117,7 +117,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     log,
   })
   const links = await nodeLinks.open()
-  watchPaths(links, () => membership.roster, log)
+  watchPaths(links, log)
   // The old store stays in place until the cluster has responded. A restored node is the only voter
   // of its groups, so it would serve before the cluster is bootstrapped.
   const isRestored = directory.identity.restore !== undefined

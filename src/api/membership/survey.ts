@@ -3,8 +3,7 @@
  *
  * Heartbeats are not enough for that. They take ten seconds to show that a node has stopped, and they do not show that a
  * node which has just started is still catching up. So a survey asks every node whether it runs, and the leader of every group
- * which followers are current. It also asks every node for its links, but only once an upgrade from 0.4.0 is finalized,
- * because 0.4.0 lacks that request.
+ * which followers are current. It also asks every node for its links.
  */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
@@ -17,7 +16,6 @@ import { type RegionStatus, regionActor } from '../../actors/flaredb/region/prot
 import { membershipActor } from '../../actors/membership/protocol.ts'
 import { type GroupId, groupId, type NodeName } from '../../base/ids.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
 import type { RegionView, StoreView } from '../../core/flaredb/placement/types.ts'
 import { type RegionPeer, regionId } from '../../core/flaredb/region/types.ts'
 import { zoneOf } from '../../core/membership/failure-domains.ts'
@@ -72,8 +70,7 @@ class Survey {
   async run(): Promise<ToleranceReport> {
     const nodes = nodesOf(this.#roster)
     await Promise.all(nodes.map((node) => this.#ping(node)))
-    if (this.#roster.clusterVersion >= VERSION_0_5)
-      await Promise.all([...this.#running].map((node) => this.#askLinks(node)))
+    await Promise.all([...this.#running].map((node) => this.#askLinks(node)))
     const groups = await Promise.all([
       this.#askGroup(groupId('chainfire'), 'Chainfire'),
       this.#askGroup(SYSTEM, 'the system group'),

@@ -78,7 +78,7 @@ export class Prober {
     }
   }
 
-  /** Whether the address answers small pings, but none of `MIN_MTU` bytes. Plasma 0.4.0 ignores those on any path. Never rejects. */
+  /** Whether the address answers small pings, but none of `MIN_MTU` bytes. Never rejects. */
   async dropsLargePackets(target: Endpoint): Promise<boolean> {
     const answers = async (size: number) => (await this.#ping(target, size)) !== undefined
     // The last ping rules out that the node has stopped meanwhile.

@@ -8,7 +8,7 @@ import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isWildcard } from '../../base/ip.ts'
-import { overlaps, VERSION_0_5, VERSIONS } from '../../base/versions.ts'
+import { overlaps, VERSIONS } from '../../base/versions.ts'
 import { sortedMembers } from '../../core/membership/identity.ts'
 import { decodeGreeting } from '../../net/node-profile.ts'
 import { addressesToDial, type OwnLinks } from '../../net/swarm/bootstrap-addresses.ts'
@@ -194,8 +194,10 @@ async function examineUdp(
   if (ping.type === 'no-reply') return ping
   if (origin === 'links.dht') return { ...ping, node: undefined }
   const reply = await prober.probe(endpoint, [cluster.secret].flat())
-  const isOld = reply !== undefined && reply.versions.max < VERSION_0_5
-  const dropsLargePackets = !isOld && (await prober.dropsLargePackets(endpoint))
+  // An unsupported release may ignore large pings on any path, as Plasma 0.4.0 does. The doctor would then blame the MTU
+  // instead of the version.
+  const isUnsupported = reply !== undefined && !overlaps(reply.versions, VERSIONS)
+  const dropsLargePackets = !isUnsupported && (await prober.dropsLargePackets(endpoint))
   return { ...ping, node: reply && decodeReply(reply), dropsLargePackets }
 }
 

@@ -1,8 +1,6 @@
 /** Lets a running node notice that a link fails because its path's MTU is too small, which otherwise looks like a timeout. */
 
 import type { Log } from '../../base/ports.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
-import type { Roster } from '../../core/membership/roster.ts'
 import { parseEndpoint } from '../../net/swarm/endpoint.ts'
 import { isDialable } from '../../net/swarm/neighbors.ts'
 import { MIN_MTU, Prober } from '../../net/swarm/prober.ts'
@@ -11,13 +9,12 @@ import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
 const INTERVAL_MS = 30_000
 
 /** Tests the addresses without a direct link from time to time, until the process ends. */
-export function watchPaths(links: SwarmLinks, roster: () => Roster | undefined, log: Log): void {
+export function watchPaths(links: SwarmLinks, log: Log): void {
   const check = async (): Promise<void> => {
     const addresses = unlinkedAddresses(links).filter((address) =>
       isDialable(parseEndpoint(address)),
     )
-    // Nodes of Plasma 0.4.0 never answer the large ping.
-    if (addresses.length === 0 || (roster()?.clusterVersion ?? VERSION_0_5) < VERSION_0_5) return
+    if (addresses.length === 0) return
     const prober = new Prober()
     const test = async (address: string): Promise<void> => {
       if (await prober.dropsLargePackets(parseEndpoint(address)))

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import type { TicketContacts } from '../../api/membership/deps.ts'
 import { MAX_TICKET_ADDRESSES } from '../../api/membership/ticket.ts'
 import { isWildcard } from '../../base/ip.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
 import { MAX_TICKET_KEYS } from '../../core/membership/invites.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { joinTokenOf } from '../../net/swarm/identity.ts'
@@ -68,16 +67,15 @@ export function ticketContacts(
       Buffer.from(key, 'hex'),
     ),
     addresses: [...new Set(addresses)].slice(0, MAX_TICKET_ADDRESSES),
-    dht: dhtOf(node, roster),
+    dht: dhtOf(node),
     warnings: [loopbackWarning(node, remote.length > 0), tlsWarning(node)].flatMap(
       (each) => each ?? [],
     ),
   }
 }
 
-/** Plasma 0.4.0 can neither read such a ticket nor redeem it. */
-function dhtOf({ links: { dht }, secret }: InvitingNode, roster: Roster): TicketContacts['dht'] {
-  if (!dht || roster.clusterVersion < VERSION_0_5) return undefined
+function dhtOf({ links: { dht }, secret }: InvitingNode): TicketContacts['dht'] {
+  if (!dht) return undefined
   const bootstrap = dht === 'public' ? [] : dht.slice(0, MAX_TICKET_ADDRESSES)
   return { bootstrap, joinToken: joinTokenOf(secret) }
 }
