@@ -59,7 +59,6 @@ export function defineActors(
     flare &&
       defineStore(options, flare, {
         disk: () => nodeDeps.disk(),
-        confirmedRoster: () => nodeDeps.confirmedRoster(),
         coprocessor,
       }),
     flare && defineRegion(options, nodeDeps, coprocessor),

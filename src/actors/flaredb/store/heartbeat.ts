@@ -4,12 +4,11 @@
  * reply carries the GC safe point and the quotas, which the store passes on to its peers.
  */
 
-import { VERSION_0_5 } from '../../../base/versions.ts'
 import type { Quota } from '../../../core/flaredb/region/limits.ts'
 import type { RegionId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, ReplyOf, Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
-import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import {
   type DriverProtocol,
@@ -37,7 +36,7 @@ const FOLLOWERS_CHECKED_PER_HEARTBEAT = 8
 /** Unchanged quotas are resent this often, because a restarted peer has forgotten its quota. */
 const QUOTA_REFRESH_HEARTBEATS = 16
 
-export type StoreDeps = Pick<NodeActorDeps, 'disk' | 'confirmedRoster'> & {
+export type StoreDeps = Pick<NodeActorDeps, 'disk'> & {
   readonly coprocessor: Coprocessor
 }
 
@@ -165,10 +164,8 @@ export class StoreHeartbeat {
   #leaderReport(region: RegionId): Heartbeat['reports'] {
     const report = this.#inventory.get(region)?.report
     if (!report?.leads) return []
-    const { descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock, low } = report
-    const tombstones = hasClusterVersion(this.#nodeDeps, VERSION_0_5)
-      ? report.tombstones
-      : undefined
+    const { descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock, low, tombstones } =
+      report
     return [{ descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock, low, tombstones }]
   }
 
