@@ -165,7 +165,6 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     spec,
     shards,
     store: new DeploymentStore(access.policy.store),
-    confirmedRoster: rosterAccess.confirmedRoster,
     processes,
   })
   started.resolve(follower)

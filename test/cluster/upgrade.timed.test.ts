@@ -1,6 +1,6 @@
 /** An earlier release and this build in one cluster: an upgrade, a rollback, an upgrade and its finalization. */
 
-// @covers upgrades src/node/actors/manifest.ts sim/real/soak/remains.ts
+// @covers upgrades src/node/actors/manifest.ts src/api/deploy/service.ts sim/real/soak/remains.ts
 
 import assert from 'node:assert/strict'
 import { globSync, statSync, writeFileSync } from 'node:fs'
@@ -24,9 +24,6 @@ import { PLASMA } from '../support/program.ts'
 const MAX_OUTAGE_MS = 5000
 /** More sessions than stay in an actor's record. */
 const VISITORS = 40
-/** Plasma 0.4.0 notes this import in its manifest, and later releases do not. See `additionsOf`. */
-const WITH_NOTED_IMPORT = `import { causesOf, defineDurableActor, z } from 'plasma-cluster/actors'
-export const own = defineDurableActor({ kind: 'own', state: z.object({}), handlers: {}, timers: { causesOf } })`
 
 const filesIn = (data: string) =>
   globSync(join(data, '**')).map((path) => [path, statSync(path).mtimeMs])
@@ -126,22 +123,9 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   )
   await assert.rejects(upgrade('finalize'), /n2, n3 cannot run cluster version/)
   await writeFeatures()
-  const noted = join(cluster.directory, 'noted.js')
-  writeFileSync(noted, WITH_NOTED_IMPORT)
-  const tryOn = (i: number, file: string) =>
-    cluster.run([
-      'deploy',
-      file,
-      '--check',
-      'only',
-      '--remove-kinds',
-      '--endpoints',
-      cluster.node(i).endpoint,
-    ])
-  await assert.rejects(tryOn(2, noted), /pass an upgraded node as --endpoints/)
-  await tryOn(0, noted)
   // The old release also accepts code that is bundled with this build's libraries.
-  await tryOn(2, actorFile('stages'))
+  const onlyCheck = ['--check', 'only', '--remove-kinds', '--endpoints', cluster.node(2).endpoint]
+  await cluster.run(['deploy', actorFile('stages'), ...onlyCheck])
   await install(PLASMA, 1, 'SIGKILL')
   // Either release coordinates a deployment on both, and for the other's command.
   await cluster.run(['deploy', changedCode, '--endpoints', cluster.node(2).endpoint])

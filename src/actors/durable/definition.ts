@@ -5,12 +5,7 @@
  */
 
 import { z } from 'zod'
-import {
-  ADDED_OPTIONS,
-  checkDeclaration,
-  checkDefinition,
-  LATEST_OPTIONS,
-} from '../../core/durable/check-definition.ts'
+import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
 import type { HistoryOptions } from '../../core/durable/history-entry.ts'
 import type { IndexValue } from '../../core/durable/indexes.ts'
 import type {
@@ -294,13 +289,6 @@ export interface DurableActor<
   readonly retry: Required<RetryOptions>
   readonly iam?: ActorIam
   readonly check?: (state: never, context: never) => unknown
-  /**
-   * The first option in this definition that Plasma 0.3 introduced. Nodes of 0.4.0 expect it in a deployment's
-   * manifest.
-   */
-  readonly addedOption?: string | undefined
-  /** The first option in this definition that Plasma 0.4 introduced. Nodes of 0.4.0 expect it in the manifest too. */
-  readonly latestOption?: string | undefined
 }
 
 /**
@@ -357,9 +345,7 @@ export function defineDurableActor<
   for (const [name, each] of Object.entries<ResultHandler<unknown>>(results)) {
     handlers[name] = resultHandler(each.of, each.data ?? z.void(), each.run)
   }
-  const addedOption = ADDED_OPTIONS.find((name) => name in options)
-  const latestOption = LATEST_OPTIONS.find((name) => name in options)
-  return { ...definition, handlers, addedOption, latestOption, durable: true } as never
+  return { ...definition, handlers, durable: true } as never
 }
 
 /** The result of `declareDurableActor`. */

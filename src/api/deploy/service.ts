@@ -193,7 +193,10 @@ async function loadAndCommit(
   return deps.store.commit(next, manifest, auditInfoOf(DEPLOY_ACTION, `code/${next.hash}`, call))
 }
 
-/** Removes the two fields in which a node of Plasma 0.4.0 may differ from a later one. `additionsOf` explains them. */
+/**
+ * Removes two fields that a node of Plasma 0.5.0 adds to each kind, and that nothing reads. Later releases do not add them,
+ * so the manifests of a mixed cluster would otherwise differ. Remove this function when `VERSIONS.min` is 25.
+ */
 function withoutAdditions(manifest: string): string {
   const kinds: Record<string, unknown>[] = JSON.parse(manifest)
   return JSON.stringify(kinds.map(({ addition: _, latestAddition: __, ...kind }) => kind))

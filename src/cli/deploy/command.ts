@@ -106,11 +106,6 @@ async function run(
     report(out, result, check === 'only')
   } catch (error) {
     if (checked && out.json) out.line({ check: checked })
-    // Only a node of Plasma 0.4.0 uses these words, and its own advice does not cover this cause. See `additionsOf`.
-    if (`${error}`.includes('the kinds differ between nodes'))
-      printNotice(
-        'during an upgrade, a node of Plasma 0.4.0 cannot coordinate the deployment of some bundles; pass an upgraded node as --endpoints',
-      )
     throw error
   } finally {
     if (checked) printCheck(out, checked)

@@ -22,19 +22,6 @@ interface StateSchema {
   }
 }
 
-/** `additionsOf` needs this list and the next exactly as Plasma 0.4.0 has them, so add a new option to `OPTIONS`. */
-export const ADDED_OPTIONS = [
-  'results',
-  'check',
-  'authorize',
-  'onConnect',
-  'onDisconnect',
-  'broadcasts',
-  'clientBroadcasts',
-  'history',
-  'indexes',
-]
-export const LATEST_OPTIONS = ['role', 'onWithdraw', 'timeIndexes']
 const OPTIONS = [
   'kind',
   'state',
@@ -47,8 +34,18 @@ const OPTIONS = [
   'handlers',
   'retry',
   'iam',
-  ...ADDED_OPTIONS,
-  ...LATEST_OPTIONS,
+  'results',
+  'check',
+  'authorize',
+  'onConnect',
+  'onDisconnect',
+  'broadcasts',
+  'clientBroadcasts',
+  'history',
+  'indexes',
+  'role',
+  'onWithdraw',
+  'timeIndexes',
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 

@@ -34,7 +34,10 @@ export interface KindManifest extends KindAccess {
   readonly queuedEffects?: readonly QueuedEffect[] | undefined
   /** Undefined for code that was deployed before the upgrade to 0.4 was finalized. */
   readonly details?: KindDetails | undefined
-  /** The JSON schemas of the effects that run in workers, by their names in the OpenAPI document. */
+  /**
+   * The JSON schemas of the effects that run in workers, by their names in the OpenAPI document. Undefined if the kind has no
+   * such effect, or was deployed before the upgrade to 0.5 was finalized.
+   */
   readonly effectSchemas?: object | undefined
   /** The kind's part of the OpenAPI document. */
   readonly openApi: { readonly paths: object; readonly schemas: object }

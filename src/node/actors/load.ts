@@ -17,7 +17,7 @@ import { ConfigError, type ConfigProblem } from '../config/problem.ts'
 import { addBundle, type Bundle, type DeployedCode, explainBundleError } from '../deploy/bundles.ts'
 import { runAs } from './guard.ts'
 import { explainImportError, locateText } from './import-error.ts'
-import { additionsOf, manifestOf } from './manifest.ts'
+import { manifestOf } from './manifest.ts'
 
 export interface Code {
   /** The absolute paths of the config's actor files. */
@@ -59,10 +59,9 @@ export async function describeCode(code: Code): Promise<Description> {
     // Wait before reporting success, because a promise that a module's top level has left behind may still end the
     // thread.
     await setImmediate()
-    const additions = additionsOf(deployed)
     return {
       configured: JSON.stringify(configured.map(manifestOf)),
-      deployed: JSON.stringify(deployed.map((actor) => ({ ...manifestOf(actor), ...additions }))),
+      deployed: JSON.stringify(deployed.map(manifestOf)),
     }
   } catch (error) {
     if (error instanceof ConfigError) return { problems: error.problems }

@@ -43,27 +43,3 @@ export function manifestOf(actor: DurableActor): KindManifest {
     },
   }
 }
-
-/**
- * Returns two fields that a node of Plasma 0.4.0 adds to each kind of a deployment. Nothing reads them, but when such a node
- * coordinates a deployment, it requires the same manifest text from every node. Remove them when `VERSIONS.min` is 24.
- *
- * If no definition gives a field a value, 0.4.0 also searches the bundle's text for certain imports. This function does
- * not, so in a mixed cluster only an upgraded node can coordinate the deployment of a bundle in which 0.4.0 finds one.
- */
-export function additionsOf(actors: readonly DurableActor[]) {
-  const additions = actors.map(({ kind, addedOption, handlers }) => {
-    if (addedOption !== undefined) return `the option ${addedOption} of ${kind}`
-    const streaming = Object.values(handlers).find(({ effect }) => effect?.chunk !== undefined)
-    return streaming?.effect && `the option chunk of ${streaming.effect.name}`
-  })
-  const latest = actors.map(({ kind, role, latestOption }) => {
-    if (role !== undefined) return `the ${role} ${kind}, which is built with a later release`
-    return latestOption && `the option ${latestOption} of ${kind}`
-  })
-  return { addition: additions.find(Boolean), latestAddition: latest.find(Boolean) }
-}
-
-/** Returns the manifests as Plasma 0.4.0 would write them, since a deployment needs the same text from every node. */
-export const withoutEffectSchemas = (manifests: string): string =>
-  JSON.stringify(JSON.parse(manifests).map(({ effectSchemas: _, ...rest }: KindManifest) => rest))

@@ -10,11 +10,9 @@ import {
   MAX_ERROR_LENGTH,
   type NodeReport,
 } from '../../actors/deployer/protocol.ts'
-import { hasClusterVersion, type NodeActorDeps } from '../../actors/options.ts'
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
 import {
   currentNumber,
   type Deployments,
@@ -27,7 +25,6 @@ import type { Outcome } from '../../core/iam/outcome.ts'
 import { userShards } from '../../runtime/index.ts'
 import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import { withoutEffectSchemas } from '../actors/manifest.ts'
 import type { ActorProcesses } from '../actors/processes.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { Bundle, DeployedCode } from './bundles.ts'
@@ -47,7 +44,7 @@ const MAX_RETIRED_PROCESSES = 16
 const NO_SPACE =
   'effects of earlier deployments still run, and their processes take the memory that this one needs; try again later'
 
-export interface FollowerDeps extends Pick<NodeActorDeps, 'confirmedRoster'> {
+export interface FollowerDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
   readonly store: DeploymentStore
@@ -169,9 +166,7 @@ export class DeploymentFollower {
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
     this.#staged = { ...loaded, number, untilMs: performance.now() + STAGED_MS }
-    return hasClusterVersion(this.#deps, VERSION_0_5)
-      ? loaded.manifest
-      : withoutEffectSchemas(loaded.manifest)
+    return loaded.manifest
   }
 
   /** The result is undefined if another deployment has replaced the staged one. */
