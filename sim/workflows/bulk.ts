@@ -14,7 +14,6 @@ export const repairsOf = (
 ) =>
   new RoutedRepairs({
     kinds: new Map([[workflow.kind, manifestOf(workflow)]]),
-    hasPreconditions: () => true,
     authorize: async ({ calls }) => calls.map(({ key }) => (key === FORBIDDEN_KEY ? 'denied' : '')),
     router() {
       if (router === undefined) throw new Error('no node is running')

@@ -13,12 +13,7 @@ const PAGE = 8
 const RATE = 10
 
 const unused = () => assert.fail('its effects have fakes')
-const job = defineJob({
-  hasPreconditions: () => false,
-  check: () => undefined,
-  find: unused,
-  act: unused,
-})
+const job = defineJob({ check: () => undefined, find: unused, act: unused })
 const verdictOf = (key: string) => [true, false, 'refused'][KEYS.indexOf(key) % 3] ?? true
 
 test('a job counts each key once, keeps its rate, and stops', async () => {

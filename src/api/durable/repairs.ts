@@ -2,8 +2,8 @@
  * Carries out the effects of a bulk job (`actors/durable/bulk/job.ts`), as a client of the target actors. `find`
  * selects a batch of targets, and `act` applies the job's action to each, with the permissions of the job's author.
  *
- * Each call has an idempotency key, so an attempt can be repeated. A call also has a precondition, if the cluster
- * version allows, so that it skips an actor that no longer matches or whose key has been reused.
+ * Each call has an idempotency key, so an attempt can be repeated. A call also has a precondition, so that it skips
+ * an actor that no longer matches or whose key has been reused. `Target` explains the one exception.
  */
 
 import { backoffMs } from '../../base/backoff.ts'
@@ -58,7 +58,7 @@ async function ask<T>(send: (done: Done<T>) => void): Promise<T> {
   throw isTransient(outcome.problem) ? new Error(text) : new ApplicationError(code, text)
 }
 
-export interface RepairDeps extends Pick<Repairs, 'hasPreconditions'> {
+export interface RepairDeps {
   readonly kinds: ReadonlyMap<string, ServedKind>
   router(): ActorRouter
   /** Authorizes calls for the job's author. See `authorizeJobCalls` in `job-access.ts`. */
@@ -69,17 +69,15 @@ const handlerOf = ({ action, signal = '' }: Job): string =>
   ({ cancel: action, resume: action, retry: RETRY, delete: DELETE, replay: REPLAY, signal })[action]
 
 export class RoutedRepairs implements Repairs {
-  readonly hasPreconditions: () => boolean
   readonly #router: RepairDeps['router']
   readonly #kinds: RepairDeps['kinds']
   readonly #authorize: RepairDeps['authorize']
   readonly #session = new SharedSession()
 
-  constructor({ router, kinds, authorize, hasPreconditions }: RepairDeps) {
+  constructor({ router, kinds, authorize }: RepairDeps) {
     this.#router = router
     this.#kinds = kinds
     this.#authorize = authorize
-    this.hasPreconditions = hasPreconditions
   }
 
   check({ kind, action, signal = '', where = {}, all }: Job): string | undefined {
@@ -106,7 +104,6 @@ export class RoutedRepairs implements Repairs {
     const { keys, next } = job.keys
       ? { keys: job.keys, next: job.keys[MAX_JOB_BATCH - 1] }
       : await this.#search(job, after)
-    if (!this.hasPreconditions()) return { keys, next }
     return { keys: await Promise.all(keys.map((key) => this.#identify(job, key))), next }
   }
 

@@ -107,7 +107,10 @@ export interface JobCalls {
 
 /**
  * An actor that a job has found, and which run or actor had its key then (see `preconditions.ts`). The generation is null if
- * the actor did not match. Before the cluster version of Plasma 0.5, a job has only the key.
+ * the actor did not match.
+ *
+ * A target is only a key until the job has identified it. A job that found its targets before the upgrade to Plasma 0.5 was
+ * finalized has never done that. It can still be stored, for example in a backup, and then acts on the bare keys.
  */
 export type Target = string | { readonly key: string; readonly generation: string | null }
 
@@ -139,8 +142,6 @@ export interface Attempt {
 export interface Repairs {
   /** Returns why the job cannot work. */
   check(job: Job): string | undefined
-  /** Whether all nodes can check that a key still has the run that was found. */
-  hasPreconditions(): boolean
   /** Returns a page of the matches. If the job has `keys`, it identifies those instead of searching. */
   find(job: Job, after: string): Promise<{ keys: readonly Target[]; next?: string | undefined }>
   /** Applies the action to the targets that still match. A later attempt does not apply it to a target again. */

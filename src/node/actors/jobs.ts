@@ -19,14 +19,12 @@ export function jobKind(
   node: NodeName,
   actors: readonly DurableActor[],
   external: () => ExternalCaller | undefined,
-  hasPreconditions: () => boolean,
 ): DurableActor {
   const kinds = actors.map(manifestOf)
   const caller = () => must(external(), 'a job runs in a thread that is ready')
   let router: DurableRouter | undefined
   const repairs = new RoutedRepairs({
     kinds: new Map(kinds.map((each) => [each.kind, each])),
-    hasPreconditions,
     router: () =>
       (router ??= DurableRouter.create(caller(), { node, kinds, timeoutMs: TIMEOUT_MS })),
     async authorize(calls) {

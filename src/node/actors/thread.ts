@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freezeSharedObjects } from '../../actors/durable/code/prototypes.ts'
 import { hostActor, type SaveConfirmation } from '../../actors/durable/protocol.ts'
-import { hasClusterVersion, type NodeActorDeps } from '../../actors/options.ts'
+import type { NodeActorDeps } from '../../actors/options.ts'
 import { defineActors, PORTS } from '../../actors/tree.ts'
 import { runAttempt } from '../../attempts/effects.ts'
 import { stackOf } from '../../attempts/stack.ts'
@@ -15,7 +15,6 @@ import { NodeUserLog } from '../../attempts/user-log.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { MetricsRegistry } from '../../base/metrics-registry.ts'
 import type { Log } from '../../base/ports.ts'
-import { VERSION_0_5 } from '../../base/versions.ts'
 import type { CheckInput } from '../../core/durable/findings.ts'
 import { FRAMES, PLAIN_FRAMES } from '../../net/frame.ts'
 import { askAsync } from '../../runtime/index.ts'
@@ -77,13 +76,12 @@ async function createDeps(
   logStrayErrors(log, meter)
   const effectThread = { runUserCode: guard.run, environment: process.env, userLog, stackOf }
   const actors = [...configured, ...deployed]
-  const isUpgraded = () => hasClusterVersion(deps, VERSION_0_5)
   const deps: NodeActorDeps = {
     roster: () => news.roster.current,
     confirmedRoster: () => news.roster.confirmed,
     codeStatus: () => news.status,
     pauses: () => news.pauses,
-    durableActors: [...actors, jobKind(config.tree.node, actors, () => external, isUpgraded)],
+    durableActors: [...actors, jobKind(config.tree.node, actors, () => external)],
     runUserCode: guard.run,
     codeAgeMs: config.codeAgeMs,
     suspensionOf: guard.suspensionOf,

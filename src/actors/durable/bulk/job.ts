@@ -132,21 +132,19 @@ export function defineJob(repairs: Repairs) {
   function start(state: State, given: z.output<typeof jobOptions>, context: Context): boolean {
     if (state.phase !== 'none') return false
     const { keys, credential, ...options } = given
-    const isIdentifying = keys !== undefined && repairs.hasPreconditions()
     // Every run has a status, so a search of that index without bounds finds all runs.
     if (options.all && jobOf(state, context).action !== 'replay') options.where = { status: {} }
     Object.assign(state, {
       options,
-      // Until an upgrade is finalized, the credential cannot be trusted: nodes pass on whatever the client sent.
-      credential: repairs.hasPreconditions() ? credential : undefined,
+      credential,
       author: context.caller.principal,
       startedMs: context.nowMs,
     })
     const error = checkSelection(given) ?? repairs.check(jobOf(state, context))
     if (error !== undefined) throw new ApplicationError('invalid', error)
     addTargets(state, context, keys ?? [])
-    if (isIdentifying) state.hasKeys = true
-    state.phase = keys && !isIdentifying ? 'acting' : 'finding'
+    if (keys !== undefined) state.hasKeys = true
+    state.phase = 'finding'
     proceed(state, context)
     return true
   }
