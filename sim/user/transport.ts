@@ -43,13 +43,7 @@ export const routerAt = (
   { node, shard }: Pick<ShardTarget, 'node' | 'shard'>,
   kinds: ReturnType<ActorsOn>,
   timeoutMs: number,
-) =>
-  DurableRouter.create(shard.external, {
-    node,
-    timeoutMs,
-    kinds: kinds.map(manifestOf),
-    hasNewFormats: () => true,
-  })
+) => DurableRouter.create(shard.external, { node, timeoutMs, kinds: kinds.map(manifestOf) })
 
 export class SimulatedTransport implements Connection {
   /** The node of the latest attempt. */

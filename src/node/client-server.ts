@@ -1,7 +1,6 @@
 /** Wires up and opens the client server of one thread. */
 
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
-import { hasClusterVersion } from '../actors/options.ts'
 import { consolePages } from '../api/admin/console.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
@@ -21,7 +20,6 @@ import { clusterReport } from '../api/membership/cluster-report.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { SharedSurvey } from '../api/membership/shared-survey.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
-import { VERSION_0_5 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { packageFile } from '../package/own-files.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
@@ -139,7 +137,6 @@ export function actorOptions(
   spec: NodeSpec,
   { external, platform, meter, log }: ReadyShard,
   { catalog, tokens }: AccessControl,
-  rosters: Pick<RosterAccess, 'confirmedRoster'>,
 ) {
   const { tree } = spec
   return {
@@ -148,7 +145,6 @@ export function actorOptions(
       node: tree.node,
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
-      hasNewFormats: () => hasClusterVersion(rosters, VERSION_0_5),
       secrets: spec.tokens.secrets,
     }),
     endUsers: spec.users && {
@@ -193,7 +189,7 @@ export async function startClientServer(
     tls: spec.tls?.identity,
     chainfire,
     flare,
-    ...actorOptions(spec, ready, access, thread),
+    ...actorOptions(spec, ready, access),
     tracer,
     deployRefusal: spec.deployed.refusal,
     policy,

@@ -46,7 +46,7 @@ async function startUsersServer(
   const authorizer = access.gate?.authorizer
   // The policy admits nobody here, but says which projects exist.
   if (authorizer !== undefined) access.policy.poller.ensurePolling()
-  const { endUsers, ...options } = actorOptions(spec, ready, access, rosterAccess)
+  const { endUsers, ...options } = actorOptions(spec, ready, access)
   const tracer = await openTracer(spec.tree.node, log)
   const server = await openUsersServer({
     ...options,

@@ -63,7 +63,6 @@ interface ActorServiceOptions {
   readonly node: NodeName
   readonly timeoutMs: number
   readonly hasFlare: boolean
-  readonly hasNewFormats?: () => boolean
   readonly secrets: readonly string[]
   readonly catalog: Catalog
 }
@@ -72,10 +71,10 @@ export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets, hasNewFormats } = options
+  const { node, timeoutMs, catalog, secrets } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, hasNewFormats })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
       : undefined,
     catalog,
     secrets,

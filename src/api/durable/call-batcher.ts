@@ -52,10 +52,8 @@ interface Attempt {
 export class CallBatcher {
   readonly #batcher: Batcher<Attempt, OnOutcome>
 
-  constructor(clients: Clients, hasNewFormats: () => boolean) {
-    this.#batcher = new Batcher(clients.external, fits, (batch) =>
-      sendBatch(clients, batch, hasNewFormats()),
-    )
+  constructor(clients: Clients) {
+    this.#batcher = new Batcher(clients.external, fits, (batch) => sendBatch(clients, batch))
   }
 
   send(attempt: Attempt, done: OnOutcome): void {
@@ -78,17 +76,13 @@ export class CallBatcher {
  */
 const isPatient = ({ call, isHostAlive }: Attempt): boolean => isHostAlive || isCostlyToResend(call)
 
-function sendBatch(
-  { sender }: Clients,
-  { items, callbacks }: Batch<Attempt, OnOutcome>,
-  hasNewFormats: boolean,
-): void {
+function sendBatch({ sender }: Clients, { items, callbacks }: Batch<Attempt, OnOutcome>): void {
   const first = items[0] as Attempt
   const { region, backoff } = first
   const { attemptTimeoutMs, remainingMs } = backoff
   const calls = items.map(({ call }) => call)
   const timeoutMs = isPatient(first) ? remainingMs : attemptTimeoutMs
-  const startWithinMs = hasNewFormats ? Math.ceil(timeoutMs - answerMsOf(timeoutMs)) : undefined
+  const startWithinMs = Math.ceil(timeoutMs - answerMsOf(timeoutMs))
   const request = {
     kind: 'call-actors',
     epoch: region.descriptor.epoch,

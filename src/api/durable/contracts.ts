@@ -24,7 +24,6 @@ export interface ActorRouter
   /** The simulator's model has no workers and no counts, so it lacks `queues` and `readCounts`. */
   readonly queues?: DurableRouter['queues']
   readonly readCounts?: DurableRouter['readCounts']
-  readonly hasNewFormats?: boolean
   within(timeoutMs: number): ActorRouter
 }
 

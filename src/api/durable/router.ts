@@ -68,15 +68,12 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
-  /** Returns whether all nodes understand the formats of Plasma 0.5. Default: false. */
-  readonly hasNewFormats?: (() => boolean) | undefined
 }
 
 type Kind = KindAccess & { readonly collections: object; readonly indexIds?: IndexIds | undefined }
 
 /** The state that a router shares with the views that `within` returns. */
 interface Shared extends CallDeps {
-  hasNewFormats(): boolean
   known(): KnownKinds<Kind>
   readonly events: EventReader
   readonly subscriptions: RouterSubscriptions
@@ -97,7 +94,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs, hasNewFormats = () => false } = options
+    const { node, timeoutMs } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -106,20 +103,16 @@ export class DurableRouter {
     const events = new EventReader(
       () => new Reader(clients, ACTORS_NAMESPACE_ID, 'strong', new Backoff(external, timeoutMs)),
     )
-    const batcher = new CallBatcher(clients, hasNewFormats)
+    const batcher = new CallBatcher(clients)
     const subscriptions = new RouterSubscriptions(clients)
     return new DurableRouter(
-      { node, clients, catalog, known, batcher, events, subscriptions, hasNewFormats },
+      { node, clients, catalog, known, batcher, events, subscriptions },
       timeoutMs,
     )
   }
 
   get timeoutMs(): number {
     return this.#timeoutMs
-  }
-
-  get hasNewFormats(): boolean {
-    return this.#shared.hasNewFormats()
   }
 
   get queues(): QueueRouter {

@@ -126,7 +126,7 @@ export class ActorService {
     listPauses: (_request, _origin, done) =>
       void (this.#options.pauses?.list().then(done) ?? done(ONLY_REAL)),
     poll: (request, origin, done) => {
-      const principal = this.#hasNewFormats ? origin.identity.principal : undefined
+      const { principal } = origin.identity
       this.#queues(origin, done)?.poll({ ...request, principal }, () => origin.isClosed, done)
     },
     report: (request, origin, done) => this.#queues(origin, done)?.report(request, done),
@@ -177,16 +177,12 @@ export class ActorService {
     return subscription
   }
 
-  get #hasNewFormats(): boolean {
-    return this.#options.router?.hasNewFormats === true
-  }
-
   /**
    * Returns a call's input. If the call starts a bulk job, adds the restrictions of the author's credential, which the
    * job must obey and which only this node knows.
    */
   #inputOf({ kind, handler, input }: CallRequest, origin: Origin): string {
-    const startsJob = kind === BULK && handler === 'start' && this.#hasNewFormats
+    const startsJob = kind === BULK && handler === 'start'
     return startsJob && origin.credential ? withCredential(input, origin.credential) : input
   }
 

@@ -112,7 +112,6 @@ export interface QueueStatus {
   readonly unserved: readonly string[]
   /**
    * The workers, sorted by name. All task queues together list at most 256, so there can be fewer than `workers` says.
-   * No workers are listed until an upgrade from Plasma 0.4 is finalized.
    */
   readonly listedWorkers?: readonly WorkerStatus[] | undefined
 }

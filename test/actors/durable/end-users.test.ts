@@ -234,7 +234,8 @@ test("a slow host gets a user's large input only once", async (t) => {
   await advance(5000)
   const senders = attempts.mock.calls.map(({ arguments: [{ user }] }) => user?.id)
   const counts = calls.map(({ user }) => senders.filter((id) => id === user?.id).length)
-  assert.deepEqual(counts, [1, 3, 3])
+  // The host gives the second attempts back with too little time left for a third.
+  assert.deepEqual(counts, [1, 2, 2])
 })
 
 test('the large inputs of many users take only a part of the time, though none of them is in debt', async () => {

@@ -10,9 +10,9 @@ const LEASE_MS = 10_000
 const { id: region, epoch } = descriptorOf()
 const MOST_EFFECTS = times(MAX_POLLED_EFFECTS, (i) => `e${i}`)
 
-function setUp({ isFinalized = true } = {}) {
+function setUp() {
   const context = new TimedContext()
-  const matcher = new Matcher(context, LEASE_MS, () => isFinalized)
+  const matcher = new Matcher(context, LEASE_MS)
   const poll = (queue: string, worker: string, rest = {}) => {
     const caller = recordingCaller()
     const request = {
@@ -97,14 +97,13 @@ test('the series of a queue go with the queue, or with the leadership', () => {
   assert.deepEqual([answers, gauges(), context.delays], [[undefined], [NaN, NaN, NaN], []])
 })
 
-test('a list has at most 256 workers in all, and none while older nodes may have to decode it', () => {
-  const listedIn = (isFinalized: boolean) => {
-    const { matcher, poll } = setUp({ isFinalized })
-    for (const queue of ['a', 'b', 'c']) times(200, (i) => poll(queue, `${i}`))
-    const caller = recordingCaller()
-    matcher.handlers.list({ kind: 'list', declared: [] }, caller)
-    return (caller.answers[0] as QueueStatus[]).map(({ listedWorkers }) => listedWorkers?.length)
-  }
-  assert.deepEqual(listedIn(true), [200, 56, 0])
-  assert.deepEqual(listedIn(false), [undefined, undefined, undefined])
+test('a list has at most 256 workers in all', () => {
+  const { matcher, poll } = setUp()
+  for (const queue of ['a', 'b', 'c']) times(200, (i) => poll(queue, `${i}`))
+  const caller = recordingCaller()
+  matcher.handlers.list({ kind: 'list', declared: [] }, caller)
+  const listed = (caller.answers[0] as QueueStatus[]).map(
+    ({ listedWorkers }) => listedWorkers?.length,
+  )
+  assert.deepEqual(listed, [200, 56, 0])
 })

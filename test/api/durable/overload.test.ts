@@ -22,7 +22,7 @@ for (const isLocal of [true, false]) {
       await world.call('counter/warm', 'add')
       const leader = await world.leader()
       const node = cluster.names.find((name) => (name === leader) === isLocal) ?? assert.fail()
-      const options = { node, timeoutMs, kinds: [], hasNewFormats: () => true }
+      const options = { node, timeoutMs, kinds: [] }
       const router = DurableRouter.create(cluster.node(node).external(1), options)
       const call = await world.newCall('counter/a', 'add')
 

@@ -6,7 +6,6 @@
  * A request travels at most one hop: a node that is not the leader rejects a request from another node's matcher actor.
  */
 
-import { VERSION_0_5 } from '../../../base/versions.ts'
 import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
 import {
   type Actor,
@@ -21,7 +20,7 @@ import {
 } from '../../../runtime/index.ts'
 import { groupActor, leadershipProtocol } from '../../chainfire/group/protocol.ts'
 import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
-import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { Matcher } from './matcher.ts'
 import { type MatcherRequests, matcherActor, matcherRequests } from './protocol.ts'
 
@@ -65,8 +64,7 @@ class MatcherActor implements Actor<Protocol> {
     this.#context = context
     this.#locator = new LeaderLocator(options, deps)
     const { leaseMs } = options.durable ?? DURABLE_LIMITS
-    this.#createMatcher = () =>
-      new Matcher(context, leaseMs, () => hasClusterVersion(deps, VERSION_0_5))
+    this.#createMatcher = () => new Matcher(context, leaseMs)
     this.#mustSubscribe = options.groups.includes(SYSTEM)
   }
 

@@ -25,8 +25,6 @@ type MatcherContext = Pick<Context, 'nowMs' | 'createTimer' | 'meter'>
 export class Matcher {
   readonly #context: MatcherContext
   readonly #leaseMs: number
-  /** Returns false while the cluster may have nodes that cannot decode a list of workers. */
-  readonly #canListWorkers: () => boolean
   readonly #queues = new Map<string, TaskQueue>()
   readonly #timer: Timer
   readonly #memory = new MatcherMemory()
@@ -47,13 +45,11 @@ export class Matcher {
       caller.replyNow()
     },
     list: ({ declared }, caller) => {
-      const statuses = this.#list(declared)
-      caller.replyNow(this.#canListWorkers() ? this.#withWorkers(statuses) : statuses)
+      caller.replyNow(this.#withWorkers(this.#list(declared)))
     },
   }
 
-  constructor(context: MatcherContext, leaseMs: number, canListWorkers: () => boolean) {
-    this.#canListWorkers = canListWorkers
+  constructor(context: MatcherContext, leaseMs: number) {
     this.#context = context
     this.#leaseMs = leaseMs
     this.#timer = context.createTimer(() => this.#sweep())
