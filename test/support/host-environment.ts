@@ -34,7 +34,6 @@ export function environmentOf(
     effects:
       options.effects ?? new EffectRunner(context, limits, undefined, () => ({ send: unused })),
     scheduler: { fits: () => true, countHandler() {} },
-    hasClusterVersion: () => true,
     codeAgeMs: () => 0,
     ...options,
   }

@@ -138,7 +138,6 @@ export class ModelActor {
       limits: LIMITS,
       usage: new UserUsage(context, LIMITS),
       scheduler: ONE_HANDLER_PER_ITEM,
-      hasClusterVersion: () => true,
       codeAgeMs: () => YEAR_MS,
       effects,
     }

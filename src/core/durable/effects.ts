@@ -4,7 +4,6 @@
  * attempt.
  */
 
-import { VERSION_0_5 } from '../../base/versions.ts'
 import { lostAttempts } from './lost-attempts.ts'
 import type { Task } from './record.ts'
 import { mayHaveSaved } from './saved.ts'
@@ -26,7 +25,7 @@ import type { ActorId } from './types.ts'
  */
 const LEASE_STEPS = 10
 
-type LeaseClock = Pick<ActorHost, 'nowMs' | 'limits' | 'hasClusterVersion'>
+type LeaseClock = Pick<ActorHost, 'nowMs' | 'limits'>
 
 /** Returns the task with a lease for its next attempt. */
 export function leased(task: Task, host: LeaseClock): Task {
@@ -36,7 +35,7 @@ export function leased(task: Task, host: LeaseClock): Task {
   const dueMs = endMs - (endMs % Math.ceil(limits.leaseMs / LEASE_STEPS))
   const failed = task.failed ?? { count: attempts, last: attempts }
   const lost = lostAttempts(task, nowMs)
-  const suspicion = lost > 0 && host.hasClusterVersion(VERSION_0_5) && { lost }
+  const suspicion = lost > 0 && { lost }
   const next = { ...task, attempts: attempts + 1, dueMs, failed, ...suspicion }
   return task.worker ? { ...next, worker: undefined } : next
 }

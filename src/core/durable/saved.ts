@@ -7,8 +7,6 @@
  * the actor's record keeps their total size in `savedSizes`. An entry there is always exact, but it may be missing.
  */
 
-import { VERSION_0_5 } from '../../base/versions.ts'
-
 import { decodeRowKey, encodeRowKey, prefixRange } from './collection-keys.ts'
 import { MAX_COLLECTIONS, MAX_SAVED_SIZE_ENTRIES, MAX_SAVED_VALUES } from './limits.ts'
 import { OwnCollection } from './own-collections.ts'
@@ -65,13 +63,10 @@ const readSize = ({ record, rows }: ActorTransaction, task: number): SavedSize =
   record.savedSizes?.find((each) => each.task === task) ??
   sizeOfSaved(readValues(record, rows, task))
 
-/**
- * Sets an effect's entry in the record's `savedSizes`, or removes the entry if `size` is undefined. No entry is written
- * until the cluster has the version of Plasma 0.5.
- */
+/** Sets an effect's entry in the record's `savedSizes`, or removes the entry if `size` is undefined. */
 function storeSize(tx: ActorTransaction, task: number, size: SavedSize | undefined): void {
   const sizes = (tx.record.savedSizes ?? []).filter((each) => each.task !== task)
-  if (size && tx.host.hasClusterVersion(VERSION_0_5)) sizes.push({ task, ...size })
+  if (size) sizes.push({ task, ...size })
   tx.update({ savedSizes: sizes.length > 0 ? sizes.slice(-MAX_SAVED_SIZE_ENTRIES) : undefined })
 }
 

@@ -157,8 +157,6 @@ export interface ActorHost {
   readonly attempts: AttemptTracker
   readonly usage: UserBudgets
   readonly subscriptions: SubscriptionHooks | undefined
-  /** Tells whether the formats of this cluster version may be written. */
-  hasClusterVersion(version: number): boolean
   /** Tells whether the thread's current time slice has room for another handler. */
   hasTime(): boolean
   /** Returns a hash of a call's handler and input. */

@@ -29,7 +29,7 @@ function createExecutor() {
       confirm: (_, done) => done({ ok: true, value: undefined }),
       write: (_, done) => done({ ok: false, problem: { reason: 'no-space' } }),
     },
-    environment: environmentOf(context, { hasClusterVersion: () => false }),
+    environment: environmentOf(context),
     scheduler: {
       itemBytes: 0,
       fits: () => slice.jobs-- > 0,

@@ -34,7 +34,6 @@ import {
 } from '../../../src/core/durable/record.ts'
 import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { initialRoster } from '../../../src/core/membership/roster.ts'
 import type { Actor } from '../../../src/runtime/index.ts'
 import { enqueued } from '../../support/host-environment.ts'
 import { UNUSED_DEPS } from '../../support/node-deps.ts'
@@ -87,7 +86,6 @@ function setUp({ limits, after, ...deps }: Options = {}) {
     { ...NODE_OPTIONS, durable: { ...DURABLE_LIMITS, ...limits } },
     {
       ...UNUSED_DEPS,
-      confirmedRoster: () => initialRoster('c', []),
       durableActors: [PLAIN],
       startAttempt(_claim, _host, token) {
         tokens.push(token)

@@ -60,7 +60,7 @@ function setUp(overrides: Partial<DurableLimits> = {}) {
   const executor = new Executor({
     context,
     region: new RegionClient(context, descriptorOf(), 1000),
-    environment: environmentOf(context, { limits, hasClusterVersion: () => false }),
+    environment: environmentOf(context, { limits }),
     scheduler,
     cache,
     headerVersion: NO_TS,

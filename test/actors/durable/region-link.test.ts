@@ -6,11 +6,9 @@ import { BUSY, NOT_READY, UNDETERMINED } from '../../../src/actors/durable/host/
 import { durableCoprocessor } from '../../../src/actors/durable/host/region-link.ts'
 import { hostActor, type LinkProtocol } from '../../../src/actors/durable/protocol.ts'
 import { keyText } from '../../../src/base/bytes.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import type { RoutedCall } from '../../../src/core/durable/iam.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionError, regionId, timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { initialRoster } from '../../../src/core/membership/roster.ts'
 import { dispatch, type Handlers } from '../../../src/runtime/index.ts'
 import { UNUSED_DEPS } from '../../support/node-deps.ts'
 import { unused } from '../../support/unused.ts'
@@ -30,14 +28,13 @@ const { epoch } = descriptorOf()
 const CLOCK = { maxTs: timestamp(1n), issuedTs: timestamp(2n) }
 const OTHER_CLOCK = { maxTs: timestamp(3n), issuedTs: timestamp(4n) }
 
-function setUp(status = { running: 0, hasFailed: false }, clusterVersion = VERSIONS.min) {
+function setUp(status = { running: 0, hasFailed: false }) {
   const context = new TimedContext()
   const peer: { serving?: object | undefined; version: number; error?: RegionError } = {
     version: 1,
   }
   const notes: unknown[] = []
-  const confirmedRoster = () => initialRoster('c', [], clusterVersion)
-  const deps = { ...UNUSED_DEPS, confirmedRoster, codeStatus: () => status }
+  const deps = { ...UNUSED_DEPS, codeStatus: () => status }
   const link = durableCoprocessor(NODE_OPTIONS, deps).attach({
     context,
     descriptor: () => descriptorOf(1, '', '', peer.version),

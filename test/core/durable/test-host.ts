@@ -230,7 +230,6 @@ export class TestHost implements ActorHost, TransactedActor {
   entries = (): HistoryEntry[] =>
     this.valuesOf('l').map((value) => JSON.parse(historyRecord.decode(value)))
 
-  hasClusterVersion = (): boolean => true
   historyOf = () => this.history
   effectNameOf = (_: string, handler: string): string => `effect of ${handler}`
   mark(): void {}

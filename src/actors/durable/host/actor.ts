@@ -27,7 +27,7 @@ import {
 import { deployerActor } from '../../deployer/protocol.ts'
 import { DateVerification } from '../../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../../flaredb/region-supervisor/protocol.ts'
-import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { EffectRunner } from '../effects/effect-runner.ts'
 import { type HostProtocol, hostActor } from '../protocol.ts'
 import { Budget } from '../subscriptions/budget.ts'
@@ -173,7 +173,6 @@ class HostActor implements Actor<HostProtocol> {
       // Work that lacks its code is given up only once the thread's code is old enough (`hasWaitedForCode`). An age of
       // 0 keeps such work waiting while this node cannot load the current deployment.
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
-      hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys(), deps.isMemoryShort),
       usage: new UserUsage(context, limits),

@@ -23,7 +23,7 @@ import type { Scheduler } from './scheduler.ts'
 import { UserHandlers } from './user-handlers.ts'
 import type { UserUsage } from './user-usage.ts'
 
-export interface EnvironmentOptions extends Pick<ActorHost, 'limits' | 'hasClusterVersion'> {
+export interface EnvironmentOptions extends Pick<ActorHost, 'limits'> {
   readonly code: UserCode
   readonly usage: UserUsage
   readonly effects: EffectRunner
@@ -48,7 +48,6 @@ export class HostEnvironment implements ActorHost {
   readonly handlers: UserHandlers
   readonly attempts: Reservations
   readonly usage: UserUsage
-  readonly hasClusterVersion: ActorHost['hasClusterVersion']
   readonly hasTime: ActorHost['hasTime']
   readonly checksumOf = checksumOf
   readonly #context: HostContext
@@ -61,7 +60,6 @@ export class HostEnvironment implements ActorHost {
     this.recoveredMs = options.region?.descriptor.recoveredMs
     this.limits = options.limits
     this.usage = options.usage
-    this.hasClusterVersion = options.hasClusterVersion
     this.hasTime = () => scheduler.fits(0)
     this.kinds = kindSettings(context, options)
     this.attempts = new Reservations({ code, effects, backlog, streams: () => this.subscriptions })

@@ -93,7 +93,6 @@ export interface HostServices extends SubscriptionBudgets {
   isHere(region: RegionDescriptor): boolean
   /** Returns for how long the thread has had its code, or 0 while the node cannot load the current deployment. */
   codeAgeMs(): number
-  hasClusterVersion(version: number): boolean
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
   readonly waitMs: number
 }
