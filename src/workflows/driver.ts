@@ -26,7 +26,6 @@ import {
   STEP_TYPES,
   type Start,
 } from './journal.ts'
-import { count } from './older-nodes.ts'
 import { finish, outcomeToKeep } from './outcome.ts'
 import { errorOfBug, errorOfFault, park, RETRY, unpark } from './parking.ts'
 import type { Settings } from './settings.ts'
@@ -286,7 +285,7 @@ class Driver {
     const { log, nowMs: atMs } = this.#context
     this.#record({ entry: 'refused', atMs, ...refusal })
     log[isRepeated ? 'warn' : 'info']('a step was refused after a cancellation', { step, type })
-    count(this.#context, 'refused-steps')
+    this.#context.count('refused-steps')
   }
 
   #begin(step: OpenStep): void {

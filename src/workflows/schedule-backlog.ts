@@ -8,7 +8,6 @@
 
 import { collection, type DurableContext, type Repeat, z } from 'plasma-cluster/actors'
 import { countTimes, type TimeRange, timesAfter } from './due-times.ts'
-import { count } from './older-nodes.ts'
 
 /** Why a time gets no run, and the counter that it then goes to. */
 const COUNTERS = {
@@ -132,7 +131,7 @@ export class Backlog {
     const { rest } = counted
     this.#countingBudget -= counted.count
     this.#state[COUNTERS[reason]] += counted.count
-    count(this.#context, `${COUNTERS[reason]}-times`, counted.count)
+    this.#context.count(`${COUNTERS[reason]}-times`, counted.count)
     if (rest) this.#context.collections.uncounted.put(rest.fromMs, { range: rest, reason })
   }
 

@@ -17,7 +17,6 @@ import {
 } from 'plasma-cluster/actors'
 import { lastTimeOf, type TimeRange } from './due-times.ts'
 import type { Method } from './method.ts'
-import { count } from './older-nodes.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
 import {
   Backlog,
@@ -339,7 +338,7 @@ function onStarted(
   if (result.ok) {
     state.error = undefined
     state.started++
-    count(context, 'started-times')
+    context.count('started-times')
     awaitEnd(options, context, atMs)
     return
   }

@@ -7,7 +7,6 @@
  */
 
 import type { Effect, QueryContext } from 'plasma-cluster/actors'
-import { attemptsOf } from './older-nodes.ts'
 import type { EncodedWait, RunContext, RunState } from './state.ts'
 import type { RunWait } from './status.ts'
 import { MAX_NAMES, stepNamesOf } from './step-names.ts'
@@ -124,7 +123,7 @@ export function waitsOf(
     if (effect === undefined) return wait
     const queue = chosen ?? effect.queue
     const lacksWorker = queue === undefined ? undefined : context.lacksWorker(effect, { queue })
-    const attempts = task === undefined ? undefined : attemptsOf(context, task)
+    const attempts = task === undefined ? undefined : context.attemptsOf(task)
     return {
       ...wait,
       lostAttempts: attempts?.lost || undefined,
