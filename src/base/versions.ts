@@ -9,11 +9,11 @@ export interface VersionRange {
   readonly max: number
 }
 
-/** The cluster version of Plasma 0.4.0, the oldest supported release. Every later release reads backups and exports from this version on. */
+/**
+ * The cluster version of Plasma 0.4.0. Every later release reads backups and exports from this version on, even if it
+ * no longer opens a data directory that is so old.
+ */
 export const FIRST_VERSION = 23
-
-/** The cluster version of Plasma 0.5. A format that 0.4.0 cannot read is written only from this version on. */
-export const VERSION_0_5 = 24
 
 /** The cluster version of Plasma 0.6. A format that 0.5.0 cannot read is written only from this version on. */
 export const VERSION_0_6 = 25
@@ -32,7 +32,7 @@ export function versionMismatch(
   subject: string,
   version: number,
   supported = VERSIONS,
-  fixIfOld = 'first upgrade every node to Plasma 0.4.0, one release at a time as CHANGELOG.md describes, and with that release run plasma upgrade finalize and deploy your code again',
+  fixIfOld = 'first run Plasma 0.5.0 on every node, without skipping a release (see CHANGELOG.md), and run plasma upgrade finalize with that release',
 ): string | undefined {
   const problem = `${subject} has cluster version ${version}, but this release supports ${formatVersions(supported)}`
   if (version > supported.max) return `${problem}; install a newer release of Plasma`

@@ -111,7 +111,7 @@ describe('a node that cannot start prints a one-line error', () => {
     writeFileSync(file, format.replace(/"diskVersion": \d+/, '"diskVersion": 99'))
     assert.match(await start(), /has cluster version 99, .*; install a newer release/)
     writeFileSync(file, format.replace(/"diskVersion": \d+/, '"diskVersion": 1'))
-    assert.match(await start(), /has cluster version 1, .* to Plasma 0\.4\.0/)
+    assert.match(await start(), /has cluster version 1, .* run Plasma 0\.5\.0/)
     writeFileSync(file, format)
   })
 

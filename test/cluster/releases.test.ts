@@ -4,6 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
+import { globSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
@@ -33,12 +34,25 @@ for (const { release, isUpgradable, apiKey, directory } of RELEASES) {
       return cluster.run(['restore', join(directory, 'cluster.backup'), ...flags])
     }))
 
-  if (!isUpgradable) continue
+  const unpack = (cluster: TestCluster) =>
+    execFileSync('tar', ['-xzf', join(directory, 'data.tar.gz'), '-C', cluster.directory])
 
-  it(`opens a data directory from ${release}`, (t) =>
-    check(t, (cluster) =>
-      execFileSync('tar', ['-xzf', join(directory, 'data.tar.gz'), '-C', cluster.directory]),
-    ))
+  if (!isUpgradable) {
+    it(`refuses a data directory from ${release}, and leaves it unchanged`, async (t) => {
+      const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
+      t.after(() => cluster.stop())
+      unpack(cluster)
+      const files = () =>
+        globSync(join(cluster.directory, 'data/**')).map((path) => [path, statSync(path).mtimeMs])
+      const before = files()
+      assert.equal((await cluster.launch(0).exit).code, 1)
+      assert.match(cluster.child(0).output, /has cluster version \d+, .* plasma upgrade finalize/)
+      assert.deepEqual(files(), before)
+    })
+    continue
+  }
+
+  it(`opens a data directory from ${release}`, (t) => check(t, unpack))
 
   it(`serves the protobuf API of ${release}`, () => {
     const args = ['breaking', 'proto', '--against', join(directory, 'proto.binpb.gz')]

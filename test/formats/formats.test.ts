@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { FIRST_VERSION, VERSIONS } from '../../src/base/versions.ts'
+import { FIRST_VERSION, VERSION_0_6, VERSIONS } from '../../src/base/versions.ts'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
@@ -35,7 +35,7 @@ test('the build supports the cluster version of the last release', () => {
 })
 
 test('each release has the cluster version that is named after it', () => {
-  const named: Record<string, number> = { 0.4: FIRST_VERSION, 0.5: 24 }
+  const named: Record<string, number> = { 0.4: FIRST_VERSION, 0.5: 24, 0.6: VERSION_0_6 }
   for (const { release, clusterVersion } of RELEASES)
     assert.equal(clusterVersion, named[release.split('.', 2).join('.')], release)
   assert.equal(VERSIONS.max, Math.max(...Object.values(named)))

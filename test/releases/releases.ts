@@ -10,7 +10,7 @@ export interface Release {
   /** Its sources in the Git history. */
   readonly commit: string
   readonly clusterVersion: number
-  /** Whether this build must open its data. */
+  /** Whether this build must open its data directory. Otherwise it must refuse that, but still read the backup and the export. */
   readonly isUpgradable: boolean
   /** Of the administrator in its data. */
   readonly apiKey: string

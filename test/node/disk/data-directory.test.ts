@@ -100,7 +100,7 @@ describe('a data directory is rejected', () => {
     ],
     'of an older format': [
       write('FORMAT', '{"diskVersion":7}'),
-      /cluster version 7, .* to Plasma 0\.4\.0/,
+      /cluster version 7, .* run Plasma 0\.5\.0/,
     ],
     'without its key': [remove('key'), /key is missing/],
     "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
@@ -148,13 +148,19 @@ describe('a data directory in another format is rejected and left untouched', ()
 
   for (const [name, run] of Object.entries(commands)) {
     it(`by ${name}`, async () => {
-      const tooOld = /has cluster version 2[12], .* to Plasma 0\.4\.0, .* plasma upgrade finalize/
-      const unfinalized = { roster: { clusterVersion: 22 } }
+      const tooOld = /has cluster version 2[23], .* run Plasma 0\.5\.0 .* plasma upgrade finalize/
+      const unfinalized = { roster: { clusterVersion: 23 } }
+      const unconfirmed = {
+        roster: { clusterVersion: 24 },
+        provisional: { confirmed: unfinalized.roster },
+      }
       for (const [format, message] of [
-        [{ diskVersion: 21 }, tooOld],
-        [{ diskVersion: 22, cluster: unfinalized }, tooOld],
+        [{ diskVersion: 22 }, tooOld],
         [{ diskVersion: 23, cluster: unfinalized }, tooOld],
-        [{ diskVersion: 22, restore: { isFinished: true } }, tooOld],
+        // The finalization was interrupted, or the node has not heard of its end.
+        [{ diskVersion: 24, cluster: unfinalized }, tooOld],
+        [{ diskVersion: 24, cluster: unconfirmed }, tooOld],
+        [{ diskVersion: 23, restore: { isFinished: true } }, tooOld],
         [{ diskVersion: VERSIONS.max + 1 }, /has cluster version \d+, .* install a newer release/],
       ] as const) {
         const data = initializedDirectory()
