@@ -214,8 +214,8 @@ export const FLARE = [
     'a commit without a lock is rejected unless it already succeeded',
     edit(
       'core/flaredb/region/evaluate/transaction.ts',
-      "if (status !== undefined && status !== 'rolled-back') return undefined",
-      'if (status !== undefined) return undefined',
+      "if (status === undefined || status === 'rolled-back') return rolledBack({ key }, startTs)",
+      "if (status === 'rolled-back') return undefined\n  if (status === undefined) return rolledBack({ key }, startTs)",
     ),
   ),
   mutant(
@@ -374,8 +374,8 @@ export const FLARE = [
     'a retried session write is applied once',
     edit(
       'core/flaredb/region/evaluate/write.ts',
-      'if (known !== undefined) {',
-      'if (known !== undefined && ops.length === 0) {',
+      'if (duplicate !== undefined) return',
+      'if (duplicate !== undefined && ops.length === 0) return',
     ),
   ),
   mutant(

@@ -127,7 +127,8 @@ export class TimestampWindow {
     )
   }
 
-  #claim(term: number): void {
+  /** @param waitingSinceMs When this leader began to wait for the stored bound, on the monotonic clock. */
+  #claim(term: number, waitingSinceMs?: number): void {
     // The window never shrinks, so a wrong date far in the future must not be persisted.
     if (this.#verification.isPending(this.#context)) {
       this.#retryClaim(term)
@@ -145,9 +146,13 @@ export class TimestampWindow {
         if (epoch !== undefined && decodeEpoch(epoch.value) > term) return
         const { endMs: startMs = 0, timeMs = 0 } = window ? windowRecord.decode(window.value) : {}
         const wallMs = Math.max(this.#context.wallMs, timeMs)
-        if (this.#allocator.mustWaitFor(startMs, wallMs)) {
+        const sinceMs = waitingSinceMs ?? this.#context.nowMs
+        if (this.#allocator.mustWaitFor(startMs, wallMs, this.#context.nowMs - sinceMs)) {
           this.#raiseFloor(timeMs)
-          this.#retry(() => this.#claim(term), Math.min(WAIT_POLL_MS, Math.ceil(startMs - wallMs)))
+          this.#retry(
+            () => this.#claim(term, sinceMs),
+            Math.min(WAIT_POLL_MS, Math.ceil(startMs - wallMs)),
+          )
           return
         }
         const endMs = this.#allocator.endFor(wallMs, startMs)

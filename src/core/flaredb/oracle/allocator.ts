@@ -53,9 +53,13 @@ export class TimestampAllocator {
     return this.#window && physicalMs(this.#window.next) + 1
   }
 
-  /** Whether a term should not start yet, because cluster time will soon reach `startMs`, where the previous window ends. */
-  mustWaitFor(startMs: number, wallMs: number): boolean {
-    return wallMs < startMs && startMs - wallMs <= Math.max(this.#minWindowMs, MAX_WINDOW_MS)
+  /**
+   * Whether a term should not start yet, because cluster time will soon reach `startMs`, where the previous window ends.
+   * `waitedMs` is measured with the monotonic clock, so that a cluster time which falls back cannot stop the oracle.
+   */
+  mustWaitFor(startMs: number, wallMs: number, waitedMs: number): boolean {
+    const limitMs = Math.max(this.#minWindowMs, MAX_WINDOW_MS)
+    return wallMs < startMs && startMs - wallMs <= limitMs && waitedMs <= limitMs
   }
 
   /** Lengthens the window if writing it is slow. Otherwise each extension could be used up before it is durable. */

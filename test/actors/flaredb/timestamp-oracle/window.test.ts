@@ -144,6 +144,16 @@ test('a new leader does not wait for the safety margin of a restore', () => {
   assert.equal(fixture.oracle.allocate(1, NOW_MS), composeTs(NOW_MS + 10_000, 0))
 })
 
+test('a new leader stops waiting if its clock does not reach the stored bound', () => {
+  const fixture = new Fixture()
+  fixture.window.acquire(3)
+  fixture.complete(storedWindow(NOW_MS + 500, 7))
+  fixture.context.nowMs += 3001
+  fixture.fireRetry()
+  fixture.complete(storedWindow(NOW_MS + 500, 7))
+  assert.deepEqual(fixture.transaction.put, ['flare/epoch', 'flare/tso'])
+})
+
 test('a leader that steps down lowers the bound to just above its last timestamp, unless the window was written since', () => {
   const fixture = new Fixture()
   fixture.acquireAndAge()
