@@ -2,6 +2,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import type { Clock, Meter, RandomBytes } from '../../base/ports.ts'
+import { certificatePrincipal } from '../../core/iam/token/certificate.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
@@ -15,7 +16,6 @@ import { Passwords } from '../chainfire/auth/passwords.ts'
 import type { AuthServiceDeps } from '../chainfire/auth/service.ts'
 import { AuthStore } from '../chainfire/auth/store.ts'
 import { AuthTokens } from '../chainfire/auth/tokens.ts'
-import { certificatePrincipal } from '../iam/tokens/authenticator.ts'
 import { withBackupGate } from './backup-gate.ts'
 import { EtcdAuthGate } from './etcd-auth-gate.ts'
 

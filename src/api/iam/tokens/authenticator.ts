@@ -5,10 +5,11 @@
 
 import type { X509Certificate } from 'node:crypto'
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { certificatePrincipal } from '../../../core/iam/token/certificate.ts'
 import { type AccessClaims, parseSubject, streamEndMs } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
-import type { Permission, PrincipalRef } from '../../../core/iam/types.ts'
+import type { Permission } from '../../../core/iam/types.ts'
 import { headerOf, looksLikeJwt, MAX_TOKEN_LENGTH } from '../../../formats/iam/jwt.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
@@ -223,21 +224,3 @@ const noCredentialStatus = (fields: HeaderFields): Status =>
  */
 const ceilingOf = (scope: string): readonly Permission[] | undefined =>
   scope === '' ? undefined : parseScope(scope)
-
-/**
- * Reads the principal from a SPIFFE ID such as `spiffe://domain/user/ada`. The common name is
- * ignored.
- */
-export function certificatePrincipal(
-  { subjectAltName = '' }: X509Certificate,
-  trustDomain?: string,
-): PrincipalRef | undefined {
-  // Node writes a name with special characters as a JSON string, which may contain the separator.
-  const names = subjectAltName.match(/(?:"(?:[^"\\]|\\.)*"|[^,"])+/g) ?? []
-  const [id = '', ...others] = names
-    .map((name) => name.trim())
-    .filter((name) => /^URI:"?spiffe:/i.test(name))
-  const [, domain, subject] = /^URI:spiffe:\/\/([^/]+)\/([^?#]+)$/.exec(id) ?? []
-  if (subject === undefined || others.length > 0) return undefined
-  return trustDomain === undefined || domain === trustDomain ? parseSubject(subject) : undefined
-}
