@@ -51,6 +51,21 @@ type Request = MessageOf<RegionProtocol> | MessageOf<DriverRequests>
 /** It must call `send`, now or later, or `lose`, which lets the request time out. */
 export type Intercept = (request: Request, send: () => void, lose: () => void) => void
 
+export function intercepted(real: ExternalCaller, intercept: Intercept): ExternalCaller {
+  return {
+    ask(to, request, timeoutMs, onResult) {
+      const lose = () =>
+        void real.after(timeoutMs, () => onResult({ ok: false, reason: 'timeout' }))
+      intercept(request as Request, () => real.ask(to, request, timeoutMs, onResult), lose)
+    },
+    send: (to, message) => real.send(to, message),
+    openPort: (...args) => real.openPort(...args),
+    nowMs: () => real.nowMs(),
+    isConnected: (name) => real.isConnected(name),
+    after: (afterMs, callback) => real.after(afterMs, callback),
+  }
+}
+
 export class FlareWorld {
   readonly cluster: RegionCluster
   /** For a backup that has no copy of the system group. */
@@ -84,19 +99,11 @@ export class FlareWorld {
     options: Partial<FlareRouterOptions> = {},
   ): AsyncFlareRouter {
     const real = this.cluster.node(node).external(Math.min(1, this.cluster.workers))
-    const external: ExternalCaller = {
-      ask(to, request, timeoutMs, onResult) {
-        const lose = () =>
-          void real.after(timeoutMs, () => onResult({ ok: false, reason: 'timeout' }))
-        intercept(request as Request, () => real.ask(to, request, timeoutMs, onResult), lose)
-      },
-      send: (to, message) => real.send(to, message),
-      openPort: (...args) => real.openPort(...args),
-      nowMs: () => real.nowMs(),
-      isConnected: (name) => real.isConnected(name),
-      after: (afterMs, callback) => real.after(afterMs, callback),
-    }
-    return createAsyncFlareRouter(external, { node, timeoutMs: 15_000, ...options })
+    return createAsyncFlareRouter(intercepted(real, intercept), {
+      node,
+      timeoutMs: 15_000,
+      ...options,
+    })
   }
 
   async outcome<T>(call: Promise<Outcome<T>>): Promise<Outcome<T>> {

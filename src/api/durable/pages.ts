@@ -25,6 +25,7 @@ import {
 import { DEAD_LETTERS, HISTORY, TASKS } from '../../core/durable/reserved-names.ts'
 import type { ActorOutcome, InspectRequest } from '../../core/durable/types.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
+import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import { headingOf, notesOf } from '../../formats/history.ts'
 import { andThen, type OnFailure } from '../flaredb/router/outcome.ts'
 import type { Reader } from '../flaredb/router/reader.ts'
@@ -105,13 +106,14 @@ export function selectRows(
 export function readPage(
   reader: Reader,
   selection: Selection,
+  readTs: Timestamp | undefined,
   fail: OnFailure,
   done: (page: string) => void,
 ): void {
   const { from, to, limit } = selection
   const scan = (start: Bytes): void =>
     reader.scan(
-      { from: start, to: keyBytes(to), limit, reverse: false, keysOnly: false, readTs: undefined },
+      { from: start, to: keyBytes(to), limit, reverse: false, keysOnly: false, readTs },
       andThen(fail, ({ rows, next }) => {
         if (rows.count === 0 && next !== undefined) scan(next)
         else done(shownPage(selection, unpackRows(rows), next !== undefined))
@@ -128,9 +130,8 @@ export function shownPage(
   const rows = stored.map(show)
   if (inline !== undefined) {
     const at = rows.findIndex(({ key }) => key >= inline.key)
-    // The inline task may have moved to a row since the record was read, and must not appear twice.
-    if (at >= 0 && rows[at]?.key !== inline.key) rows.splice(at, 0, inline)
-    else if (at < 0 && !more) rows.push(inline)
+    if (at >= 0) rows.splice(at, 0, inline)
+    else if (!more) rows.push(inline)
   }
   return JSON.stringify({ rows: rows.slice(0, limit), more: more || rows.length > limit })
 }

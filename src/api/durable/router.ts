@@ -172,14 +172,24 @@ export class DurableRouter {
   inspect({ rows, ...actor }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
     const definition = this.#kinds.get(actor.kind)
     const declared = definition && Object.keys(definition.collections)
-    this.readRecord(actor, (record) => {
-      if (!record.ok) return done(record)
-      const selection = rows && selectRows(actorRow(actor), record.value, rows, declared)
-      const value = snapshotOf(record.value, rows?.collection === HISTORY)
-      if (selection?.ok === false) return done(selection)
-      if (!value || !selection) return done({ ok: true, value })
-      const onPage = (page: string): void => done({ ok: true, value: { ...value, page } })
-      readPage(this.#reader(this.#createBackoff()), selection.value, failWith(done), onPage)
+    const readAt = (backoff: TracedBackoff, readTs: Timestamp | undefined): void =>
+      this.#readRecordAt(actor, readTs, backoff, (record) => {
+        if (!record.ok) return done(record)
+        const selection = rows && selectRows(actorRow(actor), record.value, rows, declared)
+        const value = snapshotOf(record.value, rows?.collection === HISTORY)
+        if (selection?.ok === false) return done(selection)
+        if (!value || !selection) return done({ ok: true, value })
+        const onPage = (page: string): void => done({ ok: true, value: { ...value, page } })
+        readPage(this.#reader(backoff), selection.value, readTs, failWith(done), onPage)
+      })
+    this.#begin(this.#checkRead(actor), done, (backoff) => {
+      // The record and its rows take two reads, which show the same moment only if they share a timestamp.
+      if (rows === undefined) readAt(backoff, undefined)
+      else
+        this.#clients.timestamps.next(
+          backoff,
+          andThen(failWith(done), (readTs) => readAt(backoff, readTs)),
+        )
     })
   }
 
@@ -193,15 +203,24 @@ export class DurableRouter {
 
   /** Reads an actor's record linearizably. The value is `NEW_RECORD` if no record is stored. */
   readRecord(actor: ActorId, done: Done<ActorRecord>): void {
-    this.#begin(this.#checkRead(actor), done, (backoff) => {
-      const onRows = ([row]: readonly ResultRow[]): void => {
-        const value = row ? actorRecord.decode(row.value) : NEW_RECORD
-        const problem = checkStoredIam(actor.kind, this.#kinds.get(actor.kind), value)
-        done(problem ? { ok: false, problem } : { ok: true, value })
-      }
-      const key = keyBytes(actorRow(actor))
-      this.#reader(backoff).get([key], undefined, andThen(failWith(done), onRows))
-    })
+    this.#begin(this.#checkRead(actor), done, (backoff) =>
+      this.#readRecordAt(actor, undefined, backoff, done),
+    )
+  }
+
+  #readRecordAt(
+    actor: ActorId,
+    readTs: Timestamp | undefined,
+    backoff: TracedBackoff,
+    done: Done<ActorRecord>,
+  ): void {
+    const onRows = ([row]: readonly ResultRow[]): void => {
+      const value = row ? actorRecord.decode(row.value) : NEW_RECORD
+      const problem = checkStoredIam(actor.kind, this.#kinds.get(actor.kind), value)
+      done(problem ? { ok: false, problem } : { ok: true, value })
+    }
+    const key = keyBytes(actorRow(actor))
+    this.#reader(backoff).get([key], readTs, andThen(failWith(done), onRows))
   }
 
   readEvents(range: EventRange, done: Done<EventPage>): void {
