@@ -51,6 +51,8 @@ const AMBIGUOUS_CODES = new Set<number>([
 ])
 /** etcd errors which guarantee that nothing was proposed. */
 const NOT_APPLIED_MESSAGES = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
+/** Chainfire's error for a write whose response is too large to send. It must not look like a refusal. */
+const APPLIED_PREFIX = 'etcdserver: the write was applied'
 
 /** The client adds this field to the status of a call that no server has accepted. @internal */
 export const NOT_SENT_FIELD = 'plasma-not-sent'
@@ -81,5 +83,6 @@ function outcomeOf(code: number, text: string): FailureOutcome {
   if (reason === 'undetermined' || reason === 'in-progress') return 'unknown'
   if (reason !== undefined) return NOT_APPLIED_REASONS.has(reason) ? 'not-done' : 'refused'
   if (NOT_APPLIED_MESSAGES.has(text)) return 'not-done'
+  if (text.startsWith(APPLIED_PREFIX)) return 'unknown'
   return AMBIGUOUS_CODES.has(code) ? 'unknown' : 'refused'
 }
