@@ -53,6 +53,8 @@ describe('the FlareDB client', { timeout: 60_000 }, () => {
 
   it('goes on writing after a region has forgotten its session', async () => {
     const table = db.namespace()
+    // A burst of writes makes the client open more sessions than it tries for one write.
+    await Promise.all(Array.from({ length: 500 }, (_, i) => table.put(`burst ${i}`, '')))
     const version = await table.put('a', 'first')
     await crowdOutSessions()
     await table.cas('a', 'second', version)

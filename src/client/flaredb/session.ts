@@ -79,9 +79,12 @@ export class Sessions {
     }
   }
 
-  /** Gives no further write a tag of this session. */
+  /**
+   * Call this if a region has forgotten the tag's session. All sessions are replaced, because the others are about as old. If
+   * that session was replaced already, the new ones stay.
+   */
   retire(tag: SessionTag | undefined): void {
-    this.#sessions = this.#sessions.filter(({ id }) => id !== tag?.session)
+    if (this.#sessions.some(({ id }) => id === tag?.session)) this.#sessions = []
   }
 
   #findAvailable(): Session | undefined {

@@ -86,6 +86,9 @@ export class SessionTable {
 
   add({ idempotencyKey, version }: SessionResult): void {
     const { session: id, sequence, span, ackedBelow } = idempotencyKey
+    // An entry just before this one may have evicted the session. With only this result, the session would report its earlier
+    // writes as new. A replica of 0.5.0 does create it again, which is harmless here, because no entry depends on a follower's table.
+    if (id <= this.#evicted && !this.#sessions.has(id)) return
     const session = this.#sessions.get(id) ?? {
       usedAt: 0,
       ackedBelow: 0,
