@@ -72,6 +72,8 @@ export function checkLocksBeforeGc(
  *
  * A lock blocks the delete even if it is gone by the end of the scan. Its transaction may have been acknowledged before the
  * delete began, and the scan may have passed the key before the lock became a version.
+ *
+ * Expired keys are deleted too, but not counted. A renewal of such a key may be in the log, and would otherwise survive.
  */
 class DeleteRangeScan implements RangeScan {
   readonly #range: Range
@@ -80,12 +82,13 @@ class DeleteRangeScan implements RangeScan {
   readonly #earlierLocks: readonly Lock[]
   readonly #nowMs: number
   #keys: readonly Bytes[] = []
+  #liveKeys = 0
 
   constructor(range: Range, limit: number, ts: Timestamp, locks: readonly Lock[]) {
     this.#range = range
     this.#earlierLocks = locks
     this.#nowMs = physicalMs(ts)
-    const readPoint = { readTs: MAX_TS, nowMs: this.#nowMs }
+    const readPoint = { readTs: MAX_TS, nowMs: 0 }
     this.#scan = new MvccScan({ ...range, ...readPoint, limit, reverse: false, keysOnly: true })
   }
 
@@ -99,7 +102,10 @@ class DeleteRangeScan implements RangeScan {
 
   add(rows: readonly VersionRow[], more: boolean): void {
     this.#scan.add(rows, more)
-    if (this.done) this.#keys = this.#scan.take().map(({ key }) => copyBytes(key))
+    if (!this.done) return
+    const found = this.#scan.take()
+    this.#keys = found.map(({ key }) => copyBytes(key))
+    this.#liveKeys = found.filter(({ expiryMs }) => expiryMs === 0 || expiryMs > this.#nowMs).length
   }
 
   keys(): readonly Bytes[] {
@@ -115,10 +121,8 @@ class DeleteRangeScan implements RangeScan {
         ? current
         : this.#earlierLocks.filter(({ key }) => containsKey(scanned, key))
     if (locks.length > 0) return reply({ op: 'locked', locks })
-    // The scan has skipped the expired keys.
-    context.observeTime(this.#nowMs)
-    const keys = this.#keys.length
-    if (keys === 0) return reply({ op: 'deleted', keys, next })
+    const keys = this.#liveKeys
+    if (this.#keys.length === 0) return reply({ op: 'deleted', keys, next })
     const commitTs = context.chooseCommitTs(keyTexts, NO_TS)
     if (commitTs === undefined) return NEEDS_TIMESTAMP
     const writes = this.#keys.map((key): RegionWrite => tombstone(key, commitTs))
