@@ -125,7 +125,7 @@ export class Leader {
       unavailable_regions: 0,
       underreplicated_regions: 0,
     })
-    this.#namespaces.clearGauges()
+    this.#namespaces.stop()
     this.#state.stop()
     this.#safePoint.stop()
     this.#watermark.stop()

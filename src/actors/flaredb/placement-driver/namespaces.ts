@@ -30,6 +30,7 @@ import {
   type DriverRequest,
   type LeaderState,
   reject,
+  rejectNotLeader,
 } from './leader-state.ts'
 import type { ModeChanges } from './mode-changes.ts'
 import type { DriverRequests } from './protocol.ts'
@@ -46,6 +47,8 @@ export class Namespaces {
   readonly #expectedStores: () => number
   /** Requests to stores that are in flight, as `region:store`. */
   readonly #bootstrapsInFlight = new Set<string>()
+  /** The callers whose requests wait for the timestamp oracle. */
+  readonly #awaitingOracle = new Set<AnyCaller>()
   #gauges: ReadonlyMap<string, number> = new Map()
 
   readonly handlers: Handlers<NamespaceRequests> = {
@@ -75,7 +78,8 @@ export class Namespaces {
         if (this.#drop(request, caller)) this.#state.reply(caller, undefined)
         return
       }
-      // If its next use created the default namespace again, readers from before the drop would not notice the drop.
+      // The default namespace is created again here, with the time of the drop. Its next use would create it without that
+      // time, and readers from before the drop would not be refused.
       this.#withOracleTime(caller, (nowMs) => {
         const stores = this.#pickStores(caller)
         if (stores === undefined || !this.#drop(request, caller)) return
@@ -137,7 +141,10 @@ export class Namespaces {
     this.#setGauges(gauges)
   }
 
-  clearGauges(): void {
+  /** Clears the gauges, and rejects the requests that have changed nothing yet. */
+  stop(): void {
+    for (const caller of this.#awaitingOracle) rejectNotLeader(caller)
+    this.#awaitingOracle.clear()
     this.#setGauges(new Map())
   }
 
@@ -179,7 +186,9 @@ export class Namespaces {
    * get such a time, it uses up one millisecond's timestamps.
    */
   #withOracleTime(caller: AnyCaller, next: (nowMs: number) => void): void {
+    this.#awaitingOracle.add(caller)
     this.#state.getTimestamp((first) => {
+      this.#awaitingOracle.delete(caller)
       if (first !== undefined) next(physicalMs(first) + 1)
       else reject(caller, 'no-leader', 'the timestamp oracle is unavailable; try again')
     }, COUNTERS)

@@ -263,7 +263,7 @@ export class Commands {
   #submit(request: Request, taskId: number): void {
     const { options } = this.#replica
     const { command, timestamp } = request
-    // A wait must end before the command's deadline, which would make it undetermined.
+    // A wait must end before the command's deadline, so that the caller learns which locks are in the way.
     const maxWaitMs = options.limits.requestTimeoutMs / 2
     const wait = request.wait && {
       ...request.wait,
@@ -279,7 +279,7 @@ export class Commands {
 
   #onTimestamp(request: TimestampRequest, timestamp: Timestamp | undefined): void {
     const { taskId, submit } = request
-    // The command has reached its deadline, and its caller was told that it had no effect.
+    // If the command has reached its deadline meanwhile, its caller was told that it had no effect, so it must not run.
     if (!this.#pending.has(taskId)) return
     if (timestamp === undefined) {
       if (submit === undefined) this.#timestamps.defer(request)

@@ -41,7 +41,8 @@ export function scanReplica(
   else scanVersions(replica, request, onPage)
 }
 
-function scanVersions({ context, data, state }: Replica, request: Request, done: OnPage): void {
+function scanVersions(replica: Replica, request: Request, done: OnPage): void {
+  const { context, data, state } = replica
   const { from, to, limit, readTs: wanted = MAX_TS } = request
   // Below the safe point, a key could have lost its visible version.
   const readTs = wanted < state.safePoint ? MAX_TS : wanted
@@ -50,7 +51,9 @@ function scanVersions({ context, data, state }: Replica, request: Request, done:
     const span = scan.span()
     context.scan(data.versionSpan(span), { ...DEFAULT_PAGE_LIMIT, rows: span.rows }, (page) => {
       scan.add(page.rows.map(readVersionRow), page.more)
-      if (scan.done) done(scan.take(), scan.next)
+      // If the safe point has passed the snapshot meanwhile, start again with the latest versions.
+      if (readTs < state.safePoint) scanVersions(replica, request, done)
+      else if (scan.done) done(scan.take(), scan.next)
       else read()
     })
   }

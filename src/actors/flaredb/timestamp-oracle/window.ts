@@ -129,7 +129,7 @@ export class TimestampWindow {
 
   /** @param waitingSinceMs When this leader began to wait for the stored bound, on the monotonic clock. */
   #claim(term: number, waitingSinceMs?: number): void {
-    // The window never shrinks, so a wrong date far in the future must not be persisted.
+    // Timestamps and cluster time never go back, so a wrong date far in the future must not be persisted.
     if (this.#verification.isPending(this.#context)) {
       this.#retryClaim(term)
       return

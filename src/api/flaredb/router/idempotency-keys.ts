@@ -47,8 +47,8 @@ export class IdempotencyKeys {
     if (session === undefined) return []
     if (this.#ops.length === 1) return [session]
     if (this.#hasSpans) return [{ ...session, span: this.#spanOf(items) }]
-    // Without a span, a stored result may be that of other keys of this batch. A region of any release refuses a command
-    // with several idempotency keys if it knows one of them, and does not answer it with that result.
+    // Without a span, a stored result may be that of other keys of this batch, so the region must not answer with it. Sending
+    // the key twice ensures that: a region of any release refuses a command with several keys if it knows one of them.
     return [session, session]
   }
 

@@ -20,8 +20,9 @@ import { type Timestamp, timestamp } from '../region/types.ts'
 export const MAX_TIMESTAMPS_PER_REQUEST = 1 << 20
 
 /**
- * The longest that a window gets on a slow disk, and the window of 0.5.0. A window that ends later still is the safety margin
- * of a restore or a recovery, which is too long to wait for.
+ * The longest that a window gets, on a slow disk or under release 0.5.0, and therefore the longest that a new leader waits.
+ * A stored window that ends more than this in the future is the safety margin of a restore or a recovery. The new leader
+ * jumps to its end, because that margin can be hours.
  */
 const MAX_WINDOW_MS = 3000
 
@@ -48,7 +49,7 @@ export class TimestampAllocator {
     return this.#window?.term
   }
 
-  /** The lowest time that could be the end of the window, given the timestamps allocated so far. */
+  /** The first millisecond above every timestamp that this term has allocated. */
   get usedEndMs(): number | undefined {
     return this.#window && physicalMs(this.#window.next) + 1
   }

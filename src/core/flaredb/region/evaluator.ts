@@ -267,7 +267,10 @@ export class Evaluator {
     this.#frozen = false
   }
 
-  /** Gives up a command, unless its entry may be in the log. Returns whether it did. Take all effects first. */
+  /**
+   * Gives up a command, unless its entry may be in the log, and returns whether it did. The caller must have performed all
+   * effects, because a proposal that is still among them counts as being in the log.
+   */
   cancel(taskId: number): boolean {
     const task = this.#tasks.get(taskId)
     if (task?.proposal !== undefined) return false

@@ -7,7 +7,7 @@
  * all of them:
  * - A coordinator that finds the transaction committed adopts that commit timestamp for the other keys.
  * - A coordinator that gives up rolls back the primary first, and the other keys only if that has succeeded. It skips the
- *   first step only after a conflict that every coordinator would meet.
+ *   first step only after a conflict that every coordinator would meet (see `rulesOutCommit`).
  * - If it cannot reach the primary, it leaves the locks to the requests that meet them, and does not report an abort.
  *
  * A coordinator emits exactly one `end` effect.

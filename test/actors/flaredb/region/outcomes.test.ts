@@ -1,9 +1,12 @@
-/** A region calls a command undetermined only if it may be in the Raft log. */
+/** A request ends as undetermined only if it may be in a Raft log. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
+import { driverActor } from '../../../../src/actors/flaredb/placement-driver/protocol.ts'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
+import { handleAll } from '../../../../src/runtime/index.ts'
 import { put, write } from '../../../core/flaredb/region/commands.ts'
 import { RegionFixture } from '../../../core/flaredb/region/region-fixture.ts'
 import { FIRST, RegionCluster, rejectionOf } from '../../../support/region-cluster.ts'
@@ -52,4 +55,34 @@ test('a command that reaches its deadline while it waits for a latch is rejected
   resume()
   await cluster.world.advance(1000)
   assert.equal(await cluster.get('k'), 'first')
+})
+
+test('a placement driver that steps down while it waits for the oracle rejects the creation of a namespace', async () => {
+  const cluster = new RegionCluster({
+    nodes: 3,
+    driver: true,
+    wrapActor: (definition) =>
+      definition.kind === oracleActor.kind
+        ? { ...definition, create: () => ({ handlers: handleAll(definition.protocol, () => {}) }) }
+        : definition,
+  })
+  const leader = await cluster.leader(20_000, SYSTEM)
+  await cluster.world.advance(3000)
+  const request = { kind: 'create-namespace', name: 'new', mode: 'strong' } as const
+  const errors: unknown[] = []
+  cluster
+    .node(leader)
+    .external(1)
+    .ask(driverActor.ref(leader, SYSTEM), request, 60_000, (result) =>
+      errors.push(rejectionOf(result)?.reason),
+    )
+  await cluster.world.advance(100)
+  assert.deepEqual(errors, [])
+  await cluster.resolve(
+    cluster
+      .router(leader, SYSTEM)
+      .transferLeader(cluster.names.find((name) => name !== leader) ?? leader),
+  )
+  await cluster.world.advance(500)
+  assert.deepEqual(errors, ['no-leader'])
 })

@@ -143,6 +143,8 @@ describe('GC', () => {
     assert.equal(fixture.disk.versions().length, 2)
     const status = fixture.result(checkTxn('a', startTs, fixture.oracle.next()))
     assert.deepEqual(status, { op: 'txn-status', status: 'committed', commitTs: ts, ttlMs: 0 })
+    const lateCopy = fixture.result(commit(startTs, ts, ['a', 'b']))
+    assert.equal(lateCopy.op, 'undetermined', 'the record of b is gone, but it was not rolled back')
     assert.deepEqual(fixture.result(collect(safePoint)), {
       op: 'collected',
       rows: 0,

@@ -318,6 +318,7 @@ function checkMissingLock(
   context: EvalContext,
 ): CommandResult | undefined {
   const status = findOutcome(key, text, startTs, context)
+  if (status === undefined && startTs <= context.safePoint) return RECORDS_GONE
   if (status === undefined || status === 'rolled-back') return rolledBack({ key }, startTs)
   return status.commitTs === commitTs ? undefined : committedStatus(status.commitTs)
 }
