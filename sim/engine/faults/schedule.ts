@@ -267,6 +267,7 @@ export const FLARE_OPERATION_NAMES = [
   'timestamps',
   'stale',
   'mismatch',
+  'get-account',
 ] as const
 export type FlareOperation = (typeof FLARE_OPERATION_NAMES)[number]
 

@@ -100,7 +100,7 @@ export const toObservedRow = ({ key, value, version }: ResultRow): ObservedRow =
   version,
 })
 
-/** Operation weights. Each seed disables a random subset of the operations. Only a schedule's `mix` has `mismatch`. */
+/** Operation weights. Each seed disables a random subset of the operations. Only a schedule's `mix` has `mismatch` and `get-account`. */
 const FLARE_OPERATIONS = {
   put: 16,
   get: 12,
@@ -114,7 +114,7 @@ const FLARE_OPERATIONS = {
   append: 14,
   timestamps: 3,
   stale: 3,
-} as const satisfies Record<Exclude<FlareOperation, 'mismatch'>, number>
+} as const satisfies Record<Exclude<FlareOperation, 'mismatch' | 'get-account'>, number>
 
 interface FlareMix {
   pick(random: RandomStream): FlareOperation

@@ -176,6 +176,10 @@ export class FlareClient implements ClientHandle {
           undefined,
         )
         return
+      case 'get-account':
+        // The region chooses the timestamp of this read. A get of keys in several regions takes one from the oracle.
+        this.#reads.get(connection, [random.pick(keys.accounts)], undefined)
+        return
       case 'get-past':
         this.#reads.withTimestamp(connection, (readTs) =>
           this.#reads.get(connection, random.subset(allKeys), readTs),

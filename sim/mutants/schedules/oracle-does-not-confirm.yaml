@@ -1,9 +1,9 @@
 # The leader is cut off, and its slow clock keeps it from stepping down until well after the others
-# have elected a successor. Its window is long enough to serve timestamps all that time.
+# have elected a successor. That clock also makes its window last longer than the successor waits for it.
 schedule: 1
 name: a deposed oracle still has clients
 seed: 1
-cluster: { flare: { split-size: 64KiB, timestamp-window: 20s } }
+cluster: { flare: { split-size: 64KiB, timestamp-window: 1500ms } }
 workload:
   clients: 16
   keys: 2

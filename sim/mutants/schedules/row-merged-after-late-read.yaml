@@ -1,7 +1,7 @@
 # A restarted replica must read the rows that others send, and clients write them meanwhile.
 schedule: 1
 name: a write overtakes the read of a merge
-seed: 27
+seed: 43
 cluster: { flare: { split-size: 1MiB, keep-tombstones: 24h } }
 workload: { clients: 0, eventual-until: 9s }
 timeline:

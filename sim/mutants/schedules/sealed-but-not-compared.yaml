@@ -1,6 +1,6 @@
 schedule: 1
 name: sealed-but-not-compared
-seed: 2
+seed: 6
 cluster: { nodes: 4, flare: { split-size: 64KiB, keep-tombstones: 1h, mode-changes: true } }
 workload: { clients: 1, watchers: 0, keys: 2, operations: 5, mix: [ get ] }
 timeline:

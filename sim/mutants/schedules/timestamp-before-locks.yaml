@@ -3,14 +3,14 @@
 # a read that meets any lock is repeated at a new timestamp.
 schedule: 1
 name: a secondary key commits during a read
-seed: 57
+seed: 8
 cluster: { flare: { split-size: 12KiB } }
 workload:
   clients: 5
-  keys: 12
+  keys: 3
   duration: 8s
   think-time: 2ms
-  mix: [transfer, get, get, get, get, get, get, get, get, get]
+  mix: [transfer, get-account, get-account, get-account, get-account, get-account, get-account]
   late: { share: 0%, by: 0ms }
 timeline:
   - { at: 0s, region: { action: split, tries: 40 } }

@@ -14,7 +14,7 @@ import { put } from '../../support/region-cluster.ts'
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
 const STEP_AFTER_MS = 20_000
-/** A new oracle begins at the end of its predecessor's window. */
+/** How far timestamps may be from the true time while the cluster corrects a wrong clock. */
 const SLACK_MS = 2 * FLARE_OPTIONS.oracle.windowMs
 
 type Mode = 'strong' | 'eventual'
