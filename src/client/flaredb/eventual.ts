@@ -149,7 +149,7 @@ export class EventualNamespace {
     return scanPages(options, (request) => this.page(request))
   }
 
-  /** Deletes the keys that a scan finds, and returns their number. Throws `PartlyDeleted` if it fails after it has deleted some. */
+  /** Deletes the keys that a scan finds, and returns their number. Throws `PartlyDeleted` if it is refused after it has deleted some. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     options = deepCopy(options)
     let request: EventualPageOptions | undefined = {

@@ -185,7 +185,7 @@ export class Namespace {
 
   /**
    * Deletes the keys of a range in key order, and returns their number. It is not atomic, so readers may see a partial
-   * deletion. Throws `PartlyDeleted` if it fails after it has deleted some keys.
+   * deletion. Throws `PartlyDeleted` if it is refused after it has deleted some keys, and `Undetermined` if a response is lost.
    */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     options = deepCopy(options)
