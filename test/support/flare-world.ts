@@ -48,7 +48,7 @@ export const mutationOf = (name: string, value: string): NamedMutation => ({
 
 type Request = MessageOf<RegionProtocol> | MessageOf<DriverRequests>
 
-/** It must call `send`, now or later, or `lose`, which lets the request time out. */
+/** An interceptor must call `send`, now or later, or `lose`, which lets the request time out. */
 export type Intercept = (request: Request, send: () => void, lose: () => void) => void
 
 export function intercepted(real: ExternalCaller, intercept: Intercept): ExternalCaller {

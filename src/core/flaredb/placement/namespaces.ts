@@ -48,7 +48,7 @@ export function quotasOf(cluster: ClusterState): readonly Quota[] {
   return limited
 }
 
-/** It is created on first use, and again as soon as it is dropped. */
+/** This namespace is created on first use, and again as soon as it is dropped. */
 export const DEFAULT_NAMESPACE = 'default'
 
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/
