@@ -68,6 +68,7 @@ export class Simulation {
       // What happens while a cluster warms up is not part of the run.
       if (this.world.scheduler.nowUs < 0) return
       this.#marks.add(name)
+      this.world.reach?.onMark(name)
       this.injector.onMark({ mark: name, occurrence: this.#marks.count(name) }, node)
     }
     const onExit = (node: string, shard: number | undefined): void => {
@@ -251,6 +252,7 @@ export class Simulation {
         atUs: Math.min(untilUs, this.#healedAtUs ?? untilUs),
       },
       ...(choices && { choices }),
+      ...(this.world.reach && { reach: this.world.reach.result() }),
       ...(trace && { trace: summary.retell?.(trace) ?? trace }),
     }
   }

@@ -18,6 +18,7 @@ import {
   INITIAL_STATE,
   type KeyRange,
 } from '../../src/core/chainfire/auth/state.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import type { InterceptedCall, Rejection } from '../../src/rpc/grpc/interceptor.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
 import { askAsync } from '../../src/runtime/index.ts'
@@ -199,7 +200,7 @@ export class EtcdAuthWorkload {
       namesUser: () => false,
       isRemote: () => false,
       // Tokens do not expire, whatever happens to the date.
-      clock: { monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
+      clock: { ...SERVER_CLOCK, monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
       randomBytes: (length) => new Uint8Array(length),
       meter: NOOP_METER,
     })

@@ -24,6 +24,8 @@ const MIN_REGION_BYTES = 1 << 20
 
 const UNSUPPORTED = {
   'lose-calls': 'only simulated clients lose their calls',
+  'delay-calls': 'only simulated clients have their calls delayed',
+  'repeat-calls': 'only simulated clients have their calls repeated',
   probe: 'only simulated clients probe a node',
   clock: 'all nodes use the clock of this machine',
   'degrade-network': 'a link can only be open or blocked',

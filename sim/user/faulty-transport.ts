@@ -3,7 +3,6 @@
 import { sleep } from '../../src/client/actors/retries.ts'
 import type {
   ActorTransport,
-  ClientClock,
   Message,
   OpenSubscription,
   TransportOutcome,
@@ -11,6 +10,7 @@ import type {
 } from '../../src/client/actors/transport.ts'
 import { ATTEMPT_MS } from '../../src/client/actors/transport.ts'
 import type { SocketTransport } from '../../src/client/browser/transport.ts'
+import type { ClientClock } from '../../src/client/clock.ts'
 import type { AttachRequest, CallRequest } from '../../src/core/durable/operations.ts'
 import type { ActorCall } from '../../src/core/durable/types.ts'
 import type { RandomStream } from '../engine/world/random.ts'

@@ -138,7 +138,7 @@ export class SimulatedTransport implements Connection {
   }
 
   #deliver(what: 'request' | 'reply', attempt: Attempt, arrive: () => void): void {
-    const lossPpm = this.#sim.injector.callLoss?.[`${what}Ppm`] ?? 0
+    const lossPpm = this.#sim.injector.callFaults['lose-calls']?.[`${what}Ppm`] ?? 0
     if (lossPpm === 0 || !this.#random.perMillion(lossPpm)) this.#transmit(what, arrive)
     // The client usually notices a loss at once, because the connection breaks.
     else if (this.#random.below(8) > 0) {

@@ -7,6 +7,7 @@ import type { RequestListener } from 'node:http'
 import type { Log, Meter } from '../base/ports.ts'
 import type { Tracer } from '../base/tracer.ts'
 import type { RequestName } from '../core/durable/operations.ts'
+import type { ServerClock } from '../rpc/clock.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
 import type { CallInterceptor } from '../rpc/grpc/interceptor.ts'
@@ -59,6 +60,7 @@ export interface ActorServerOptions {
   readonly allowedOrigins: readonly string[]
   /** The thread's budget. If absent, the server has its own. */
   readonly memory?: MemoryBudget
+  readonly clock: ServerClock
   readonly meter: Meter
   readonly log: Log
   /** Handles the other HTTP/1.1 requests, such as `/health`, `/version` and `/metrics`. */
@@ -87,7 +89,7 @@ const POLL = methodOf('poll').name
 type PortGrpcOptions = GrpcServerOptions & { readonly slots: ConnectionSlots }
 
 export function grpcOptionsOf(
-  { limits, meter, log }: ActorServerOptions,
+  { limits, clock, meter, log }: Pick<ActorServerOptions, 'limits' | 'clock' | 'meter' | 'log'>,
   { port, gate, callInterceptor = () => undefined, onCompleted }: PortRules,
 ): PortGrpcOptions {
   const slowLog = new SlowLog(log, limits)
@@ -105,6 +107,7 @@ export function grpcOptionsOf(
       latency.record(call)
     },
     slots: new ConnectionSlots({ port, limit: limits.maxConnections, meter, log }),
+    clock,
     meter,
     log,
   }

@@ -46,7 +46,9 @@ import type { PolicyCache } from './iam/state/policy-cache.ts'
 import type { TokenComponents } from './iam/tokens/components.ts'
 import { membershipService } from './membership/service.ts'
 
-export interface ClientServerOptions extends ActorServerOptions {
+/** What the gRPC services of a client port need. None of it is a socket, so the simulator can supply it too. */
+export interface ClientServiceOptions
+  extends Pick<ActorServerOptions, 'actors' | 'tracer' | 'limits' | 'clock' | 'meter' | 'log'> {
   readonly chainfire: Chainfire
   readonly flare: AsyncFlareRouter
   /** Why this node takes no deployed code. */
@@ -67,12 +69,33 @@ export interface ClientServerOptions extends ActorServerOptions {
   readonly hasSpace?: () => Promise<boolean>
 }
 
+export type ClientServerOptions = ClientServiceOptions & ActorServerOptions
+
 export type ClientServer = ActorServer
 
 /** Rejects with the error of `listen`, such as EADDRINUSE or EACCES. */
 export async function openClientServer(deps: ClientServerOptions): Promise<ClientServer> {
+  const { leaders, ...services } = createClientServices(deps)
+  const opened = await openActorServer(deps, {
+    ...services,
+    isOpen: !deps.gate.authorizer,
+    gateways: [etcdJsonGateway(services.server, services.grpcOptions)],
+  })
+  void leaders.run()
+  return {
+    ...opened,
+    async close() {
+      const closed = opened.close()
+      leaders.close()
+      await closed
+    },
+  }
+}
+
+/** Puts all services behind the gate of one gRPC server. The caller must run `leaders` for as long as it serves. */
+export function createClientServices(deps: ClientServiceOptions) {
   const { limits, meter } = deps
-  const leaders = new LeaderMonitor(deps.chainfire, limits.electionMs)
+  const leaders = new LeaderMonitor(deps.chainfire, deps.clock, limits.electionMs)
   const requests = new FlareRequestMetrics(meter)
   const grpcOptions = grpcOptionsOf(deps, {
     port: 'client',
@@ -99,22 +122,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
-  const opened = await openActorServer(deps, {
-    server,
-    port: actors.port,
-    grpcOptions,
-    isOpen: !authorizer,
-    gateways: [etcdJsonGateway(server, grpcOptions)],
-  })
-  void leaders.run()
-  return {
-    ...opened,
-    async close() {
-      const closed = opened.close()
-      leaders.close()
-      await closed
-    },
-  }
+  return { server, port: actors.port, grpcOptions, leaders }
 }
 
 /** Base64 needs 4/3. The rest is for field names and whitespace. */
@@ -134,7 +142,7 @@ export const etcdJsonGateway = (
   })
 
 const chainfireServices = (
-  deps: ClientServerOptions & EtcdServiceDeps,
+  deps: ClientServiceOptions & EtcdServiceDeps,
 ): readonly (readonly Method[])[] => [
   kvService(deps),
   watchService(deps),

@@ -1,10 +1,11 @@
 /** Downloads a backup of the cluster through `Maintenance.Snapshot`. */
 
-import { Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import { BACKUP_FIELD, type BackupField } from '../formats/backup/fields.ts'
 import { MaintenanceDefinition } from '../rpc/proto/etcdserverpb/maintenance.ts'
-import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
+import type { Endpoints } from './endpoints.ts'
 import { CallFailed } from './failure.ts'
+import { StreamSilent } from './stream.ts'
 
 /** One piece of a backup that is being downloaded. The chunks' bytes, joined in order, form the backup file. */
 export interface BackupChunk {
@@ -58,19 +59,19 @@ async function* download(
   needs: BackupField,
 ): AsyncGenerator<BackupChunk> {
   const { fullName, methods } = MaintenanceDefinition
-  const metadata = new Metadata()
-  metadata.set(BACKUP_FIELD, needs)
   // A stream fails at once between two attempts to connect. If the node is still down, it says why.
-  const connection = endpoints.current()
-  await connection.ready(Date.now() + idleMs).catch(() => {})
-  const { stream, endpoint, failure } = endpoints.stream(fullName, methods.snapshot, {}, metadata)
+  await endpoints
+    .current()
+    .ready(idleMs)
+    .catch(() => {})
+  const stream = endpoints.stream(fullName, methods.snapshot, {}, { [BACKUP_FIELD]: needs })
   try {
-    for await (const { blob, remainingBytes } of responsesOf(stream, idleMs)) {
+    for await (const { blob, remainingBytes } of stream.responses(idleMs)) {
       yield { bytes: blob, remainingBytes: Number(remainingBytes) }
     }
   } catch (error) {
-    if (!(error instanceof StreamSilent)) throw failure(error as ServiceError)
+    if (!(error instanceof StreamSilent)) throw error
     const text = `no data for ${idleMs / 1000} s`
-    throw new CallFailed(endpoint, status.DEADLINE_EXCEEDED, text, 'not-done')
+    throw new CallFailed(stream.endpoint, status.DEADLINE_EXCEEDED, text, 'not-done')
   }
 }

@@ -11,6 +11,7 @@ import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
 import { Lease } from './chainfire/lease.ts'
 import { type WatchBatch, type WatchOptions, watch } from './chainfire/watch.ts'
+import type { ClientEnvironment } from './channel.ts'
 import { Deployments } from './deployments.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam/client.ts'
@@ -57,8 +58,12 @@ export class PlasmaClient {
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
 
-  constructor({ endpoints, tls, token, user, timeoutMs = 10_000, onWarning }: ConnectOptions) {
-    this.#endpoints = new Endpoints({ endpoints, tls, token, user, timeoutMs })
+  /** Use `connect` instead. The simulator passes an `environment` with its own channels and clock. @internal */
+  constructor(
+    { endpoints, tls, token, user, timeoutMs = 10_000, onWarning }: ConnectOptions,
+    environment?: ClientEnvironment,
+  ) {
+    this.#endpoints = new Endpoints({ endpoints, tls, token, user, timeoutMs }, environment)
     this.actors = new Actors(this.#endpoints, { timeoutMs, onWarning })
     this.deployments = new Deployments(this.#endpoints)
     this.kv = new Kv(this.#endpoints)

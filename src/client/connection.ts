@@ -1,5 +1,5 @@
 /**
- * The connection to one endpoint. It is replaced when it goes silent, as when a NAT forgets it.
+ * The channel to one endpoint over the network (see `channel.ts`). Its connection is replaced when it goes silent, as when a NAT forgets it.
  *
  * HTTP/2 pings end the calls of a dead connection. They must be rare and patient, so a call that gets no
  * answer also tests the connection, which moves later calls to a new one within seconds.
@@ -14,10 +14,14 @@ import {
   InterceptingCall,
   type Interceptor,
   Metadata,
+  type ServiceError,
   type StatusObject,
   status,
 } from '@grpc/grpc-js'
-import { CallFailed, NOT_SENT_FIELD } from './failure.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Attempt, Channel, ChannelStream, ClientEnvironment, Fields } from './channel.ts'
+import { SYSTEM_CLOCK } from './clock.ts'
+import { CallFailed, failureOf } from './failure.ts'
 import { type ClientTls, contextOptionsOf, findProblem, hostOf } from './handshake.ts'
 
 export const CHANNEL_OPTIONS = {
@@ -46,6 +50,8 @@ const TEST_PATH = '/plasma.v1.Connection/Test'
  * of a node that is stopping, because such a call was refused unprocessed (RFC 9113, 8.7).
  */
 const NO_CONNECTION = 'No connection established'
+/** The monitor adds this field to the status of a call that no server has accepted. */
+const NOT_SENT_FIELD = 'plasma-not-sent'
 
 interface OpenCall {
   /** Whether it has no deadline, and so may never end. */
@@ -55,7 +61,8 @@ interface OpenCall {
   end(code: status, details: string): void
 }
 
-interface Channel {
+/** One gRPC client, and with it at most one connection. */
+interface Link {
   readonly client: Client
   readonly calls: Set<OpenCall>
   /** Counts what has arrived from the server. */
@@ -64,13 +71,13 @@ interface Channel {
 }
 
 /** @internal */
-export class Connection {
+export class Connection implements Channel {
   readonly endpoint: string
   readonly #tls: ClientTls | undefined
   readonly #newClient: () => Client
-  /** The current channel, and the replaced ones that still have calls. */
-  readonly #channels = new Set<Channel>()
-  #channel: Channel
+  /** The current link, and the replaced ones that still have calls. */
+  readonly #links = new Set<Link>()
+  #link: Link
   #diagnosis: Promise<void> | undefined
   /** Why the last attempt to connect failed. */
   #problem: string | undefined
@@ -80,83 +87,129 @@ export class Connection {
     this.endpoint = endpoint
     this.#tls = tls
     this.#newClient = clientFactory(endpoint, tls)
-    this.#channel = this.#open()
+    this.#link = this.#open()
   }
 
-  /** Starts to connect if it is not. */
   get isReady(): boolean {
-    return this.#channel.client.getChannel().getConnectivityState(true) === connectivityState.READY
+    return this.#link.client.getChannel().getConnectivityState(true) === connectivityState.READY
   }
 
-  /** Rejects with `CallFailed`, which proves that a write was not sent. `deadline` is in Unix milliseconds. */
-  async ready(deadline: number): Promise<void> {
-    const until = Math.min(deadline, Date.now() + CONNECT_TIMEOUT_MS)
+  async ready(timeoutMs: number): Promise<void> {
+    const until = Date.now() + Math.min(timeoutMs, CONNECT_TIMEOUT_MS)
     const timer = setTimeout(() => this.#diagnose(), Math.max(0, until - Date.now()) / 2)
-    let channel: Channel
+    let link: Link
     let error: Error | undefined
     do {
-      channel = this.#channel
-      error = await new Promise((resolve) => channel.client.waitForReady(until, resolve))
-    } while (channel !== this.#channel)
+      link = this.#link
+      error = await new Promise((resolve) => link.client.waitForReady(until, resolve))
+    } while (link !== this.#link)
     clearTimeout(timer)
     if (error) throw new CallFailed(this.endpoint, status.UNAVAILABLE, this.#failure(), 'not-done')
     this.#problem = undefined
   }
 
-  /**
-   * Returns the client for one call, and the call's first interceptor. If the connection fails its test
-   * before a `repeatable` call has an answer, the call ends with `UNAVAILABLE`.
-   */
-  prepare(repeatable: boolean): { readonly client: Client; readonly monitor: Interceptor } {
-    const channel = this.#channel
-    return { client: channel.client, monitor: this.#monitor(channel, repeatable) }
+  unary(attempt: Attempt, request: Bytes, onFields?: (fields: Fields) => void): Promise<Bytes> {
+    return new Promise((resolve, reject) => {
+      const call = this.#link.client.makeUnaryRequest(
+        attempt.path,
+        bufferOf,
+        same,
+        request,
+        metadataOf(attempt.fields),
+        this.#optionsOf(attempt),
+        (error, response) => (error ? reject(this.#failureOf(error)) : resolve(response as Bytes)),
+      )
+      if (onFields) call.on('metadata', (fields: Metadata) => onFields(fields.getMap() as Fields))
+    })
   }
 
-  /** Cancels the streams, and lets other calls finish. */
+  stream(attempt: Attempt): ChannelStream {
+    const call = this.#link.client.makeBidiStreamRequest(
+      attempt.path,
+      bufferOf,
+      same,
+      metadataOf(attempt.fields),
+      this.#optionsOf(attempt),
+    )
+    // An iteration that begins after the error would not see it.
+    let failure: CallFailed | undefined
+    call.on('error', (error: ServiceError) => {
+      failure ??= this.#failureOf(error)
+    })
+    async function* responses(): AsyncGenerator<Bytes> {
+      try {
+        yield* call
+      } catch (error) {
+        throw failure ?? error
+      }
+      if (failure !== undefined) throw failure
+    }
+    return {
+      responses: responses(),
+      get isCongested() {
+        return call.writableNeedDrain
+      },
+      send: (request) => void call.write(request),
+      end: () => void call.end(),
+      cancel: () => call.cancel(),
+    }
+  }
+
   close(): void {
     this.#isClosed = true
-    for (const { client, calls } of this.#channels) {
+    for (const { client, calls } of this.#links) {
       for (const call of calls) if (call.isStream) call.end(status.CANCELLED, CLOSED)
       client.close()
     }
   }
 
-  #monitor(channel: Channel, repeatable: boolean): Interceptor {
+  #optionsOf({ timeoutMs, mayAbandon }: Attempt) {
+    const interceptors = [this.#monitor(this.#link, mayAbandon)]
+    return { deadline: Date.now() + timeoutMs, interceptors }
+  }
+
+  #failureOf({ code, details, message, metadata }: ServiceError): CallFailed {
+    if (metadata?.get(NOT_SENT_FIELD).length > 0)
+      return new CallFailed(this.endpoint, code, details, 'not-done')
+    return failureOf(this.endpoint, code, details || message)
+  }
+
+  /**
+   * Returns the interceptor of one call. If the connection fails its test before a `repeatable` call has an answer,
+   * the call ends with `UNAVAILABLE`.
+   */
+  #monitor(link: Link, repeatable: boolean): Interceptor {
     return (options, next) => {
       const inner = next(options)
       const deadline = Number(options.deadline ?? Number.POSITIVE_INFINITY)
-      const { received } = channel
+      const { received } = link
       let deliver = (_: StatusObject): void => {}
       const finish = (result: StatusObject): void => {
-        if (!channel.calls.delete(call)) return
+        if (!link.calls.delete(call)) return
         clearInterval(timer)
-        const isSilent = result.code === status.DEADLINE_EXCEEDED && channel.received === received
-        if (isSilent && isReady(channel)) this.#replace(channel)
-        this.#closeIfUnused(channel)
+        const isSilent = result.code === status.DEADLINE_EXCEEDED && link.received === received
+        if (isSilent && isReady(link)) this.#replace(link)
+        this.#closeIfUnused(link)
         if (result.code === status.UNAVAILABLE && result.details.startsWith(NO_CONNECTION))
           result.metadata.set(NOT_SENT_FIELD, 'true')
-        const isDown = stateOf(channel) === connectivityState.TRANSIENT_FAILURE
+        const isDown = stateOf(link) === connectivityState.TRANSIENT_FAILURE
         if (result.code !== status.UNAVAILABLE || !isDown) deliver(result)
         else void this.#diagnose().then(() => deliver({ ...result, details: this.#failure() }))
       }
-      // gRPC reports no status for a call that ends while it waits for its token.
       const end = (code: status, details: string): void => {
         inner.cancelWithStatus(code, details)
         finish({ code, details, metadata: new Metadata() })
       }
       const isStream = options.method_definition.responseStream && !Number.isFinite(deadline)
       const call: OpenCall = { isStream, mayAbandon: repeatable, end }
-      const timer = setInterval(() => {
-        if (Date.now() > deadline) end(status.DEADLINE_EXCEEDED, 'Deadline exceeded')
-        else this.#test(channel)
-      }, TEST_INTERVAL_MS).unref()
-      channel.calls.add(call)
+      const timer = setInterval(() => this.#test(link), TEST_INTERVAL_MS).unref()
+      link.calls.add(call)
       return new InterceptingCall(inner, {
         start: (metadata, listener, start) => {
           deliver = (result) => listener.onReceiveStatus(result)
           start(metadata, {
             onReceiveMetadata: (fields, forward) => {
-              channel.received++
+              link.received++
               call.mayAbandon = false
               clearInterval(timer)
               forward(fields)
@@ -169,31 +222,31 @@ export class Connection {
     }
   }
 
-  #test(channel: Channel): void {
-    if (this.#isClosed || channel.isUnderTest) return
-    if (!isReady(channel)) {
-      if (channel === this.#channel) void this.#diagnose()
-      else this.#abandon(channel)
+  #test(link: Link): void {
+    if (this.#isClosed || link.isUnderTest) return
+    if (!isReady(link)) {
+      if (link === this.#link) void this.#diagnose()
+      else this.#abandon(link)
       return
     }
-    channel.isUnderTest = true
-    const { received } = channel
+    link.isUnderTest = true
+    const { received } = link
     const options = { deadline: Date.now() + TEST_TIMEOUT_MS }
-    channel.client.makeUnaryRequest(TEST_PATH, same, same, Buffer.alloc(0), options, (error) => {
-      channel.isUnderTest = false
-      if (error?.code !== status.DEADLINE_EXCEEDED) channel.received++
-      if (channel.received === received) this.#abandon(channel)
+    link.client.makeUnaryRequest(TEST_PATH, same, same, Buffer.alloc(0), options, (error) => {
+      link.isUnderTest = false
+      if (error?.code !== status.DEADLINE_EXCEEDED) link.received++
+      if (link.received === received) this.#abandon(link)
     })
   }
 
-  /** gRPC waits forever for a handshake, so its channel is replaced if another handshake succeeds. */
+  /** gRPC waits forever for a handshake, so the link is replaced if another handshake succeeds. */
   #diagnose(): Promise<void> {
     if (this.#isClosed) return Promise.resolve()
-    const channel = this.#channel
+    const link = this.#link
     this.#diagnosis ??= findProblem(this.endpoint, this.#tls).then((problem) => {
       this.#problem = problem
       setTimeout(() => (this.#diagnosis = undefined), CONNECT_TIMEOUT_MS / 2).unref()
-      if (problem === undefined && !isReady(channel)) this.#abandon(channel)
+      if (problem === undefined && !isReady(link)) this.#abandon(link)
     })
     return this.#diagnosis
   }
@@ -204,37 +257,50 @@ export class Connection {
     return `no connection to ${this.endpoint}${reason}`
   }
 
-  #open(): Channel {
+  #open(): Link {
     const calls = new Set<OpenCall>()
-    const channel = { client: this.#newClient(), calls, received: 0, isUnderTest: false }
-    this.#channels.add(channel)
-    return channel
+    const link = { client: this.#newClient(), calls, received: 0, isUnderTest: false }
+    this.#links.add(link)
+    return link
   }
 
-  /** The server may only be slow, so the calls of the old channel go on. */
-  #replace(channel: Channel): void {
-    if (channel === this.#channel && !this.#isClosed) this.#channel = this.#open()
-    this.#closeIfUnused(channel)
+  /** The server may only be slow, so the calls of the old link go on. */
+  #replace(link: Link): void {
+    if (link === this.#link && !this.#isClosed) this.#link = this.#open()
+    this.#closeIfUnused(link)
   }
 
-  #abandon(channel: Channel): void {
-    this.#replace(channel)
+  #abandon(link: Link): void {
+    this.#replace(link)
     const text = `the connection to ${this.endpoint} went silent`
-    for (const call of channel.calls) if (call.mayAbandon) call.end(status.UNAVAILABLE, text)
+    for (const call of link.calls) if (call.mayAbandon) call.end(status.UNAVAILABLE, text)
   }
 
-  #closeIfUnused(channel: Channel): void {
-    if (channel === this.#channel || channel.calls.size > 0) return
-    if (this.#channels.delete(channel)) channel.client.close()
+  #closeIfUnused(link: Link): void {
+    if (link === this.#link || link.calls.size > 0) return
+    if (this.#links.delete(link)) link.client.close()
   }
+}
+
+/** The environment of a client in a real program: the network, and the system's clock. @internal */
+export const SYSTEM_ENVIRONMENT: ClientEnvironment = {
+  clock: SYSTEM_CLOCK,
+  openChannel: (endpoint, tls) => new Connection(endpoint, tls),
 }
 
 const CLOSED = 'the client is closed'
 
 const same = (bytes: Buffer): Buffer => bytes
+const bufferOf = (bytes: Bytes): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-const stateOf = ({ client }: Channel) => client.getChannel().getConnectivityState(false)
-const isReady = (channel: Channel): boolean => stateOf(channel) === connectivityState.READY
+function metadataOf(fields: Fields): Metadata {
+  const metadata = new Metadata()
+  for (const [name, value] of Object.entries(fields)) metadata.set(name, value)
+  return metadata
+}
+
+const stateOf = ({ client }: Link) => client.getChannel().getConnectivityState(false)
+const isReady = (link: Link): boolean => stateOf(link) === connectivityState.READY
 
 function clientFactory(endpoint: string, tls: ClientTls | undefined): () => Client {
   if (!tls) return () => new Client(endpoint, credentials.createInsecure(), CHANNEL_OPTIONS)

@@ -1,7 +1,7 @@
 /** Deploys bundles of durable actors, and lists and rolls back deployments. */
 
 import { hash } from 'node:crypto'
-import type { ServiceError } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import { copyBytes } from '../base/bytes.ts'
 import { deepCopy } from '../base/deep-copy.ts'
 import { CHUNK_BYTES } from '../core/durable/deployments.ts'
@@ -12,8 +12,9 @@ import {
   type DeployRequest,
   type NodeProgress,
 } from '../rpc/proto/plasma/v1/deploy.ts'
-import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
+import type { Endpoints } from './endpoints.ts'
 import { CallFailed } from './failure.ts'
+import { StreamSilent } from './stream.ts'
 
 export { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../core/durable/deployments.ts'
 export { describeFinding } from '../core/durable/findings.ts'
@@ -108,7 +109,7 @@ export class Deployments {
   async #trySwitch(target: Target, options: DeployOptions): Promise<DeployResult> {
     const { removeKinds = false, check = '' } = options
     const method = check === 'only' ? methods.check : methods.deploy
-    const { stream, failure } = this.#endpoints.stream(fullName, method, {
+    const stream = this.#endpoints.stream(fullName, method, {
       ...target,
       removeKinds,
       check,
@@ -116,8 +117,7 @@ export class Deployments {
     const nodes = new Map<string, NodeProgress>()
     let report: CheckReport | undefined
     try {
-      for await (const { progress, deployment, isUnchanged, check, zod } of responsesOf(
-        stream,
+      for await (const { progress, deployment, isUnchanged, check, zod } of stream.responses(
         IDLE_MS,
       )) {
         if (deployment)
@@ -129,9 +129,9 @@ export class Deployments {
         options.onProgress?.(progress)
       }
     } catch (error) {
-      if (!(error instanceof StreamSilent)) throw failure(error as ServiceError)
+      if (!(error instanceof StreamSilent)) throw error
     }
     const details = 'deploy: undetermined: the node stopped responding; check the history'
-    throw failure({ code: 2, details } as ServiceError)
+    throw new CallFailed(stream.endpoint, status.UNKNOWN, details, 'unknown')
   }
 }

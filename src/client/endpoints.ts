@@ -1,28 +1,33 @@
 /**
- * The gRPC connections to a cluster, with failover and retries. Reads are always retried. A write
+ * The channels to a cluster's endpoints (see `channel.ts`), with credentials, failover and retries. Reads are always retried. A write
  * is retried only if it certainly was not applied, or if it is idempotent.
  */
 
-import {
-  type ClientDuplexStream,
-  type ClientReadableStream,
-  InterceptingCall,
-  type Interceptor,
-  Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
+import type { Bytes } from '../base/bytes.ts'
 import { deepCopy } from '../base/deep-copy.ts'
 import { PROOF_FIELD } from '../formats/local-proof.ts'
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
-import { Connection } from './connection.ts'
-import { CallFailed, failureOf } from './failure.ts'
+import type { Attempt, Channel, ClientEnvironment, Fields } from './channel.ts'
+import { type ClientClock, sleep } from './clock.ts'
+import { SYSTEM_ENVIRONMENT } from './connection.ts'
+import {
+  bearerFields,
+  bearerSource,
+  type Credential,
+  type CredentialSource,
+  credentialFailure,
+  NO_CREDENTIAL,
+  type TokenSource,
+} from './credentials.ts'
+import { CallFailed } from './failure.ts'
 import type { ClientTls } from './handshake.ts'
 import { answerChallenge } from './local-proof.ts'
 import { PasswordLogin, type UserCredentials } from './password-login.ts'
+import { Stream } from './stream.ts'
 
-export type { ClientTls }
+export type { ClientTls, TokenSource }
 
 /** A method of a generated service definition. */
 export interface UnaryMethod<Request, Response> {
@@ -35,8 +40,8 @@ export interface UnaryMethod<Request, Response> {
 export interface RouteHint {
   /** The endpoint for the first attempt, if it is connected. */
   readonly preferred: string | undefined
-  readonly fields: Readonly<Record<string, string>>
-  onMetadata(fields: Metadata): void
+  readonly fields: Fields
+  onMetadata(fields: Fields): void
   /** Called if the preferred endpoint does not respond. */
   onUnreachable(): void
 }
@@ -85,7 +90,7 @@ export interface WriteResult<Response> {
 interface Call<Response> {
   readonly path: string
   readonly responseType: UnaryMethod<unknown, Response>['responseType']
-  readonly encoded: Buffer
+  readonly encoded: Bytes
   readonly repeatable: boolean
   readonly options: CallOptions
 }
@@ -94,55 +99,6 @@ interface Call<Response> {
 type AttemptResult<Response> =
   | { readonly response: Response; readonly maybeApplied: boolean; readonly failure: undefined }
   | { readonly maybeApplied: boolean; readonly failure: CallFailed }
-
-/** @internal */
-export interface ResponseStream<Response, Stream = ClientReadableStream<Response>> {
-  readonly stream: Stream
-  readonly endpoint: string
-  /** Moves later requests to another endpoint. */
-  failOver(): void
-  failure(error: ServiceError): CallFailed
-}
-
-/** A stream delivered nothing for too long. */
-export class StreamSilent extends Error {}
-
-/**
- * Yields the responses of a stream, and cancels it at the end. Throws `StreamSilent` after waiting
- * `idleMs` for one, and otherwise gRPC's errors.
- * @internal
- */
-export async function* responsesOf<Response>(
-  stream: ClientReadableStream<Response>,
-  idleMs: number,
-): AsyncGenerator<Response, void, void> {
-  let isSilent = false
-  const startTimer = () =>
-    setTimeout(() => {
-      isSilent = true
-      stream.cancel()
-    }, idleMs)
-  let timer = startTimer()
-  try {
-    for await (const response of stream) {
-      clearTimeout(timer)
-      yield response
-      timer = startTimer()
-    }
-  } catch (error) {
-    throw isSilent ? new StreamSilent() : error
-  } finally {
-    clearTimeout(timer)
-    // Cancelling reports an error, which nothing waits for any more.
-    stream.on('error', () => {}).cancel()
-  }
-}
-
-/**
- * A token or API key, or a function that returns the current one. The function is called before every request.
- * Concurrent calls to actors may share one request.
- */
-export type TokenSource = string | (() => Promise<string>)
 
 export interface EndpointsOptions {
   /** `host:port`, optionally prefixed with `http://` or `https://`. */
@@ -163,53 +119,59 @@ const MAX_ABANDONED_BYTES = 64 * 1024
 const MAX_CHALLENGES = 4
 
 export class Endpoints {
+  /** Everything above the channels takes its time from this clock. @internal */
+  readonly clock: ClientClock
   readonly #options: EndpointsOptions
-  readonly #clients: readonly Connection[]
+  readonly #channels: readonly Channel[]
   readonly #login: PasswordLogin | undefined
-  /** Adds the credential, if there is one. */
-  readonly #interceptors: readonly Interceptor[]
+  readonly #credentials: CredentialSource | undefined
   readonly #closeListeners = new Set<() => void>()
   /** The answer to each endpoint's last challenge. No other endpoint may see it. */
   readonly #proofs = new Map<string, string>()
   #current = 0
   #isClosed = false
 
-  constructor(options: EndpointsOptions) {
+  constructor(
+    options: EndpointsOptions,
+    { clock, openChannel }: ClientEnvironment = SYSTEM_ENVIRONMENT,
+  ) {
     if (options.endpoints.length === 0) throw new Error('a client needs at least one endpoint')
     options = deepCopy(options)
+    this.clock = clock
     this.#options = options
     const { token, user } = options
     const { fullName, methods } = AuthDefinition
-    const login =
+    this.#login =
       user &&
-      new PasswordLogin((fields) => this.read(fullName, methods.authenticate, user, { fields }))
-    this.#login = login
-    const interceptor = login?.interceptor ?? (token && bearerInterceptor(token))
-    this.#interceptors = interceptor ? [interceptor] : []
-    this.#clients = options.endpoints.map((given) => {
+      new PasswordLogin(
+        (fields) => this.read(fullName, methods.authenticate, user, { fields }),
+        clock,
+      )
+    this.#credentials = this.#login?.credentialFor ?? (token ? bearerSource(token) : undefined)
+    this.#channels = options.endpoints.map((given) => {
       const [scheme, endpoint] = given.includes('://')
         ? given.replace(/\/$/, '').split('://')
         : ['', given]
       const secure = scheme === '' ? options.tls !== undefined : scheme === 'https'
-      return new Connection(endpoint as string, secure ? (options.tls ?? {}) : undefined)
+      return openChannel(endpoint as string, secure ? (options.tls ?? {}) : undefined)
     })
   }
 
   get names(): readonly string[] {
-    return this.#clients.map(({ endpoint }) => endpoint)
+    return this.#channels.map(({ endpoint }) => endpoint)
   }
 
   get isClosed(): boolean {
     return this.#isClosed
   }
 
-  /** The connection that the next request uses. @internal */
-  current(): Connection {
-    return this.#clients[this.#current] as Connection
+  /** The channel that the next request uses. @internal */
+  current(): Channel {
+    return this.#channels[this.#current] as Channel
   }
 
   rotate(): void {
-    this.#current = (this.#current + 1) % this.#clients.length
+    this.#current = (this.#current + 1) % this.#channels.length
   }
 
   /**
@@ -240,40 +202,39 @@ export class Endpoints {
     }
   }
 
-  /** Opens a server stream on the current endpoint. @internal */
+  /** Opens a stream of responses to one request, on the current endpoint. @internal */
   stream<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
-    metadata = new Metadata(),
-  ): ResponseStream<Response> {
-    const connection = this.current()
-    const { client, interceptors } = this.#prepare(connection, true)
-    const stream = client.makeServerStreamRequest(
-      pathOf(service, method),
-      (bytes: Buffer) => bytes,
-      (bytes: Buffer) => method.responseType.decode(bytes),
-      encodeRequest(connection, method, request),
-      this.#withProof(connection, metadata),
-      { interceptors },
-    )
-    return this.#streamOn(connection, stream)
+    fields: Fields = {},
+  ): Stream<Request, Response> {
+    const stream = this.duplex(service, method, fields)
+    try {
+      stream.send(request)
+    } catch (error) {
+      stream.cancel()
+      throw error
+    }
+    stream.end()
+    return stream
   }
 
   /** Opens a bidirectional stream on the current endpoint. @internal */
   duplex<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
-  ): ResponseStream<Response, ClientDuplexStream<Request, Response>> {
-    const connection = this.current()
-    const { client, interceptors } = this.#prepare(connection, true)
-    const stream = client.makeBidiStreamRequest(
-      pathOf(service, method),
-      (request: Request) => Buffer.from(encodeMessage(method.requestType, request)),
-      (bytes: Buffer) => method.responseType.decode(bytes),
-      { interceptors },
-    )
-    return this.#streamOn(connection, stream)
+    fields: Fields = {},
+  ): Stream<Request, Response> {
+    const channel = this.current()
+    const path = pathOf(service, method)
+    const credential = this.#credentialFor(channel, path, fields, Number.POSITIVE_INFINITY)
+    return this.#open(channel, method, credential, {
+      path,
+      fields,
+      timeoutMs: Number.POSITIVE_INFINITY,
+      mayAbandon: true,
+    })
   }
 
   /** Retries across endpoints until the deadline. Rejects with `CallFailed`. */
@@ -317,10 +278,8 @@ export class Endpoints {
     timeoutMs: number,
   ): Promise<Response> {
     const call = this.#callOf(service, method, request, false, {})
-    const deadline = Date.now() + timeoutMs
-    return await this.#once(deadline, (connection) =>
-      this.#unary(connection, call, deadline, false),
-    )
+    const deadline = this.clock.nowMs() + timeoutMs
+    return await this.#once(deadline, (channel) => this.#unary(channel, call, deadline, false))
   }
 
   /** Like `attempt`, for a method that streams its responses. Resolves after the last one. */
@@ -331,22 +290,19 @@ export class Endpoints {
     timeoutMs: number,
     onResponse: (response: Response, endpoint: string) => void,
   ): Promise<void> {
-    const deadline = Date.now() + timeoutMs
-    return this.#once(deadline, (connection) => {
-      const { endpoint } = connection
-      const { client, interceptors } = this.#prepare(connection, false)
-      const stream = client.makeServerStreamRequest(
-        pathOf(service, method),
-        (bytes: Buffer) => bytes,
-        (bytes: Buffer) => method.responseType.decode(bytes),
-        encodeRequest(connection, method, request),
-        { deadline, interceptors },
-      )
-      stream.on('data', (response: Response) => onResponse(response, endpoint))
-      return new Promise((resolve, reject) => {
-        stream.on('error', (error: ServiceError) => reject(failureOf(endpoint, error)))
-        stream.on('end', resolve)
-      })
+    const deadline = this.clock.nowMs() + timeoutMs
+    const path = pathOf(service, method)
+    return this.#once(deadline, async (channel) => {
+      const credential = await this.#credentialFor(channel, path, {}, deadline)
+      const attempt = { path, fields: {}, timeoutMs: this.#leftMs(deadline), mayAbandon: false }
+      const stream = this.#open(channel, method, credential, attempt)
+      try {
+        stream.send(request)
+        stream.end()
+        for await (const response of stream.responses()) onResponse(response, channel.endpoint)
+      } finally {
+        stream.cancel()
+      }
     })
   }
 
@@ -355,7 +311,7 @@ export class Endpoints {
     if (outcome !== 'refused' && endpoint === this.current().endpoint) this.rotate()
   }
 
-  /** Closing a connection does not end its streams. Returns a function that removes the listener. */
+  /** Calls the listener when the client is closed. Returns a function that removes the listener. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener)
     return () => void this.#closeListeners.delete(listener)
@@ -364,30 +320,35 @@ export class Endpoints {
   close(): void {
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()
-    for (const connection of this.#clients) connection.close()
+    for (const channel of this.#channels) channel.close()
   }
 
-  #streamOn<Stream>(connection: Connection, stream: Stream) {
-    const failOver = (): void => {
-      if (connection === this.current()) this.rotate()
-    }
-    const { endpoint } = connection
-    return {
-      stream,
-      endpoint,
-      failOver,
-      failure: (error: ServiceError) => failureOf(endpoint, error),
-    }
+  #open<Request, Response>(
+    channel: Channel,
+    method: UnaryMethod<Request, Response>,
+    credential: Credential | Promise<Credential>,
+    attempt: Attempt,
+  ): Stream<Request, Response> {
+    return new Stream({
+      endpoint: channel.endpoint,
+      clock: this.clock,
+      credential,
+      open: (each) =>
+        channel.stream({ ...attempt, fields: this.#fieldsOf(channel, attempt.fields, each) }),
+      encode: (request) => encodeRequest(channel, method, request),
+      decode: (bytes) => decodeResponse(channel, method.responseType, bytes),
+      failOver: () => {
+        if (channel === this.current()) this.rotate()
+      },
+    })
   }
 
-  async #once<T>(deadline: number, send: (connection: Connection) => Promise<T>): Promise<T> {
-    const connection = this.current()
-    if (this.#isClosed) {
-      throw new CallFailed(connection.endpoint, status.CANCELLED, 'the client is closed', 'refused')
-    }
+  async #once<T>(deadline: number, send: (channel: Channel) => Promise<T>): Promise<T> {
+    const channel = this.current()
+    if (this.#isClosed) throw closedFailure(channel.endpoint)
     try {
-      await connection.ready(deadline)
-      return await send(connection)
+      await channel.ready(this.#leftMs(deadline))
+      return await send(channel)
     } catch (error) {
       if (error instanceof CallFailed) this.failOverAfter(error)
       throw error
@@ -405,7 +366,7 @@ export class Endpoints {
     return {
       path: pathOf(service, method),
       responseType: method.responseType,
-      encoded: encodeRequest(this.#selectConnection(options.endpoint), method, request),
+      encoded: encodeRequest(this.#selectChannel(options.endpoint), method, request),
       repeatable,
       options: deepCopy(options),
     }
@@ -414,95 +375,112 @@ export class Endpoints {
   async #callWithRetries<Response>(call: Call<Response>): Promise<AttemptResult<Response>> {
     const { repeatable, options } = call
     const { endpoint, route } = options
-    const deadline = Date.now() + (options.timeoutMs ?? this.#options.timeoutMs)
-    let readyConnection =
-      endpoint === undefined ? this.#readyConnection(route?.preferred) : undefined
+    const deadline = this.clock.nowMs() + (options.timeoutMs ?? this.#options.timeoutMs)
+    let readyChannel = endpoint === undefined ? this.#readyChannel(route?.preferred) : undefined
     const needsNewLogin = this.loginCheck()
     const isAnswered = this.challengeCheck()
     // Only once, so that a server which is merely slow gets the rest of the time.
     let mayAbandon = repeatable && options.retry !== false
-    for (let maybeApplied = false; ; readyConnection = undefined) {
-      const connection = readyConnection ?? this.#selectConnection(endpoint)
+    for (let maybeApplied = false; ; readyChannel = undefined) {
+      const channel = readyChannel ?? this.#selectChannel(endpoint)
       try {
-        await connection.ready(deadline)
+        await channel.ready(this.#leftMs(deadline))
         const tryMs = repeatable ? (options.tryMs ?? Infinity) : Infinity
-        const until = Math.min(deadline, Date.now() + tryMs)
-        const response = await this.#unary(connection, call, until, mayAbandon)
+        const until = Math.min(deadline, this.clock.nowMs() + tryMs)
+        const response = await this.#unary(channel, call, until, mayAbandon)
         return { response, maybeApplied, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
         if (needsNewLogin(error) || isAnswered(error)) continue
-        if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
+        if (readyChannel !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
         const movesOn = retries || (repeatable && RETRYABLE_CODES.has(error.code))
         // When concurrent requests fail together, only the first one rotates the endpoint.
-        if (movesOn && endpoint === undefined && connection === this.current()) this.rotate()
+        if (movesOn && endpoint === undefined && channel === this.current()) this.rotate()
         if (!retries) return { maybeApplied, failure: error }
         maybeApplied ||= error.outcome === 'unknown'
         mayAbandon &&= !maybeApplied
-        await new Promise((resolve) => setTimeout(resolve, BACKOFF_MS))
+        await sleep(this.clock, BACKOFF_MS)
       }
     }
   }
 
-  #unary<Response>(
-    connection: Connection,
+  async #unary<Response>(
+    channel: Channel,
     { path, responseType, encoded, options }: Call<Response>,
     deadline: number,
     mayAbandon: boolean,
   ): Promise<Response> {
-    const { route, credential } = options
-    const metadata = new Metadata()
-    if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
-    for (const [name, value] of Object.entries({ ...route?.fields, ...options.fields }))
-      metadata.set(name, value)
-    const isSmall = encoded.length <= MAX_ABANDONED_BYTES
-    const { client, interceptors } = this.#prepare(connection, mayAbandon && isSmall)
-    return new Promise((resolve, reject) => {
-      const call = client.makeUnaryRequest(
-        path,
-        (bytes: Buffer) => bytes,
-        (bytes: Buffer) => responseType.decode(bytes),
-        encoded,
-        this.#withProof(connection, metadata),
-        { deadline, interceptors },
-        (error: ServiceError | null, response?: Response) => {
-          if (error) reject(failureOf(connection.endpoint, error))
-          else resolve(response as Response)
-        },
-      )
-      if (route !== undefined) call.on('metadata', (fields: Metadata) => route.onMetadata(fields))
-    })
+    const { route, credential: own } = options
+    const given = {
+      ...(own && bearerFields(channel.endpoint, own.token)),
+      ...route?.fields,
+      ...options.fields,
+    }
+    const credential = await this.#credentialFor(channel, path, given, deadline)
+    const attempt = {
+      path,
+      fields: this.#fieldsOf(channel, given, credential),
+      timeoutMs: this.#leftMs(deadline),
+      mayAbandon: mayAbandon && encoded.length <= MAX_ABANDONED_BYTES,
+    }
+    try {
+      const response = await channel.unary(attempt, encoded, route?.onMetadata)
+      return decodeResponse(channel, responseType, response)
+    } catch (error) {
+      if (error instanceof CallFailed) credential.onError?.(error.message)
+      throw error
+    }
   }
 
-  #withProof({ endpoint }: Connection, metadata: Metadata): Metadata {
+  /** The promise rejects with `CallFailed` if no credential is available by the deadline, or if the client is closed first. */
+  #credentialFor(
+    { endpoint }: Channel,
+    path: string,
+    fields: Fields,
+    deadline: number,
+  ): Credential | Promise<Credential> {
+    const hasOwn = 'authorization' in fields
+    const credential = (hasOwn ? undefined : this.#credentials?.(path, fields)) ?? NO_CREDENTIAL
+    if (!(credential instanceof Promise)) return credential
+    const { promise, resolve, reject } = Promise.withResolvers<Credential>()
+    credential.then(resolve, (error: unknown) => reject(credentialFailure(endpoint, error)))
+    const onDeadline = (): void => {
+      const text = 'the deadline passed while the call waited for its token or login'
+      reject(new CallFailed(endpoint, status.DEADLINE_EXCEEDED, text, 'not-done'))
+    }
+    // A call with a deadline may finish after `close`, but a lasting stream may not.
+    const stopWaiting = Number.isFinite(deadline)
+      ? this.clock.after(this.#leftMs(deadline), onDeadline)
+      : this.onClose(() => reject(closedFailure(endpoint)))
+    return promise.finally(stopWaiting)
+  }
+
+  /** Returns all metadata of an attempt. */
+  #fieldsOf({ endpoint }: Channel, given: Fields, credential: Credential): Fields {
     const proof = this.#proofs.get(endpoint)
-    if (proof === undefined) return metadata
-    const copy = metadata.clone()
-    copy.set(PROOF_FIELD, proof)
-    return copy
+    return { ...given, ...credential.fields, ...(proof !== undefined && { [PROOF_FIELD]: proof }) }
   }
 
-  #prepare(connection: Connection, repeatable: boolean) {
-    const { client, monitor } = connection.prepare(repeatable)
-    return { client, interceptors: [monitor, ...this.#interceptors] }
+  #leftMs(deadline: number): number {
+    return deadline - this.clock.nowMs()
   }
 
   #shouldRetry(error: CallFailed, repeatable: boolean, deadline: number): boolean {
-    if (this.#isClosed || Date.now() + MIN_RETRY_BUDGET_MS >= deadline) return false
+    if (this.#isClosed || this.clock.nowMs() + MIN_RETRY_BUDGET_MS >= deadline) return false
     if (error.outcome === 'not-done') return true
     return repeatable && (RETRYABLE_CODES.has(error.code) || error.isUndetermined)
   }
 
-  /** Returns the connection only if it is ready now. */
-  #readyConnection(endpoint: string | undefined): Connection | undefined {
-    const found = this.#clients.find((connection) => connection.endpoint === endpoint)
+  /** Returns the channel only if it is ready now. */
+  #readyChannel(endpoint: string | undefined): Channel | undefined {
+    const found = this.#channels.find((channel) => channel.endpoint === endpoint)
     return found?.isReady ? found : undefined
   }
 
-  #selectConnection(endpoint: string | undefined): Connection {
+  #selectChannel(endpoint: string | undefined): Channel {
     if (endpoint === undefined) return this.current()
-    const found = this.#clients.find((connection) => connection.endpoint === endpoint)
+    const found = this.#channels.find((channel) => channel.endpoint === endpoint)
     if (!found) throw new Error(`${endpoint} is not one of this client's endpoints`)
     return found
   }
@@ -511,26 +489,8 @@ export class Endpoints {
 const pathOf = (service: string, { name }: { readonly name: string }): string =>
   `/${service}/${name}`
 
-/** Adds the bearer token to every request and stream that has none. */
-const bearerInterceptor =
-  (token: TokenSource): Interceptor =>
-  (options, next) =>
-    new InterceptingCall(next(options), {
-      start(metadata, listener, start) {
-        if (metadata.get('authorization').length > 0) return start(metadata, listener)
-        const send = (current: string): void => {
-          metadata.set('authorization', `Bearer ${current}`)
-          start(metadata, listener)
-        }
-        if (typeof token === 'string') return send(token)
-        token()
-          .then(send)
-          .catch((error: unknown) => {
-            const details = `no token is available: ${error instanceof Error ? error.message : error}`
-            listener.onReceiveStatus({ code: status.UNAUTHENTICATED, details, metadata })
-          })
-      },
-    })
+const closedFailure = (endpoint: string): CallFailed =>
+  new CallFailed(endpoint, status.CANCELLED, 'the client is closed', 'refused')
 
 /** The statuses after which an idempotent request is retried. */
 const RETRYABLE_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
@@ -540,23 +500,28 @@ const RETRYABLE_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXC
  * undetermined.
  */
 function encodeRequest<Request>(
-  connection: Connection,
+  channel: Channel,
   method: UnaryMethod<Request, unknown>,
   request: Request,
-): Buffer {
+): Bytes {
   try {
     return Buffer.from(encodeMessage(method.requestType, request))
   } catch (error) {
     const text = `the ${method.name} request is invalid: ${(error as Error).message}`
-    throw new CallFailed(connection.endpoint, status.INVALID_ARGUMENT, text, 'refused')
+    throw new CallFailed(channel.endpoint, status.INVALID_ARGUMENT, text, 'refused')
   }
 }
 
-/** Longer metadata could make the server close the connection, which other calls share. */
-const TOKEN = /^[!-~]{1,8192}$/
-
-function bearerOf({ endpoint }: Connection, { token }: CredentialOptions): string {
-  if (typeof token === 'string' && TOKEN.test(token)) return `Bearer ${token}`
-  const text = 'the token of this call is empty or malformed'
-  throw new CallFailed(endpoint, status.UNAUTHENTICATED, text, 'refused')
+/** The server has answered, but the answer is unreadable, so the outcome of a write is unknown. */
+function decodeResponse<Response>(
+  { endpoint }: Channel,
+  type: UnaryMethod<unknown, Response>['responseType'],
+  bytes: Bytes,
+): Response {
+  try {
+    return type.decode(bytes)
+  } catch (error) {
+    const text = `the response is malformed: ${(error as Error).message}`
+    throw new CallFailed(endpoint, status.INTERNAL, text, 'unknown')
+  }
 }

@@ -1,6 +1,6 @@
 /** Request failures, classified by whether the request may have been applied. */
 
-import { type ServiceError, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 
 /**
  * - `refused`: the cluster rejected the request.
@@ -54,24 +54,9 @@ const NOT_APPLIED_MESSAGES = new Set(['etcdserver: no leader', 'etcdserver: too 
 /** Chainfire's error for a write whose response is too large to send. It must not look like a refusal. */
 const APPLIED_PREFIX = 'etcdserver: the write was applied'
 
-/** The client adds this field to the status of a call that no server has accepted. @internal */
-export const NOT_SENT_FIELD = 'plasma-not-sent'
-
-/** @internal */
-export function failureOf(
-  endpoint: string,
-  error: Pick<ServiceError, 'code' | 'details' | 'message'> &
-    Partial<Pick<ServiceError, 'metadata'>>,
-): CallFailed {
-  const text = error.details || error.message
-  const isUnsent = Boolean(error.metadata?.get(NOT_SENT_FIELD).length)
-  return new CallFailed(
-    endpoint,
-    error.code,
-    text,
-    isUnsent ? 'not-done' : outcomeOf(error.code, text),
-  )
-}
+/** Returns the failure of a call that was sent, and has ended with this gRPC status. @internal */
+export const failureOf = (endpoint: string, code: number, text: string): CallFailed =>
+  new CallFailed(endpoint, code, text, outcomeOf(code, text))
 
 /** All services but etcd's prefix their status messages with a reason. */
 const REASON_PREFIX = /^(?:actor|backup|deploy|flaredb|iam|membership): ([a-z-]+): /

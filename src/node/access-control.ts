@@ -23,10 +23,11 @@ import { createTokenComponents, type TokenComponents } from '../api/iam/tokens/c
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { replaceKeysAfterRemoval } from '../api/membership/key-replacement.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
-import type { Clock, Log, Meter } from '../base/ports.ts'
+import type { Clock, Log, Meter, RandomBytes } from '../base/ports.ts'
 import type { JobCalls } from '../core/durable/bulk.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { memberNamed } from '../core/membership/roster.ts'
+import { SERVER_CLOCK, type ServerClock } from '../rpc/clock.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
 import type { NodeMembership } from './cluster/membership.ts'
@@ -49,16 +50,35 @@ export interface AccessControl {
 export interface AccessControlDeps {
   readonly external: ExternalCaller
   readonly meter: Meter
-  readonly clock: Clock
   readonly roster: () => Roster | undefined
 }
 
+/** The sources of time, secrets and issuers' keys, which the simulator replaces. */
+export interface AccessEnvironment {
+  readonly clock: ServerClock
+  readonly randomBytes: RandomBytes
+  readonly fetch: typeof fetchJson
+}
+
+const SYSTEM_ENVIRONMENT: AccessEnvironment = {
+  clock: SERVER_CLOCK,
+  randomBytes: secureRandomBytes,
+  fetch: fetchJson,
+}
+
+type AccessSpec = Pick<
+  NodeSpec,
+  'tree' | 'maxStalenessMs' | 'callsPerSecond' | 'tokens' | 'audit' | 'configured'
+>
+
 export function createAccessControl(
-  spec: NodeSpec,
-  { external, meter, clock, roster }: AccessControlDeps,
+  spec: AccessSpec,
+  { external, meter, roster }: AccessControlDeps,
+  environment = SYSTEM_ENVIRONMENT,
 ): AccessControl {
+  const { clock } = environment
   const policy = policyCache(spec, external, roster)
-  const common = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
+  const common = { ...environment, meter }
   const bootstrap = new Bootstrap({ ...common, policy })
   const audit = createAuditClient(spec, external, roster)
   const tokens = createTokenComponents({ ...spec.tokens, ...common, policy, bootstrap, audit })
@@ -66,7 +86,7 @@ export function createAccessControl(
   const callsPerSecond = () => spec.callsPerSecond
   const deployments = spec.tree.flare && new DeploymentStore(policy.store)
   const catalog = new Catalog(spec.configured, deployments)
-  const deps = audit && { audit, meter, callsPerSecond, kinds: catalog }
+  const deps = audit && { audit, meter, clock, callsPerSecond, kinds: catalog }
   const gate =
     deps &&
     withBackupGate(
@@ -78,7 +98,7 @@ export function createAccessControl(
 }
 
 function createAuditClient(
-  { tree, audit: buffer }: NodeSpec,
+  { tree, audit: buffer }: AccessSpec,
   external: ExternalCaller,
   roster: () => Roster | undefined,
 ): AuditClient | undefined {

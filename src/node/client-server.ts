@@ -22,6 +22,7 @@ import { SharedSurvey } from '../api/membership/shared-survey.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { packageFile } from '../package/own-files.ts'
+import { SERVER_CLOCK } from '../rpc/clock.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { HttpGuard } from '../rpc/http.ts'
 import { headerFieldsOf } from '../rpc/http1-streams.ts'
@@ -154,6 +155,7 @@ export function actorOptions(
     },
     Transport: Http2Transport,
     allowedOrigins: spec.allowedOrigins,
+    clock: SERVER_CLOCK,
     meter,
     log,
   }
@@ -173,11 +175,7 @@ export async function startClientServer(
   const { tree, client } = spec
   const { log, meter, platform } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
-  const access = createAccessControl(spec, {
-    ...ready,
-    clock: platform.clock,
-    roster,
-  })
+  const access = createAccessControl(spec, { ...ready, roster })
   const { policy, tokens, audit } = access
   const flare = flareRouter(spec, ready.external, thread)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)

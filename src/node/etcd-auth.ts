@@ -12,6 +12,7 @@ import { withLocalProof } from '../api/gate/local-proof-gate.ts'
 import type { Log } from '../base/ports.ts'
 import { ROOT } from '../core/chainfire/auth/state.ts'
 import type { Roster } from '../core/membership/roster.ts'
+import { SERVER_CLOCK } from '../rpc/clock.ts'
 import { Code, Status } from '../rpc/grpc/status.ts'
 import type { Peer } from '../rpc/transport.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
@@ -30,7 +31,7 @@ const RETRY_MS = 1_000
 export function startEtcdAuth(
   spec: NodeSpec,
   shard: number,
-  { external, platform, meter, log }: ReadyShard,
+  { external, meter, log }: ReadyShard,
   roster: () => Roster | undefined,
 ): EtcdAuth {
   const { tls } = spec.inviter
@@ -54,7 +55,7 @@ export function startEtcdAuth(
     baseGate,
     namesUser: certificateFilter(spec, log),
     isRemote,
-    clock: platform.clock,
+    clock: SERVER_CLOCK,
     randomBytes: secureRandomBytes,
     meter,
   })

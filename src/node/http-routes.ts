@@ -98,7 +98,6 @@ export function startHttpAccessControl({
   const accessControl = createAccessControl(spec, {
     external,
     meter: thread.meter,
-    clock: SYSTEM_CLOCK,
     roster: thread.roster,
   })
   if (accessControl.gate !== undefined) accessControl.policy.poller.ensurePolling()

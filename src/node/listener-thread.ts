@@ -42,7 +42,7 @@ async function startUsersServer(
   const { platform, meter, log } = ready
   const { address, port, maxConnections } = must(spec.usersPort, 'the node has a port for users')
   const { roster } = rosterAccess
-  const access = createAccessControl(spec, { ...ready, clock: platform.clock, roster })
+  const access = createAccessControl(spec, { ...ready, roster })
   const authorizer = access.gate?.authorizer
   // The policy admits nobody here, but says which projects exist.
   if (authorizer !== undefined) access.policy.poller.ensurePolling()

@@ -26,7 +26,7 @@ export const routerTimeoutMs = ({ limits }: NodeSpec['tree']): number =>
   limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
 
 export function chainfireRouter(
-  { tree }: NodeSpec,
+  { tree }: Pick<NodeSpec, 'tree'>,
   shard: number,
   external: ExternalCaller,
   group: GroupId = CHAINFIRE,
@@ -39,7 +39,7 @@ export function chainfireRouter(
 
 /** A router without `rosters` uses only the formats that every supported release has. */
 export function flareRouter(
-  { tree }: NodeSpec,
+  { tree }: Pick<NodeSpec, 'tree'>,
   external: ExternalCaller,
   rosters?: Pick<NodeActorDeps, 'confirmedRoster'>,
 ): AsyncFlareRouter {
@@ -51,7 +51,7 @@ export function flareRouter(
 }
 
 export function policyCache(
-  { tree, maxStalenessMs }: NodeSpec,
+  { tree, maxStalenessMs }: Pick<NodeSpec, 'tree' | 'maxStalenessMs'>,
   external: ExternalCaller,
   roster: () => Roster | undefined,
 ): PolicyCache {

@@ -10,13 +10,13 @@ import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type {
   ActorTransport,
-  ClientClock,
   Message,
   Problem,
   TransportOutcome,
   TransportReplies,
 } from '../../src/client/actors/transport.ts'
 import { decodeAnswer } from '../../src/client/actors/transport.ts'
+import type { ClientClock } from '../../src/client/clock.ts'
 import { SESSION_MS } from '../../src/core/durable/limits.ts'
 import type { CallRequest, RequestName, Requests } from '../../src/core/durable/operations.ts'
 import type { CallResult } from '../../src/core/durable/types.ts'

@@ -5,7 +5,8 @@ import { type TestContext, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SLOTS } from '../../src/client/actors/admission.ts'
 import { Caller } from '../../src/client/actors/caller.ts'
-import { type ActorTransport, SYSTEM_CLOCK } from '../../src/client/actors/transport.ts'
+import type { ActorTransport } from '../../src/client/actors/transport.ts'
+import { SYSTEM_CLOCK } from '../../src/client/clock.ts'
 
 /** Starts calls to different actors, over a transport that answers only when the test says so. */
 async function startCalls(t: TestContext, count: number) {

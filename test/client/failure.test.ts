@@ -19,5 +19,5 @@ test('a Chainfire transaction whose response is too large to send is not reporte
   const outcome = await cluster.resolve(router.write({ op: 'txn', request }))
   assert.ok(!outcome.ok)
   const { code, message } = statusOf(outcome)
-  assert.equal(failureOf('n1', { code, details: message, message }).outcome, 'unknown')
+  assert.equal(failureOf('n1', code, message).outcome, 'unknown')
 })

@@ -28,7 +28,6 @@ import { type AccessControl, createAccessControl } from '../../src/node/access-c
 import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { flareRouter } from '../../src/node/routers.ts'
 import type { Listener } from '../../src/rpc/listener.ts'
-import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
 import {
   actorServiceOf,
   BANK_ACTORS,
@@ -103,7 +102,6 @@ export class Target {
       {
         external,
         meter: NOOP_METER,
-        clock: SYSTEM_CLOCK,
         roster: () => this.#cluster.roster(N1),
       },
     )

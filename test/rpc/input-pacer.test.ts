@@ -8,6 +8,7 @@ import { gzipSync } from 'node:zlib'
 import { trustPeer } from '../../src/api/access/gate.ts'
 import { etcdJsonGateway } from '../../src/api/server.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import { reflectionService } from '../../src/rpc/grpc/reflection-service.ts'
 import { GrpcServer, type GrpcServerOptions } from '../../src/rpc/grpc/server.ts'
 import { service } from '../../src/rpc/grpc/service.ts'
@@ -39,6 +40,7 @@ async function start(t: TestContext) {
   }
   const options: GrpcServerOptions = {
     maxMessageBytes: 1024,
+    clock: SERVER_CLOCK,
     callInterceptor: ({ hasleader }) => (hasleader ? Promise.resolve(undefined) : undefined),
     messageInterceptor: {
       admit({ fields, peer }) {

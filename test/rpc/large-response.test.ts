@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
 import { LargeResponse, type ResponseMemory } from '../../src/rpc/grpc/large-response.ts'
 import { UNUSED_STREAM } from '../support/unused.ts'
@@ -11,7 +12,7 @@ test('slow readers lose their responses, oldest first, when another needs the me
   t.mock.method(performance, 'now', () => nowMs)
   t.mock.timers.enable({ apis: ['setInterval'] })
   const memory: ResponseMemory = { freeBytes: 100, sending: new Map() }
-  const deadlines = new Deadlines()
+  const deadlines = new Deadlines(SERVER_CLOCK)
   const resets: string[] = []
   const open = (name: string) => {
     const stream = { ...UNUSED_STREAM, sendData: () => false, reset: () => resets.push(name) }

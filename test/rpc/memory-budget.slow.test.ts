@@ -12,6 +12,7 @@ import { trustPeer } from '../../src/api/access/gate.ts'
 import { etcdJsonGateway } from '../../src/api/server.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import type { InterceptedCall } from '../../src/rpc/grpc/interceptor.ts'
 import { reflectionService } from '../../src/rpc/grpc/reflection-service.ts'
 import { GrpcServer } from '../../src/rpc/grpc/server.ts'
@@ -58,6 +59,7 @@ async function start(t: TestContext, timeoutMs = 60_000) {
   const options = {
     ...ports,
     maxMessageBytes: 1024 * KIB,
+    clock: SERVER_CLOCK,
     callInterceptor: () => undefined,
     messageInterceptor: { admit, identify },
     onCompleted() {},

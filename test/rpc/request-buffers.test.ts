@@ -7,6 +7,7 @@ import fc from 'fast-check'
 import { type Bytes, EMPTY } from '../../src/base/bytes.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import { type CallContext, UnaryCall } from '../../src/rpc/grpc/calls.ts'
 import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
 import { MessageDeframer } from '../../src/rpc/grpc/framing.ts'
@@ -48,11 +49,12 @@ test('a length prefix alone allocates no memory', () => {
 
 const CONTEXT: CallContext = {
   maxMessageBytes: MAX_BYTES,
+  clock: SERVER_CLOCK,
   callInterceptor: () => undefined,
   messageInterceptor: { admit: () => undefined },
   onCompleted() {},
   responseMemory: { freeBytes: Number.POSITIVE_INFINITY, sending: new Map() },
-  deadlines: new Deadlines(),
+  deadlines: new Deadlines(SERVER_CLOCK),
   openStreams: new Set(),
   meter: new MetricsRegistry(),
   log: NOOP_LOG,

@@ -27,9 +27,10 @@ import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
 import { VERSIONS } from '../../src/base/versions.ts'
 import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { actorServiceDeps } from '../../src/node/routers.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
-import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
+import { secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { bankAccount } from './bank-actors.ts'
 import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
 import { SeededRandom } from './inline-world.ts'
@@ -99,6 +100,7 @@ export const backupOf = (membership: Membership): SnapshotDeps => ({
   plasmaVersion: '0.0.0',
   diskVersion: () => VERSIONS.max,
   settings: [],
+  clock: SERVER_CLOCK,
   activity: new NodeActivity(NodeActivity.counters(0), 0),
   log: NOOP_LOG,
 })
@@ -121,7 +123,7 @@ export const etcdAuthOf = (
     baseGate: OPEN_GATE,
     namesUser: () => true,
     isRemote: () => false,
-    clock: SYSTEM_CLOCK,
+    clock: SERVER_CLOCK,
     randomBytes: secureRandomBytes,
     meter: NOOP_METER,
     ...overrides,
@@ -146,7 +148,7 @@ export function openServerOn(
 ): Promise<ClientServer> {
   const policy = new PolicyCache(UNREACHABLE_CALLER, SINGLE_NODE)
   const common = {
-    clock: SYSTEM_CLOCK,
+    clock: SERVER_CLOCK,
     randomBytes: secureRandomBytes,
     fetch: fetchJson,
     meter: NOOP_METER,
@@ -175,6 +177,7 @@ export function openServerOn(
     Transport: Http2Transport,
     limits: ETCD_LIMITS,
     allowedOrigins: [],
+    clock: SERVER_CLOCK,
     meter: NOOP_METER,
     log: NOOP_LOG,
     httpHandler: (_request, response) => response.end('a page\n'),

@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import type { Gate } from '../../src/api/access/gate.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import { GrpcServer, type GrpcServerOptions } from '../../src/rpc/grpc/server.ts'
 import { service } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
@@ -75,6 +76,7 @@ export class EchoServer {
   constructor() {
     const grpcOptions: GrpcServerOptions = {
       maxMessageBytes: MAX_MESSAGE_BYTES,
+      clock: SERVER_CLOCK,
       callInterceptor: (fields) =>
         fields['x-guard'] === 'no' ? new Status(Code.UNAVAILABLE, 'guarded') : undefined,
       messageInterceptor: this.interceptor,

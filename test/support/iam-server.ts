@@ -23,6 +23,7 @@ import type { ClientServerOptions } from '../../src/api/server.ts'
 import { type Clock, NOOP_METER } from '../../src/base/ports.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import type { TlsIdentity } from '../../src/rpc/tls.ts'
@@ -99,6 +100,7 @@ async function run(
   const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1_000 } as const
   const audit = new AuditClient({ ...options, external, buffer })
   const gate: IamGate = new IamGate({
+    clock: SERVER_CLOCK,
     policy,
     authenticator: clock
       ? { authenticate: (...args) => tokens.authenticator.authenticate(...args) }

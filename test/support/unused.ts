@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import type { Snapshots } from '../../src/actors/raft-peer/state-machine.ts'
 import { nodeName } from '../../src/base/ids.ts'
+import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
 import type { StreamingCall } from '../../src/rpc/grpc/service.ts'
 import type { Peer, TransportStream } from '../../src/rpc/transport.ts'
 import type { Caller } from '../../src/runtime/index.ts'
@@ -36,6 +37,7 @@ export const UNUSED_CALL: StreamingCall<unknown> = {
   method: { service: 'test.Test', name: 'Test' },
   fields: {},
   peer: PEER,
+  clock: SERVER_CLOCK,
   caller: undefined,
   isClosed: false,
   send: unused,

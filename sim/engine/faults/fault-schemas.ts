@@ -340,10 +340,17 @@ export const FAULTS: Kinds<Fault> = {
     }),
   ],
   'lose-calls': [
-    'Loses messages between nodes and the clients of actors',
+    'Loses messages between clients and nodes',
     mapping({
       requestPpm: optional('requests', share, 'Share of the requests that are lost', '0%'),
       replyPpm: optional('replies', share, 'Share of the replies that are lost', '0%'),
+    }),
+  ],
+  'delay-calls': ['Delays messages between clients and nodes', mapping(DELAY)],
+  'repeat-calls': [
+    'Delivers a second copy of requests to another node, wherever the documents allow a repeat',
+    mapping({
+      ppm: optional('share', share, 'The percentage of requests that are repeated', '100%'),
     }),
   ],
   probe: [

@@ -21,6 +21,8 @@ import { intrude } from './intruder.ts'
 import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
 import {
+  type CallFault,
+  type CallFaults,
   type FaultOf,
   type MarkTrigger,
   nodesMatching,
@@ -79,8 +81,8 @@ export interface InjectorEvents {
 }
 
 export class Injector {
-  /** The fault that the transport of actor clients applies. */
-  callLoss: FaultOf<'lose-calls'> | undefined
+  /** The faults that the clients' channels and transports apply. */
+  readonly callFaults: CallFaults = {}
   readonly #world: World
   readonly #schedule: Schedule
   readonly #events: InjectorEvents
@@ -237,7 +239,9 @@ export class Injector {
         this.#forEachTarget(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
       case 'lose-calls':
-        this.#loseCalls(fault, forUs)
+      case 'delay-calls':
+      case 'repeat-calls':
+        this.#disturbCalls(fault, forUs)
         return
       case 'probe':
         this.#forEachTarget(fault.node, (node) => this.#probe(node, fault, forUs))
@@ -559,12 +563,10 @@ export class Injector {
     })
   }
 
-  #loseCalls(fault: FaultOf<'lose-calls'>, forUs: number): void {
-    this.#record('lose-calls', this.#world.members)
-    this.callLoss = fault
-    this.#undoAfter(forUs, '', () => {
-      this.callLoss = undefined
-    })
+  #disturbCalls(fault: CallFault, forUs: number): void {
+    this.#record(fault.kind, this.#world.members)
+    Object.assign(this.callFaults, { [fault.kind]: fault })
+    this.#undoAfter(forUs, '', () => delete this.callFaults[fault.kind])
   }
 
   #probe(node: SimNode, { calls, intervalUs }: FaultOf<'probe'>, forUs: number): void {

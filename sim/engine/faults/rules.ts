@@ -38,6 +38,8 @@ const LASTING: readonly Fault['kind'][] = [
   'full-disk',
   'misconfigure',
   'lose-calls',
+  'delay-calls',
+  'repeat-calls',
   'probe',
   'idle',
   'pause-client',
@@ -52,7 +54,7 @@ const NOT_WITH_CONFIGS: readonly Fault['kind'][] = ['join', 'replace', 'misconfi
 const NOT_WITH_RUNTIME_ACTORS: readonly Fault['kind'][] = [
   ...NOT_WITH_CONFIGS,
   ...(['promote', 'remove', 'invalid-change', 'install', 'finalize'] as const),
-  ...(['transfer', 'region', 'store', 'lose-calls'] as const),
+  ...(['transfer', 'region', 'store', 'lose-calls', 'delay-calls', 'repeat-calls'] as const),
 ]
 const COMMON_WORKLOAD_KEYS = [
   'clients',
@@ -303,8 +305,9 @@ function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
       if (cluster.flare === undefined || workload.actors)
         yield problem('needs cluster.flare, without workload.actors')
       return
-    case 'lose-calls':
-      if (!workload.actors) yield problem('needs workload.actors')
+    case 'delay-calls':
+    case 'repeat-calls':
+      if (workload.actors) yield problem('does not affect the clients of actors; use lose-calls')
       return
     case 'join':
       return yield* checkJoiningNode(fault.node, schedule, 'node')

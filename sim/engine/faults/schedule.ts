@@ -149,6 +149,12 @@ export interface Delay {
   readonly byUs: readonly [low: number, high: number]
 }
 
+/**
+ * `binary` keys have the bytes 0 and 255, and are prefixes of each other. `long` keys are binary too, and some have the greatest
+ * length that the service accepts.
+ */
+export const KEY_SHAPES = ['text', 'binary', 'long'] as const
+
 export interface WorkloadSpec {
   readonly clients: number
   readonly watchers: number
@@ -156,6 +162,10 @@ export interface WorkloadSpec {
   readonly operations: number
   /** Approximate think time between a response and the client's next call. */
   readonly thinkTimeUs: number
+  /** The most calls that each client has in flight. Default: 1. */
+  readonly inFlight?: number
+  /** What the clients' keys look like. Default: `text`. */
+  readonly keyShape?: (typeof KEY_SHAPES)[number]
   /** The mean time for which a user's handler occupies its thread. */
   readonly handlerTimeUs?: number
   /** This many of the clients of the `actors` suite only make queries. */
@@ -423,8 +433,12 @@ export type Fault =
   /** Transfers the leadership of the group under test. */
   | { readonly kind: 'transfer'; readonly node: Target }
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
-  /** Loses a share of the requests and replies between nodes and the clients of actors. */
+  /** Loses a share of the requests and replies between clients and nodes. A lost reply breaks its stream. */
   | { readonly kind: 'lose-calls'; readonly requestPpm: number; readonly replyPpm: number }
+  /** Delays a share of the requests and replies between clients and nodes. */
+  | ({ readonly kind: 'delay-calls' } & Delay)
+  /** Delivers a second copy of a share of the requests to another node, wherever the documents allow a repeat. */
+  | { readonly kind: 'repeat-calls'; readonly ppm: number }
   /** Calls FlareDB through a node at a fixed interval, without waiting for answers. */
   | {
       readonly kind: 'probe'
@@ -457,6 +471,11 @@ export type Fault =
   | { readonly kind: 'pause-client'; readonly client: string }
 
 export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
+
+export type CallFault = FaultOf<'lose-calls' | 'delay-calls' | 'repeat-calls'>
+
+/** The faults between clients and nodes that are in effect, by kind. */
+export type CallFaults = { [K in CallFault['kind']]?: FaultOf<K> }
 
 /**
  * `not-found`: the key or the lease does not exist. `unavailable`: the call failed or got no

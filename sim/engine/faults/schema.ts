@@ -28,6 +28,7 @@ import {
   type Fault,
   FLARE_OPERATION_NAMES,
   type FlareSpec,
+  KEY_SHAPES,
   type MarkTrigger,
   type NetworkPath,
   type Schedule,
@@ -313,6 +314,16 @@ const workload = mapping<WorkloadSpec>({
     time,
     'The approximate time that a client waits between a response and its next call',
     '30ms',
+  ),
+  inFlight: optional(
+    'in-flight',
+    integer(1, 64),
+    'The most calls that each client has in flight. Default: 1',
+  ),
+  keyShape: optional(
+    'key-shape',
+    choice(KEY_SHAPES),
+    'With binary, keys have the bytes 0 and 255 and are prefixes of each other. With long, some also have the greatest length. Default: text',
   ),
   handlerTimeUs: optional(
     'handler-time',

@@ -65,6 +65,9 @@ interface NodeSetup extends ShardLayout {
 interface NodeEvents {
   mark(name: Mark): void
   actor(event: ActorEvent): void
+  onShardStart(shard: Shard, number: number): void
+  /** The shard has crashed, alone or with its process. */
+  onShardEnd(shard: Shard): void
   /** Called after each turn of a shard. */
   onTurn(shard: Shard): void
   onDiskRaised(): void
@@ -316,7 +319,7 @@ export class SimNode {
     this.#running = undefined
     this.#downSinceUs = this.setup.scheduler.nowUs
     this.setup.recorder?.spans.setDown(this.name, true)
-    for (const shard of running.shards) shard?.kill()
+    for (const shard of running.shards) if (shard) this.#kill(shard)
     running.closeStore()
     this.setup.network.detach(this.name)
   }
@@ -361,7 +364,7 @@ export class SimNode {
     const dead = running?.shards[shard]
     if (running === undefined || dead === undefined) return
     const isDraining = running.drained !== undefined && !dead.ended
-    dead.kill()
+    this.#kill(dead)
     running.shardStores[shard]?.close()
     running.shards[shard] = undefined
     // A graceful stop must not wait for the dead shard.
@@ -383,6 +386,11 @@ export class SimNode {
       { node: this.name, kind: 'shard.exit' },
       restart,
     )
+  }
+
+  /** Runs a task in the node's process: now, or when the paused process resumes. The task is dropped if the node is down. */
+  run(task: () => void): void {
+    this.#run(this.#starts, 'client', task)
   }
 
   /** Call it during a turn. See `SimulatedPlatform.spend`. */
@@ -465,6 +473,12 @@ export class SimNode {
       this.setup.recorder?.inputs.createShard(platform, program) ?? new Shard(platform, program)
     running.shards[shard] = instance
     instance.start()
+    this.setup.events.onShardStart(instance, shard)
+  }
+
+  #kill(shard: Shard): void {
+    shard.kill()
+    this.setup.events.onShardEnd(shard)
   }
 
   /** Exits if the store is damaged, as `src/storage/level/open.ts` does. */

@@ -10,7 +10,12 @@ import { clockActor } from '../../../src/actors/flaredb/clock/protocol.ts'
 import type { FlareOptions } from '../../../src/actors/flaredb/options.ts'
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts'
-import { GROUP_LIMITS, type GroupLimits, type NodeActorDeps } from '../../../src/actors/options.ts'
+import {
+  GROUP_LIMITS,
+  type GroupLimits,
+  type NodeActorDeps,
+  type NodeActorOptions,
+} from '../../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
@@ -38,6 +43,7 @@ import {
   type Schedule,
 } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
+import type { ReachRecorder } from '../reach.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
@@ -110,6 +116,20 @@ export interface StandaloneProgram {
   leader(): SimNode | undefined
 }
 
+/** A shard of a running node, with what the node's actors were given. */
+export interface RunningShard {
+  readonly node: SimNode
+  readonly number: number
+  readonly shard: Shard
+  readonly options: NodeActorOptions
+  readonly deps: NodeActorDeps
+}
+
+export interface ShardListener {
+  onStart(shard: RunningShard): void
+  onEnd(shard: Shard): void
+}
+
 interface WorldEvents {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
@@ -124,7 +144,11 @@ export class World {
   readonly network: Network
   /** Set only in a recorded run. */
   readonly recorder: Recorder | undefined
+  /** Set only if the run records its reach. */
+  reach: ReachRecorder | undefined
   readonly microtasks = new MicrotaskDrain()
+  /** They hear of the shards of all nodes, except in a simulation of runtime actors. */
+  readonly shardListeners = new Set<ShardListener>()
   /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
   readonly replicatedGroups = GROUPS
@@ -147,6 +171,8 @@ export class World {
   readonly #chainfireObserver = new KvObserver(GROUP)
   readonly #pins = new Map(GROUPS.map((group) => [group as string, new PinObserver(group)]))
   readonly #nodes = new Map<string, SimNode>()
+  /** By node, what its latest shard was started with. */
+  readonly #programs = new Map<string, Pick<RunningShard, 'options' | 'deps'>>()
   readonly #leadership: LeadershipChecker
   readonly #work: WorkChecker
   readonly #schedule: Schedule
@@ -387,6 +413,15 @@ export class World {
             this.exception ??= { invariant: 'exception', message, atUs: scheduler.nowUs }
           }
         },
+        onShardStart: (shard, number) => {
+          const program = this.#programs.get(name)
+          if (program === undefined) return
+          for (const listener of this.shardListeners)
+            listener.onStart({ node, number, shard, ...program })
+        },
+        onShardEnd: (shard) => {
+          for (const listener of this.shardListeners) listener.onEnd(shard)
+        },
         onTurn: (shard) =>
           isStandalone ? this.#standalone.onTurn() : this.#checkInvariants(node, shard),
         onDiskRaised: () => this.mark('upgrade.disk-raised', name),
@@ -458,6 +493,7 @@ export class World {
       ...(config && actorSettingsOf(config)),
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
+    this.#programs.set(name, { options, deps })
     const suite = this.#events.suite?.()
     return {
       actors: (suite?.defineActors?.(options, deps) ?? defineActors(options, deps))

@@ -120,9 +120,9 @@ class SnapshotStream {
 
   #drained(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(STALLED), STALL_MS)
+      const cancelTimer = this.#call.clock.after(STALL_MS, () => reject(STALLED))
       this.onDrained = () => {
-        clearTimeout(timer)
+        cancelTimer()
         resolve()
       }
     })

@@ -5,6 +5,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Setting } from '../../core/membership/identity.ts'
 import { Contents } from '../../formats/backup/contents.ts'
 import type { BackupRecord, Defect } from '../../formats/backup/records.ts'
@@ -30,6 +31,7 @@ export interface BackupDeps extends GroupSectionDeps {
   /** Undefined if FlareDB is disabled. */
   readonly flare: AsyncFlareRouter | undefined
   readonly activity: NodeActivity
+  readonly clock: Clock
 }
 
 export interface BackupPiece {
@@ -94,7 +96,7 @@ async function* records(
   needsQuorum: boolean,
 ): AsyncGenerator<BackupRecord> {
   const { clusterName, node, plasmaVersion, settings } = deps
-  const createdMs = Date.now()
+  const createdMs = deps.clock.wallMs()
   for await (const record of groupRecords(deps, 'chainfire', progress, needsQuorum)) {
     if (record.type === 'group') {
       if (!progress.isStale) progress.flareBytes = await estimateFlareBytes(deps.flare)

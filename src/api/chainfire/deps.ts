@@ -1,6 +1,7 @@
 /** The dependencies that all etcd services share. */
 
 import type { Random } from '../../base/ports.ts'
+import type { ServerClock } from '../../rpc/clock.ts'
 import type { Gate } from '../access/gate.ts'
 import type { SnapshotDeps } from '../backup/snapshot-handler.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
@@ -13,6 +14,7 @@ export interface EtcdServiceDeps {
   readonly chainfire: Chainfire
   readonly membership: Membership
   readonly backup: SnapshotDeps
+  readonly clock: ServerClock
   readonly random: Random
   readonly gate: Gate
   readonly limits: ClientLimits

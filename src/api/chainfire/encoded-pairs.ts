@@ -3,11 +3,11 @@
  * encoded into one buffer when it arrives, and the pairs are then joined in order, a chunk per turn.
  */
 
-import { setImmediate } from 'node:timers/promises'
 import type { PairPage, PairSink } from '../../actors/chainfire/group/answers.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { putVarint, putVarint64, varintBytes } from '../../base/varint.ts'
 import type { KeyValue } from '../../core/chainfire/kv/types.ts'
+import type { ServerClock } from '../../rpc/clock.ts'
 import { type Call, encodeFields, frameBytes, PartlyEncoded } from '../../rpc/grpc/service.ts'
 import {
   DeleteRangeResponse,
@@ -48,7 +48,7 @@ type Encoded<Response> = Promise<Response | PartlyEncoded<Response>>
 
 /** Each method takes the response without pairs, and returns it as it is if no page has arrived. */
 export class EncodedPairs implements PairSink {
-  readonly #call: Pick<Call, 'reserve'>
+  readonly #call: Pick<Call, 'reserve' | 'clock'>
   #lengths: readonly number[] | undefined
   readonly #pages: Bytes[] = []
   /** By position. An object for each pair would keep the garbage collector busy. */
@@ -56,7 +56,7 @@ export class EncodedPairs implements PairSink {
   #nextOperation = 0
   #nextPair = 0
 
-  constructor(call: Pick<Call, 'reserve'>) {
+  constructor(call: Pick<Call, 'reserve' | 'clock'>) {
     this.#call = call
   }
 
@@ -103,7 +103,7 @@ export class EncodedPairs implements PairSink {
       if (response === undefined) continue
       const op = nested(OP_FIELD[response.$case], await this.#operation(response))
       fields.push(nested(TXN_RESPONSES_FIELD, op))
-      await setImmediate()
+      await this.#call.clock.nextTurn()
     }
     return fields.flat()
   }
@@ -123,7 +123,7 @@ export class EncodedPairs implements PairSink {
   #takePairs(field: number): Promise<Bytes[]> {
     const from = this.#nextPair
     this.#nextPair += this.#lengths?.[this.#nextOperation++] ?? 0
-    return encodeRepeated(field, this.#pairsAt(from, this.#nextPair))
+    return encodeRepeated(field, this.#pairsAt(from, this.#nextPair), this.#call.clock)
   }
 
   *#pairsAt(from: number, to: number): Iterable<Bytes> {
@@ -136,7 +136,11 @@ export class EncodedPairs implements PairSink {
 }
 
 /** Encodes a repeated field of bytes or messages, a chunk per turn. `field` is below 16. */
-export async function encodeRepeated(field: number, items: Iterable<Bytes>): Promise<Bytes[]> {
+export async function encodeRepeated(
+  field: number,
+  items: Iterable<Bytes>,
+  clock: ServerClock,
+): Promise<Bytes[]> {
   const chunks: Bytes[] = []
   let batch: Bytes[] = []
   let bytes = 0
@@ -145,7 +149,7 @@ export async function encodeRepeated(field: number, items: Iterable<Bytes>): Pro
       chunks.push(encodeChunk(field, batch, bytes))
       batch = []
       bytes = 0
-      await setImmediate()
+      await clock.nextTurn()
     }
     batch.push(item)
     bytes += prefixBytes(item.length) + item.length

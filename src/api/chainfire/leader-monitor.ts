@@ -7,7 +7,7 @@
  * Until then, calls wait.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type ServerClock, sleep } from '../../rpc/clock.ts'
 import type { Rejection } from '../../rpc/grpc/interceptor.ts'
 import type { StreamingCall, StreamingHandler } from '../../rpc/grpc/service.ts'
 import type { HeaderFields } from '../../rpc/transport.ts'
@@ -28,6 +28,7 @@ export const requiresLeader = (fields: HeaderFields): boolean => fields.hasleade
 
 export class LeaderMonitor {
   readonly #chainfire: Pick<Chainfire, 'status'>
+  readonly #clock: ServerClock
   readonly #electionMs: number
   /** With the function that tells the handler of an abort. */
   readonly #streams = new Map<StreamingCall<never>, () => void>()
@@ -35,7 +36,8 @@ export class LeaderMonitor {
   #nextVerdict = Promise.withResolvers<Rejection>()
   #isClosed = false
 
-  constructor(chainfire: Pick<Chainfire, 'status'>, electionMs: number) {
+  constructor(chainfire: Pick<Chainfire, 'status'>, clock: ServerClock, electionMs: number) {
+    this.#clock = clock
     this.#chainfire = chainfire
     this.#electionMs = electionMs
   }
@@ -45,22 +47,22 @@ export class LeaderMonitor {
     // These add up the pauses between polls, so a stall of this thread does not count.
     let missing = 0
     let running = 0
-    let seenMs = performance.now()
+    let seenMs = this.#clock.monotonicMs()
     while (!this.#isClosed) {
       const { leader, role } = await this.#chainfire.status()
       if (role === 'recovering') running = 0
       if (leader !== undefined) {
         missing = 0
         running = START_PATIENCE
-        seenMs = performance.now()
+        seenMs = this.#clock.monotonicMs()
         this.#decide(undefined)
       } else if (running >= START_PATIENCE) {
         if (missing >= ELECTION_PATIENCE) this.#decide(ETCD_ERRORS.noLeader)
-      } else if (performance.now() - seenMs >= MAX_WAIT * this.#electionMs) {
+      } else if (this.#clock.monotonicMs() - seenMs >= MAX_WAIT * this.#electionMs) {
         this.#decide(ETCD_ERRORS.timeout)
       }
       const pause = leader === undefined && this.#verdict === undefined ? UNDECIDED_POLL : POLL
-      await sleep(pause * this.#electionMs, undefined, { ref: false })
+      await sleep(this.#clock, pause * this.#electionMs)
       missing += pause
       running += pause
     }

@@ -11,7 +11,6 @@
  */
 
 import { hash } from 'node:crypto'
-import { setImmediate } from 'node:timers/promises'
 import type { PairSink } from '../../actors/chainfire/group/answers.ts'
 import { must } from '../../base/assert.ts'
 import type {
@@ -42,7 +41,7 @@ import { type LeaseVerb, onLease } from './rules.ts'
 type Result<T> = Promise<Outcome<T> | Status>
 
 /** A keep-alive stream cannot reserve memory, and reads no lists. */
-type LeaseCall = InterceptedCall & Partial<Pick<Call, 'reserve'>>
+export type LeaseCall = InterceptedCall & Pick<Call, 'clock'> & Partial<Pick<Call, 'reserve'>>
 
 const reserveFor = (call: LeaseCall): Reserve | undefined => call.reserve?.bind(call)
 
@@ -173,7 +172,7 @@ class OwnedLeases implements LeaseAccess {
     if (!all.ok) return all
     const value: ListedLease[] = []
     for (const [i, lease] of all.value.entries()) {
-      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await setImmediate()
+      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await this.#call.clock.nextTurn()
       if (
         this.#permissionsFor('read', lease.id, lease.owner).every((permission) =>
           this.#allows(permission),

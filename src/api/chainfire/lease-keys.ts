@@ -1,10 +1,10 @@
 /** Authorizes a call for the keys that are attached to a lease. */
 
-import { setImmediate } from 'node:timers/promises'
 import { type Bytes, EMPTY, keyText, prefixEnd } from '../../base/bytes.ts'
 import type { CommandResult, RequestOp } from '../../core/chainfire/kv/types.ts'
 import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type { KeyAuthorizer } from '../access/gate.ts'
 import { statusOf } from './errors.ts'
@@ -19,9 +19,13 @@ export const CHECKS_PER_TURN = 1000
 export class LeaseKeys {
   readonly #chainfire: Chainfire
   readonly #authorizer: KeyAuthorizer
-  readonly #call: InterceptedCall
+  readonly #call: InterceptedCall & Pick<Call, 'clock'>
 
-  constructor(chainfire: Chainfire, authorizer: KeyAuthorizer, call: InterceptedCall) {
+  constructor(
+    chainfire: Chainfire,
+    authorizer: KeyAuthorizer,
+    call: InterceptedCall & Pick<Call, 'clock'>,
+  ) {
     this.#chainfire = chainfire
     this.#authorizer = authorizer
     this.#call = call
@@ -63,7 +67,7 @@ export class LeaseKeys {
   async allowedRanges(verb: string, keys: readonly Bytes[]): Promise<readonly Keys[] | Status> {
     const ranges: Keys[] = []
     for (const [i, key] of keys.entries()) {
-      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await setImmediate()
+      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await this.#call.clock.nextTurn()
       const last = ranges.at(-1)
       if (last && spanContains(spanOf(last.key, last.rangeEnd), keyText(key))) continue
       const range = this.#widestRange(verb, key)

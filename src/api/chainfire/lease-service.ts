@@ -1,8 +1,8 @@
 /** `etcdserverpb.Lease`: grant, revoke, keep-alive, time-to-live and list. */
 
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Random } from '../../base/ports.ts'
+import { sleep } from '../../rpc/clock.ts'
 import {
   encodeFields,
   type Method,
@@ -74,7 +74,7 @@ export function leaseService(deps: EtcdServiceDeps): readonly Method[] {
       if (outcome instanceof Status) return outcome
       if (!outcome.ok) return statusOf(outcome)
       const lease = outcome.value
-      return new PartlyEncoded(await encodeRepeated(KEYS_FIELD, lease.keys), {
+      return new PartlyEncoded(await encodeRepeated(KEYS_FIELD, lease.keys, call.clock), {
         header: headerOf(membership, outcome.header),
         ID,
         TTL: BigInt(lease.ttl),
@@ -89,7 +89,7 @@ export function leaseService(deps: EtcdServiceDeps): readonly Method[] {
       if (!outcome.ok) return statusOf(outcome)
       const pages: Bytes[] = []
       for (let from = 0; from < outcome.value.length; from += LEASES_PER_TURN) {
-        if (from > 0) await setImmediate()
+        if (from > 0) await call.clock.nextTurn()
         const leases = outcome.value
           .slice(from, from + LEASES_PER_TURN)
           .map(({ id }) => ({ ID: id }))
@@ -119,7 +119,7 @@ function keepAliveHandler(
         if (!isTransient || call.isClosed) return outcome
         // Only the monitor may say "no leader", after which clients give up their leases.
         if (retry >= retries) return (await leaders.check()) ?? ETCD_ERRORS.timeout
-        await sleep(RETRY_MS, undefined, { ref: false })
+        await sleep(call.clock, RETRY_MS)
       }
     }
     const respond = async (ID: bigint, isDenied: boolean, earlier: Promise<void>) => {

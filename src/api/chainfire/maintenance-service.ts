@@ -1,8 +1,8 @@
 /** etcd's Maintenance service. docs/guides/chainfire.md describes it for operators. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Alarm, AlarmType } from '../../core/chainfire/kv/types.ts'
 import { memberWithId } from '../../core/membership/roster.ts'
+import { sleep } from '../../rpc/clock.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
@@ -131,10 +131,9 @@ async function runAlarmRequest(
 
 /** Resolves to undefined once the target leads. */
 async function moveLeader(
-  { chainfire, membership }: EtcdServiceDeps,
+  { chainfire, membership, clock }: EtcdServiceDeps,
   targetId: bigint,
 ): Promise<Status | undefined> {
-  const { external, timeoutMs } = membership
   const roster = membership.roster()
   const target = roster && memberWithId(roster, targetId.toString(16))
   let status = await chainfire.status()
@@ -144,13 +143,13 @@ async function moveLeader(
   }
   const isCorrupt = status.alarms.some((a) => a.type === 'CORRUPT' && a.member === target.id)
   if (isCorrupt && status.leader !== target.name) return ETCD_ERRORS.badTransferee
-  const deadlineMs = external.nowMs() + timeoutMs
+  const deadlineMs = clock.monotonicMs() + membership.timeoutMs
   let isStarted = false
   while (status.leader !== target.name) {
-    if (external.nowMs() >= deadlineMs) return ETCD_ERRORS.timeout
+    if (clock.monotonicMs() >= deadlineMs) return ETCD_ERRORS.timeout
     // Raft refuses a target that is behind, which may soon catch up.
     if (!isStarted) isStarted = await chainfire.transferLeader(target.name)
-    await sleep(TRANSFER_POLL_MS)
+    await sleep(clock, TRANSFER_POLL_MS)
     status = await chainfire.status()
   }
   return undefined

@@ -47,7 +47,10 @@ import type { ActorService } from './service.ts'
 import { codeOf, problemOf, statusOf } from './status.ts'
 
 export interface ActorPortOptions
-  extends Pick<GrpcServerOptions, 'messageInterceptor' | 'onCompleted' | 'meter' | 'log'> {
+  extends Pick<
+    GrpcServerOptions,
+    'messageInterceptor' | 'onCompleted' | 'clock' | 'meter' | 'log'
+  > {
   readonly service: ActorService
   /** Undefined with `access: open`. */
   readonly projects: ProjectAccess | undefined
@@ -127,9 +130,11 @@ class CallOrigin implements Origin {
   readonly requestBytes: number
   readonly account: Origin['account']
   readonly #call: AdmittedRequest
+  readonly #clock: ActorPortOptions['clock']
   readonly #projects: ProjectAccess | undefined
 
-  constructor(call: AdmittedRequest, timeoutMs: number, projects: ProjectAccess | undefined) {
+  constructor(call: AdmittedRequest, timeoutMs: number, { projects, clock }: ActorPortOptions) {
+    this.#clock = clock
     this.identity = identityOf(call)
     this.timeoutMs = timeoutMs
     this.requestBytes = call.requestBytes ?? 0
@@ -156,7 +161,8 @@ class CallOrigin implements Origin {
   }
 
   auditInfoOf(action: string, target: string): AdminAuditInfo {
-    return auditInfoOf(action, target, this.#call)
+    const { caller, peer } = this.#call
+    return auditInfoOf(action, target, { caller, peer, clock: this.#clock })
   }
 
   onTrace(trace: CallTrace): void {
@@ -180,7 +186,7 @@ export class ActorPort {
 
   /** Returns the origin of a request that the gate has admitted. */
   originOf(call: AdmittedRequest, timeoutMs = budgetMsOf(call)): Origin {
-    return new CallOrigin(call, timeoutMs, this.#options.projects)
+    return new CallOrigin(call, timeoutMs, this.#options)
   }
 
   /** Admits and runs a request. Calls `done` once, perhaps synchronously, unless the exchange is closed first. */

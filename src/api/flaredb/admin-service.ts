@@ -1,12 +1,12 @@
 /** `flaredb.v1.Admin`: manages namespaces, regions and stores, and allocates timestamps. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_TIMESTAMPS_PER_REQUEST } from '../../core/flaredb/oracle/allocator.ts'
 import { DEFAULT_NAMESPACE } from '../../core/flaredb/placement/namespaces.ts'
 import type { RegionAction } from '../../core/flaredb/placement/types.ts'
 import { type RegionId, regionId } from '../../core/flaredb/region/types.ts'
+import { type ServerClock, sleep } from '../../rpc/clock.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import { AdminDefinition, NamespaceMode, StoreState } from '../../rpc/proto/flaredb/v1/flaredb.ts'
@@ -125,7 +125,11 @@ export function adminService(
       const keys = maxKeys === undefined ? undefined : Number(maxKeys)
       const result = await routerFor(flare, call).setNamespaceQuota(name, { bytes, keys })
       if (!result.ok) return statusOf(result.problem)
-      await awaitHeartbeats(flare, Math.min(budgetMsOf(call) / 2, MAX_HEARTBEAT_WAIT_MS))
+      await awaitHeartbeats(
+        flare,
+        call.clock,
+        Math.min(budgetMsOf(call) / 2, MAX_HEARTBEAT_WAIT_MS),
+      )
       const { namespace, ...view } = result.value
       return { namespace: namespaceOf(namespace, view) }
     },
@@ -229,12 +233,16 @@ const HEARTBEAT_POLL_MS = 50
 const MAX_HEARTBEAT_WAIT_MS = 3000
 
 /** Stores learn quotas from the replies to their heartbeats. One that stays silent is not waited for. */
-async function awaitHeartbeats(flare: AsyncFlareRouter, maxMs: number): Promise<void> {
-  const startMs = performance.now()
-  for (let elapsedMs = 0; elapsedMs < maxMs; elapsedMs = performance.now() - startMs) {
+async function awaitHeartbeats(
+  flare: AsyncFlareRouter,
+  clock: ServerClock,
+  maxMs: number,
+): Promise<void> {
+  const startMs = clock.monotonicMs()
+  for (let elapsedMs = 0; elapsedMs < maxMs; elapsedMs = clock.monotonicMs() - startMs) {
     const listed = await flare.within(maxMs - elapsedMs).stores()
     // This also lets the last reply arrive.
-    await sleep(HEARTBEAT_POLL_MS)
+    await sleep(clock, HEARTBEAT_POLL_MS)
     const live = listed.ok ? listed.value.stores.filter(({ contact }) => contact === 'live') : []
     if (live.every(({ heartbeatAgeMs = maxMs }) => heartbeatAgeMs < elapsedMs)) return
   }

@@ -9,6 +9,7 @@ import type { X509Certificate } from 'node:crypto'
 import { AccessTable, isRoot, type KeyAccess } from '../../core/chainfire/auth/access.ts'
 import type { AuthState, KeyRange, User } from '../../core/chainfire/auth/state.ts'
 import type { ResourceRef } from '../../core/iam/types.ts'
+import type { ServerClock } from '../../rpc/clock.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { TxnRequest } from '../../rpc/proto/etcdserverpb/kv.ts'
@@ -85,13 +86,14 @@ export interface EtcdAuthGateDeps {
   readonly marker: AuthMarker
   readonly tokens: AuthTokens
   readonly baseGate: Gate
+  readonly clock: ServerClock
   readonly namesUser: (certificate: X509Certificate) => boolean
   readonly isRemote: (peer: Peer) => boolean
 }
 
 export class EtcdAuthGate implements Gate, KeyAuthorizer {
   readonly #deps: EtcdAuthGateDeps
-  readonly #streams = new OpenStreams(() => void this.#recheckStreams())
+  readonly #streams: OpenStreams
   /** The table with which the open streams were last checked. */
   #streamsTable: AccessTable | undefined
   readonly #waiting = new WaitingCalls()
@@ -101,6 +103,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
 
   constructor(deps: EtcdAuthGateDeps) {
     this.#deps = deps
+    this.#streams = new OpenStreams(deps.clock, () => void this.#recheckStreams())
   }
 
   get etcdAuthorizer(): KeyAuthorizer | undefined {

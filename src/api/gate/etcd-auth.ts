@@ -1,8 +1,9 @@
 /** Assembles etcd's authentication for one thread. */
 
 import type { X509Certificate } from 'node:crypto'
-import type { Clock, Meter, RandomBytes } from '../../base/ports.ts'
+import type { Meter, RandomBytes } from '../../base/ports.ts'
 import { certificatePrincipal } from '../../core/iam/token/certificate.ts'
+import type { ServerClock } from '../../rpc/clock.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
@@ -29,7 +30,7 @@ export interface EtcdAuthOptions extends AuthCacheOptions {
   readonly namesUser: (certificate: X509Certificate) => boolean
   /** Whether a caller may be on another machine. */
   readonly isRemote: (peer: Peer) => boolean
-  readonly clock: Clock
+  readonly clock: ServerClock
   readonly randomBytes: RandomBytes
   readonly meter: Meter
 }

@@ -4,7 +4,6 @@
  * calls fail with UNAVAILABLE rather than PERMISSION_DENIED.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
@@ -13,6 +12,7 @@ import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
+import { type ServerClock, sleep } from '../../rpc/clock.ts'
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import {
@@ -90,6 +90,7 @@ export interface IamGateDeps {
   readonly authenticator: Authenticator
   readonly audit: GateAudit
   readonly meter: Meter
+  readonly clock: ServerClock
   /** The limit per principal on this thread; 0 is unlimited. */
   readonly callsPerSecond: () => number
   /** The durable kinds that this node has loaded. */
@@ -102,14 +103,17 @@ export class IamGate implements Gate, Authorizer {
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
-  readonly #streams = new OpenStreams(() => this.#onSecond())
+  readonly #clock: ServerClock
+  readonly #streams: OpenStreams
   readonly #waiting = new WaitingCalls()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #callsPerSecond: () => number
   #seconds = 0
 
-  constructor({ policy, authenticator, audit, meter, callsPerSecond, kinds }: IamGateDeps) {
+  constructor({ policy, authenticator, audit, meter, clock, callsPerSecond, kinds }: IamGateDeps) {
+    this.#clock = clock
+    this.#streams = new OpenStreams(clock, () => this.#onSecond())
     this.#rules = new Map([...RULES, ...actorRules(kinds)])
     this.#policy = policy
     this.#meter = meter
@@ -200,7 +204,7 @@ export class IamGate implements Gate, Authorizer {
       MAX_RECHECK_SECONDS,
     )
     if (++this.#seconds >= period || this.#policy.snapshot === undefined) this.#seconds = 0
-    const nowMs = Date.now()
+    const nowMs = this.#clock.wallMs()
     this.#recheckStreams((call) => {
       const { expiresMs, credentialExpiresMs = expiresMs } = admittedCaller(call)
       return this.#seconds === 0 || credentialExpiresMs <= nowMs
@@ -215,7 +219,7 @@ export class IamGate implements Gate, Authorizer {
   #toRequest(
     call: InterceptedCall,
     required: RequiredAccess,
-    nowMs = Date.now(),
+    nowMs = this.#clock.wallMs(),
   ): AuthorizationRequest {
     const { principal, ceiling } = admittedCaller(call)
     const { action, inAnyScope } = required
@@ -235,7 +239,7 @@ export class IamGate implements Gate, Authorizer {
     const caller = callerOf(call)
     if (this.#rateLimit.burst === 0 || caller === undefined) return undefined
     const name = subjectOf(caller.principal)
-    const nowMs = performance.now()
+    const nowMs = this.#clock.monotonicMs()
     if (!this.#calls.isExhausted(name, this.#rateLimit, nowMs)) {
       this.#calls.add(name, this.#rateLimit, nowMs)
       return undefined
@@ -246,11 +250,11 @@ export class IamGate implements Gate, Authorizer {
 
   async #awaitRate(call: InterceptedStream): Promise<void> {
     const name = subjectOf(admittedCaller(call).principal)
-    do await sleep(RATE_RETRY_MS, undefined, { ref: false })
+    do await sleep(this.#clock, RATE_RETRY_MS)
     while (
       !call.isClosed &&
       this.#rateLimit.burst > 0 &&
-      this.#calls.isExhausted(name, this.#rateLimit, performance.now())
+      this.#calls.isExhausted(name, this.#rateLimit, this.#clock.monotonicMs())
     )
   }
 
@@ -291,7 +295,7 @@ export class IamGate implements Gate, Authorizer {
     trustPeer(call.peer)
     const { snapshot } = this.#policy
     if (snapshot === undefined) return STALE_POLICY
-    const nowMs = Date.now()
+    const nowMs = this.#clock.wallMs()
     const audited = (record: () => AuditRecord, unsampled = false): boolean =>
       isRecheck || this.#audit.recordAllowed(record, unsampled)
     if (required.length === 0) {
@@ -311,7 +315,7 @@ export class IamGate implements Gate, Authorizer {
   }
 
   #rejectUnauthenticated(call: InterceptedCall, status: Status): Status {
-    this.#audit.recordDenied(unauthenticatedRecord(call, status, Date.now()))
+    this.#audit.recordDenied(unauthenticatedRecord(call, status, this.#clock.wallMs()))
     return status
   }
 }

@@ -1,5 +1,6 @@
 /** The admitted streams of a gate, which it authorizes again for as long as they are open. */
 
+import type { ServerClock } from '../../rpc/clock.ts'
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { RequiredAccess } from '../access/rule.ts'
@@ -17,10 +18,12 @@ const INTERVAL_MS = 1_000
 export class OpenStreams {
   readonly #onInterval: () => void
   readonly #calls = new Set<OpenStream>()
-  #timer: NodeJS.Timeout | undefined
+  readonly #clock: ServerClock
+  #isTicking = false
 
   /** `onInterval` is called every second while a stream is open. */
-  constructor(onInterval: () => void) {
+  constructor(clock: ServerClock, onInterval: () => void) {
+    this.#clock = clock
     this.#onInterval = onInterval
   }
 
@@ -43,7 +46,8 @@ export class OpenStreams {
       return this.#calls.has(call) && !isDenial(rejection) ? resumable(rejection) : rejection
     call.granted = required
     this.#calls.add(call)
-    this.#timer ??= setInterval(() => this.#tick(), INTERVAL_MS).unref()
+    if (!this.#isTicking) this.#clock.after(INTERVAL_MS, () => this.#tick())
+    this.#isTicking = true
     return undefined
   }
 
@@ -55,12 +59,10 @@ export class OpenStreams {
 
   #tick(): void {
     for (const call of this.#calls) if (call.isClosed) this.#calls.delete(call)
-    if (this.#calls.size > 0) {
-      this.#onInterval()
-      return
-    }
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    this.#isTicking = this.#calls.size > 0
+    if (!this.#isTicking) return
+    this.#clock.after(INTERVAL_MS, () => this.#tick())
+    this.#onInterval()
   }
 }
 

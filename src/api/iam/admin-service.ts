@@ -3,6 +3,7 @@
  */
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
+import type { RandomBytes } from '../../base/ports.ts'
 import { BUILT_IN_RECORDS } from '../../core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
@@ -33,7 +34,7 @@ import { encodeRecord } from './state/policy-rows.ts'
 const PAGE_BYTES = 256 * 1024
 const MAX_REASON_LENGTH = 1_000
 
-export function adminService(policy: PolicyCache): readonly Method[] {
+export function adminService(policy: PolicyCache, randomBytes: RandomBytes): readonly Method[] {
   return service(IamAdminDefinition, {
     async get({ kind, id }) {
       if (!isRecordKind(kind)) return invalid('kind', `unknown record kind ${JSON.stringify(kind)}`)
@@ -93,7 +94,9 @@ export function adminService(policy: PolicyCache): readonly Method[] {
         }
         if (reason.length > MAX_REASON_LENGTH)
           return invalid('reason', `must be at most ${MAX_REASON_LENGTH} characters`)
-        const parsed = mapField('operations', operations, parseOperation)
+        const parsed = mapField('operations', operations, (each) =>
+          parseOperation(each, randomBytes),
+        )
         const outcome = await policy.change({
           operations: parsed,
           auditInfo: changeAuditInfo(request, parsed, call),

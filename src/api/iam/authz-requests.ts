@@ -46,7 +46,7 @@ import type { PolicyCache } from './state/policy-cache.ts'
 
 type Locator = Pick<PolicyCache, 'locate'>
 type Target = Pick<AuthorizationRequest, 'resource' | 'subranges'>
-type CallInfo = Pick<Call, 'caller' | 'peer'>
+type CallInfo = Pick<Call, 'caller' | 'peer' | 'clock'>
 
 /** Per batch. Each different scope is compiled. */
 const MAX_SCOPES = 20
@@ -200,12 +200,12 @@ const scalarsOf = (attributes: wire.ResourceRef['attributes']): Record<string, S
 
 export function contextOf(
   given: wire.AuthzContext | undefined,
-  { peer }: Pick<CallInfo, 'peer'>,
+  { peer, clock }: CallInfo,
 ): RequestContext {
-  if (given === undefined) return { nowMs: Date.now(), sourceIp: peer.address }
+  if (given === undefined) return { nowMs: clock.wallMs(), sourceIp: peer.address }
   const { sourceIp, timestamp, httpMethod, requestPath, metadata } = given
   return {
-    nowMs: timestamp === 0n ? Date.now() : timeOf('context.timestamp', timestamp * 1000n),
+    nowMs: timestamp === 0n ? clock.wallMs() : timeOf('context.timestamp', timestamp * 1000n),
     ...(sourceIp !== '' && { sourceIp }),
     attributes: {
       ...metadata,
@@ -282,7 +282,7 @@ export function auditDecisions(
   const createRecord = (): AuditRecord => {
     // The caller chooses these: the maps are not bounded, and the context may be false.
     const { labels: _labels, attributes: _attributes, ...resource } = request.resource
-    const context = { nowMs: Date.now(), sourceIp: call.peer.address }
+    const context = { nowMs: call.clock.wallMs(), sourceIp: call.peer.address }
     const record = decisionRecord(call, { ...request, resource, context }, decision)
     const batch = decisions.length > 1 && {
       requests: decisions.length,

@@ -1,5 +1,6 @@
 /** `iam.v1.IamAuthz`: authorization decisions, explanations, reverse queries and simulation. */
 
+import type { RandomBytes } from '../../base/ports.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { isKnownTo } from '../../core/iam/disclosure.ts'
 import { explain } from '../../core/iam/explain.ts'
@@ -83,7 +84,11 @@ function watchPolicy(
 }
 
 /** `audit` is undefined with `access: open`. */
-export function authzService(policy: PolicyCache, audit: GateAudit | undefined): readonly Method[] {
+export function authzService(
+  policy: PolicyCache,
+  audit: GateAudit | undefined,
+  randomBytes: RandomBytes,
+): readonly Method[] {
   return service(IamAuthzDefinition, {
     authorize: (request, call) =>
       catchInvalidField(async () => {
@@ -154,7 +159,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         const target = parseTarget(request.resource, policy)
         const parser = new RequestParser(call, snapshot, policy, audit)
         if (!isSelf(principal, call) && !parser.mayQuery(target)) return QUERY_DENIED
-        const [isTrusted, nowMs] = [parser.isTrusted(target), Date.now()]
+        const [isTrusted, nowMs] = [parser.isTrusted(target), call.clock.wallMs()]
         const isShown = (rule: string) => isTrusted || isKnownTo(snapshot, principal, rule, nowMs)
         const result = whatCan(snapshot, principal, target.resource, nowMs, page, isShown)
         return {
@@ -179,9 +184,9 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         const parser = new RequestParser(call, current, policy, audit)
         if (!required.every((target) => parser.mayQuery(target))) return QUERY_DENIED
         const validated = policy.validate(
-          mapField('operations', operations, parseOperation),
+          mapField('operations', operations, (each) => parseOperation(each, randomBytes)),
           grantorOf(call),
-          Date.now(),
+          call.clock.wallMs(),
         )
         if (!validated.ok) return changeErrorStatus(validated)
         const simulated = policy.records.preview(validated.draft)

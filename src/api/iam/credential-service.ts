@@ -207,7 +207,7 @@ async function checkCaller(
   return check(records, {
     ...caller,
     snapshot: records.snapshot,
-    nowMs: Date.now(),
+    nowMs: call.clock.wallMs(),
     sourceIp: call.peer.address,
   })
 }

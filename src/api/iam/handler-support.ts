@@ -1,7 +1,7 @@
 /** Helpers shared by IAM's gRPC handlers. Errors have the form `iam: REASON: [FIELD: ]message`. */
 
-import { randomBytes } from 'node:crypto'
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
+import type { RandomBytes } from '../../base/ports.ts'
 import type { Problem, ProblemReason } from '../../core/iam/outcome.ts'
 import type { ChangeOutcome, Operation } from '../../core/iam/policy/change.ts'
 import { idPrefixOf, isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
@@ -64,12 +64,18 @@ export function pageOf(request: { readonly pageSize: number; readonly pageToken:
 }
 
 /** Throws `InvalidField`. */
-export function parseOperation({ does: operation }: wire.Operation): Operation {
+export function parseOperation(
+  { does: operation }: wire.Operation,
+  randomBytes: RandomBytes,
+): Operation {
   switch (operation?.$case) {
     case 'create':
       return {
         type: 'create',
-        record: withGeneratedId(inField('create', () => policyRecordOf(operation.value))),
+        record: withGeneratedId(
+          inField('create', () => policyRecordOf(operation.value)),
+          randomBytes,
+        ),
       }
     case 'update': {
       const record = inField('update', () => policyRecordOf(operation.value))
@@ -86,9 +92,9 @@ export function parseOperation({ does: operation }: wire.Operation): Operation {
 }
 
 /** Generates an ID for a binding that has none. */
-function withGeneratedId(record: PolicyRecord): PolicyRecord {
+function withGeneratedId(record: PolicyRecord, randomBytes: RandomBytes): PolicyRecord {
   if (record.of !== 'binding' || record.record.id !== '') return record
-  const id = `${idPrefixOf(record.record.scope)}${randomBytes(8).toString('hex')}`
+  const id = `${idPrefixOf(record.record.scope)}${Buffer.from(randomBytes(8)).toString('hex')}`
   return { of: 'binding', record: { ...record.record, id } }
 }
 
@@ -101,11 +107,11 @@ export const changeErrorStatus = ({
 export const auditInfoOf = (
   action: string,
   target: string,
-  call: Pick<Call, 'caller' | 'peer'>,
+  call: Pick<Call, 'caller' | 'peer' | 'clock'>,
 ): AdminAuditInfo => {
   const caller = callerOf(call)
   return {
-    atMs: Date.now(),
+    atMs: call.clock.wallMs(),
     actor: caller === undefined ? 'anybody' : subjectOf(caller.principal),
     action,
     target,

@@ -1,6 +1,7 @@
 /** Assembles IAM's gRPC services, and the REST API in front of them. */
 
 import { type Log, NOOP_METER } from '../../base/ports.ts'
+import { SERVER_CLOCK } from '../../rpc/clock.ts'
 import type { ConnectionSlots } from '../../rpc/connection-slots.ts'
 import { GrpcServer } from '../../rpc/grpc/server.ts'
 import type { Method } from '../../rpc/grpc/service.ts'
@@ -23,8 +24,8 @@ export interface IamDeps {
 }
 
 export const iamServices = (deps: IamDeps): readonly (readonly Method[])[] => [
-  authzService(deps.policy, deps.audit),
-  adminService(deps.policy),
+  authzService(deps.policy, deps.audit, deps.tokens.randomBytes),
+  adminService(deps.policy, deps.tokens.randomBytes),
   tokenService(deps.tokens),
   credentialService(deps.tokens, deps.policy),
   ...(deps.audit === undefined ? [] : [auditService(deps.audit)]),
@@ -49,6 +50,7 @@ export function restGateway({ gate, services, maxRequestBytes, ...deps }: RestDe
     callInterceptor: () => undefined,
     messageInterceptor: gate,
     onCompleted() {},
+    clock: SERVER_CLOCK,
     meter: NOOP_METER,
   }
   const server = new GrpcServer(options, services)

@@ -1,9 +1,9 @@
 /** Finding and changing members, for both the membership service and etcd's Cluster service. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { hasTakenEffect, labelOf } from '../../core/membership/changes.ts'
 import { type Member, memberWithId, type Roster } from '../../core/membership/roster.ts'
+import { type ServerClock, sleep } from '../../rpc/clock.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
@@ -42,18 +42,21 @@ export async function changeMembers(
   const action = `cluster:member:${change.value.type}`
   const details = detailsOf(roster.value, change.value)
   const made = await audited(deps, call, action, details, () => changeRoster(deps, change.value))
-  return made.ok && waits ? awaitEffect(deps, change.value, made.value, deadlineMs) : made
+  return made.ok && waits
+    ? awaitEffect(deps, call.clock, change.value, made.value, deadlineMs)
+    : made
 }
 
 /** Watches this thread's copy of the roster, because a removed node can read no other. */
 async function awaitEffect(
   deps: MembershipDeps,
+  clock: ServerClock,
   change: AdminChange,
   changed: Changed,
   deadlineMs: number,
 ): Promise<MembershipOutcome<Changed>> {
   const label = labelOf(changed.member)
-  for (let { roster } = changed; ; await sleep(POLL_MS, undefined, { ref: false })) {
+  for (let { roster } = changed; ; await sleep(clock, POLL_MS)) {
     const cached = deps.roster()
     if (cached !== undefined && cached.version > roster.version) roster = cached
     const member = memberWithId(roster, changed.member.id)

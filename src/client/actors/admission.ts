@@ -10,7 +10,8 @@
  */
 
 import { Fifo } from '../../base/fifo.ts'
-import { ATTEMPT_MS, type ClientClock } from './transport.ts'
+import type { ClientClock } from '../clock.ts'
+import { ATTEMPT_MS } from './transport.ts'
 
 export const SLOTS = 1024
 const SLOW_MS = 500

@@ -115,10 +115,7 @@ export class CallSender {
       call?.resolve(decoded)
       return
     }
-    const failure =
-      code === status.OK
-        ? this.#noResult()
-        : failureOf(endpoint, { code, details, message: details })
+    const failure = code === status.OK ? this.#noResult() : failureOf(endpoint, code, details)
     this.#endpoints.failOverAfter(failure)
     call?.reject(failure)
   }

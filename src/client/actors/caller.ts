@@ -16,18 +16,13 @@ import { Sequencer } from '../../base/sequencer.ts'
 import { SESSION_MS } from '../../core/durable/limits.ts'
 import type { CallRequest } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
+import type { ClientClock } from '../clock.ts'
 import { Admission } from './admission.ts'
 import type { OpenCall } from './call-pipeline.ts'
 import { CallPipeline } from './call-pipeline.ts'
 import { ActorError, BEHIND_OTHERS, errorOf, invalid, notApplied } from './error.ts'
 import { leftMs, withRetries } from './retries.ts'
-import type {
-  ActorTransport,
-  ClientClock,
-  Problem,
-  TransportOutcome,
-  TransportReplies,
-} from './transport.ts'
+import type { ActorTransport, Problem, TransportOutcome, TransportReplies } from './transport.ts'
 import { ATTEMPT_MS } from './transport.ts'
 
 /** A call as the user has made it, without the fields for deduplication and ordering. */

@@ -4,9 +4,10 @@ import { keyText } from '../../base/bytes.ts'
 import { isTransient } from '../../core/durable/operations.ts'
 import { ExportWriter } from '../../formats/actor-export.ts'
 import type { ExportActorsResponse } from '../../rpc/proto/plasma/v1/actors.ts'
+import type { ClientClock } from '../clock.ts'
 import { notApplied } from './error.ts'
 import { withRetries } from './retries.ts'
-import type { ClientClock, TransportOutcome } from './transport.ts'
+import type { TransportOutcome } from './transport.ts'
 
 /** Selects the actor with this kind and key or, with `isPrefix`, all actors of the kind whose keys start with `key`. */
 export interface ActorSelection {

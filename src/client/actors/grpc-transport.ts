@@ -3,7 +3,6 @@
  * failures to `Problem` values. `../endpoints.ts` chooses the node, and fails over to another.
  */
 
-import type { ServiceError } from '@grpc/grpc-js'
 import type {
   AttachRequest,
   ClientPush,
@@ -19,9 +18,10 @@ import {
   type AttachActorResponse,
   type ExportActorsRequest,
 } from '../../rpc/proto/plasma/v1/actors.ts'
-import type { Endpoints, ResponseStream, UnaryMethod } from '../endpoints.ts'
-import { responsesOf, StreamSilent } from '../endpoints.ts'
+import { SYSTEM_CLOCK } from '../clock.ts'
+import type { Endpoints, UnaryMethod } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
+import { type Stream, StreamSilent } from '../stream.ts'
 import { CallSender } from './call-sender.ts'
 import type {
   ActorTransport,
@@ -31,7 +31,7 @@ import type {
   TransportOutcome,
   TransportReplies,
 } from './transport.ts'
-import { ATTEMPT_MS, CLOSED, decodeAnswer, decodePush, SYSTEM_CLOCK } from './transport.ts'
+import { ATTEMPT_MS, CLOSED, decodeAnswer, decodePush } from './transport.ts'
 
 const { fullName, methods } = ActorsDefinition
 
@@ -123,7 +123,7 @@ export class GrpcTransport implements ActorTransport {
     const subscribe = () => this.#endpoints.stream(fullName, methods.subscribe, request)
     const attach = () => {
       const opened = this.#endpoints.duplex(fullName, methods.attach)
-      write = (each) => opened.stream.writableNeedDrain || opened.stream.write(each)
+      write = (each) => opened.isCongested || opened.send(each)
       write({ ...request, wait: request.wait ?? '' })
       return opened
     }
@@ -147,8 +147,8 @@ export class GrpcTransport implements ActorTransport {
     return this.#responses(() => this.#endpoints.stream(fullName, methods.export, request))
   }
 
-  async *#pushes<Response>(
-    open: () => ResponseStream<Response>,
+  async *#pushes<Request, Response>(
+    open: () => Stream<Request, Response>,
     signal: AbortSignal,
     convert: (response: Response) => ClientPush | undefined,
   ): AsyncGenerator<ClientPush, void, void> {
@@ -166,25 +166,25 @@ export class GrpcTransport implements ActorTransport {
    * Opens a stream, and yields its responses, followed by the problem that has ended it. No problem is yielded if the
    * node went silent or new credentials may help. The callers report such an end as `unavailable`.
    */
-  async *#responses<Response>(
-    open: () => ResponseStream<Response>,
+  async *#responses<Request, Response>(
+    open: () => Stream<Request, Response>,
     signal?: AbortSignal,
   ): AsyncGenerator<TransportOutcome<Response>, void, void> {
     if (this.isClosed) return yield { ok: false, problem: CLOSED }
     const needsNewLogin = this.#endpoints.loginCheck()
     const startMs = performance.now()
-    let opened: ResponseStream<Response> | undefined
-    const cancel = (): void => opened?.stream.cancel()
+    let opened: Stream<Request, Response> | undefined
+    const cancel = (): void => opened?.cancel()
     const unwatch = this.#endpoints.onClose(cancel)
     signal?.addEventListener('abort', cancel)
     try {
       opened = open()
-      for await (const value of responsesOf(opened.stream, SILENT_MS)) yield ok(value)
+      for await (const value of opened.responses(SILENT_MS)) yield ok(value)
     } catch (error) {
       if (signal?.aborted) return
       if (this.isClosed) return yield { ok: false, problem: CLOSED }
       if (error instanceof StreamSilent) return opened?.failOver()
-      const failed = opened?.failure(error as ServiceError) ?? (error as CallFailed)
+      const failed = error as CallFailed
       if (failed.outcome !== 'refused') opened?.failOver()
       const problem = problemOf(failed, 'unavailable')
       const hasExpired =

@@ -6,13 +6,8 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { RequestName, Requests } from '../../core/durable/operations.ts'
 import { isTransient } from '../../core/durable/operations.ts'
-import type {
-  ActorTransport,
-  ClientClock,
-  Problem,
-  TransportOutcome,
-  TransportReplies,
-} from './transport.ts'
+import type { ClientClock } from '../clock.ts'
+import type { ActorTransport, Problem, TransportOutcome, TransportReplies } from './transport.ts'
 
 const FIRST_BACKOFF_MS = 25
 const MAX_REQUEST_BACKOFF_MS = 400

@@ -15,6 +15,7 @@ import type {
   ServiceProblem,
 } from '../../core/durable/operations.ts'
 import type { CallAnswer, Exception } from '../../core/durable/types.ts'
+import type { ClientClock } from '../clock.ts'
 
 /** The exception that a handler has thrown. */
 export interface Thrown {
@@ -58,16 +59,6 @@ export interface OpenSubscription {
   close(): void
 }
 
-/** The client's source of time and randomness, which the simulator replaces. Times are in milliseconds. */
-export interface ClientClock {
-  /** Returns the time on a monotonic clock. */
-  nowMs(): number
-  /** Returns a function that cancels the timer. */
-  after(ms: number, callback: () => void): () => void
-  /** Returns a random number in [0, 1). */
-  random(): number
-}
-
 export interface ActorTransport {
   readonly clock: ClientClock
   /** True once the client is closed. The operations that were open then fail with `CLOSED`, or as undetermined. */
@@ -86,18 +77,6 @@ export interface ActorTransport {
 export const ATTEMPT_MS = 4000
 
 export const CLOSED: Problem = { code: 'invalid', text: 'the client is closed' }
-
-/** The longest delay that `setTimeout` supports. A longer delay would overflow, and the timer would fire at once. */
-const MAX_DELAY_MS = 2 ** 31 - 1
-
-export const SYSTEM_CLOCK: ClientClock = {
-  nowMs: () => performance.now(),
-  after(ms, callback) {
-    const timer = setTimeout(callback, Math.min(ms, MAX_DELAY_MS))
-    return () => clearTimeout(timer)
-  },
-  random: () => Math.random(),
-}
 
 function thrownBy({ name, message, code, data = '' }: Exception): Problem {
   const thrown = { name, message, ...(code && { code, data: parseJson(data) }) }

@@ -1,7 +1,7 @@
 /** Puts the clock and the WebSocket of the browser's client behind an interface, so that the simulator can replace them. */
 
-import type { ClientClock } from '../actors/transport.ts'
-import { SYSTEM_CLOCK } from '../actors/transport.ts'
+import type { ClientClock } from '../clock.ts'
+import { SYSTEM_CLOCK } from '../clock.ts'
 
 export interface SocketEvents {
   onOpen(): void

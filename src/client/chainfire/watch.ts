@@ -3,15 +3,16 @@
  * on the next endpoint from the revision after the last one seen.
  */
 
-import { type ServiceError, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import {
   WatchDefinition,
   type WatchRequest,
   type WatchResponse,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
 import { Event_EventType } from '../../rpc/proto/mvccpb/kv.ts'
+import { sleep } from '../clock.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { CallFailed, failureOf } from '../failure.ts'
+import { CallFailed } from '../failure.ts'
 import { type KeyValue, keyValueOf, type Span, spanOf, type Text } from '../values.ts'
 
 export interface WatchOptions extends Span {
@@ -38,6 +39,7 @@ export interface WatchBatch {
 }
 
 const RETRY_MS = 100
+const RESUMABLE_CODES = new Set<number>([status.UNAVAILABLE, status.INTERNAL])
 
 /** Throws `CallFailed` if the watch is rejected or its revision was compacted. */
 export async function* watch(
@@ -49,14 +51,12 @@ export async function* watch(
   let needsNewLogin = endpoints.loginCheck()
   const hasEnded = () => options.signal?.aborted || endpoints.isClosed
   while (!hasEnded()) {
-    const { endpoint } = endpoints.current()
-    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch).stream
-    const cancel = () => stream.cancel()
-    options.signal?.addEventListener('abort', cancel)
+    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
+    options.signal?.addEventListener('abort', stream.cancel)
     try {
-      stream.write(createRequest(key, next, options))
-      for await (const response of stream as AsyncIterable<WatchResponse>) {
-        failIfEnded(endpoint, response)
+      stream.send(createRequest(key, next, options))
+      for await (const response of stream.responses()) {
+        failIfEnded(stream.endpoint, response)
         if (response.created) needsNewLogin = endpoints.loginCheck()
         const batch = batchOf(response)
         // The first response fixes the resume point, so that a reconnect misses no events.
@@ -65,14 +65,16 @@ export async function* watch(
       }
     } catch (error) {
       if (hasEnded()) return
-      const failure = asFailure(endpoint, error)
-      if (!canResume(error) && !needsNewLogin(failure)) throw failure
+      if (
+        !(error instanceof CallFailed && (RESUMABLE_CODES.has(error.code) || needsNewLogin(error)))
+      )
+        throw error
     } finally {
-      options.signal?.removeEventListener('abort', cancel)
+      options.signal?.removeEventListener('abort', stream.cancel)
       stream.cancel()
     }
-    endpoints.rotate()
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
+    stream.failOver()
+    await sleep(endpoints.clock, RETRY_MS)
   }
 }
 
@@ -126,10 +128,3 @@ function batchOf(response: WatchResponse): WatchBatch {
     events,
   }
 }
-
-const canResume = (error: unknown): boolean =>
-  !(error instanceof CallFailed) &&
-  [status.UNAVAILABLE, status.INTERNAL].includes((error as ServiceError).code)
-
-const asFailure = (endpoint: string, error: unknown): CallFailed =>
-  error instanceof CallFailed ? error : failureOf(endpoint, error as ServiceError)

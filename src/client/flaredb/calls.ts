@@ -1,14 +1,15 @@
 /** Sends FlareDB requests, and converts failures to `FlareError`. */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { ClientClock } from '../clock.ts'
 import type {
   CallOptions,
   Endpoints,
-  ResponseStream,
   UnaryMethod,
   WriteOptions,
   WriteResult,
 } from '../endpoints.ts'
+import type { Stream } from '../stream.ts'
 import { flareErrorOf } from './errors.ts'
 import { Routes } from './routes.ts'
 
@@ -73,12 +74,12 @@ export class Calls {
     }
   }
 
-  /** Opens a server stream. The stream itself emits gRPC errors. @internal */
+  /** Opens a server stream. The stream itself throws `CallFailed`. @internal */
   stream<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
-  ): ResponseStream<Response> {
+  ): Stream<Request, Response> {
     try {
       return this.#endpoints.stream(service, method, request)
     } catch (error) {
@@ -89,6 +90,11 @@ export class Calls {
   /** See `Endpoints.loginCheck`. */
   loginCheck(): ReturnType<Endpoints['loginCheck']> {
     return this.#endpoints.loginCheck()
+  }
+
+  /** @internal */
+  get clock(): ClientClock {
+    return this.#endpoints.clock
   }
 
   get isClosed(): boolean {

@@ -2,6 +2,7 @@
 
 import { deepCopy } from '../../base/deep-copy.ts'
 import { AdminDefinition } from '../../rpc/proto/flaredb/v1/flaredb.ts'
+import type { ClientEnvironment } from '../channel.ts'
 import type { ConnectOptions } from '../connect.ts'
 import { Endpoints } from '../endpoints.ts'
 import { Admin } from './admin.ts'
@@ -41,10 +42,14 @@ export class FlareClient {
   readonly #calls: Calls
   readonly #sessions: Sessions | undefined
 
-  constructor({ endpoints, tls, token, user, timeoutMs = 10_000, sessions = true }: FlareOptions) {
-    this.#calls = new Calls(new Endpoints({ endpoints, tls, token, user, timeoutMs }))
+  /** Use `connect` instead. The simulator passes an `environment` with its own channels and clock. @internal */
+  constructor(
+    { endpoints, tls, token, user, timeoutMs = 10_000, sessions = true }: FlareOptions,
+    environment?: ClientEnvironment,
+  ) {
+    this.#calls = new Calls(new Endpoints({ endpoints, tls, token, user, timeoutMs }, environment))
     this.admin = new Admin(this.#calls)
-    this.#sessions = sessions ? new Sessions(() => this.timestamp()) : undefined
+    this.#sessions = sessions ? new Sessions(() => this.timestamp(), this.#calls.clock) : undefined
   }
 
   /**

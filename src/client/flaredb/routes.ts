@@ -48,8 +48,8 @@ export class Routes {
       preferred,
       fields: { [LEADER_HINT_REQUEST]: '1' },
       onMetadata: (fields) => {
-        const hint = fields.get(LEADER_HINT)[0]
-        if (typeof hint === 'string') this.#onLeaderHint(target.namespace, hint)
+        const hint = fields[LEADER_HINT]
+        if (hint !== undefined) this.#onLeaderHint(target.namespace, hint)
       },
       onUnreachable: () => this.#onUnreachable(preferred as string),
     }
@@ -60,7 +60,7 @@ export class Routes {
    * its own regions.
    */
   #onUnreachable(endpoint: string): void {
-    this.#avoidUntilMs.set(endpoint, Date.now() + FAILURE_BACKOFF_MS)
+    this.#avoidUntilMs.set(endpoint, this.#endpoints.clock.nowMs() + FAILURE_BACKOFF_MS)
     this.#cache = new RouteCache(MAX_REGIONS)
     // Another node may replace it at the same address.
     this.#byNode = new Map()
@@ -71,19 +71,23 @@ export class Routes {
     const leader = id === undefined ? undefined : this.#cache.find(id, key)?.leader
     const endpoint = leader === undefined ? undefined : this.#byNode.get(leader)
     if (endpoint === undefined) return undefined
-    return (this.#avoidUntilMs.get(endpoint) ?? 0) > Date.now() ? undefined : endpoint
+    return (this.#avoidUntilMs.get(endpoint) ?? 0) > this.#endpoints.clock.nowMs()
+      ? undefined
+      : endpoint
   }
 
   #onLeaderHint(namespace: string, hint: string): void {
     const [id = '', leader = ''] = hint.split(' ')
     const region = Number(id) as RegionId
     if (this.#cache.get(region) !== undefined) this.#cache.setLeader(region, nodeName(leader))
-    else if (Date.now() >= this.#nextRefreshMs) {
-      this.#nextRefreshMs = Date.now() + REFRESH_INTERVAL_MS
+    else if (this.#endpoints.clock.nowMs() >= this.#nextRefreshMs) {
+      this.#nextRefreshMs = this.#endpoints.clock.nowMs() + REFRESH_INTERVAL_MS
       this.#refresh(namespace).catch((error: unknown) => {
         // Stop after a denial, which would otherwise be audited twice a minute.
         const denied = error instanceof CallFailed && error.codeName === 'PERMISSION_DENIED'
-        this.#nextRefreshMs = denied ? Number.POSITIVE_INFINITY : Date.now() + FAILURE_BACKOFF_MS
+        this.#nextRefreshMs = denied
+          ? Number.POSITIVE_INFINITY
+          : this.#endpoints.clock.nowMs() + FAILURE_BACKOFF_MS
       })
     }
   }

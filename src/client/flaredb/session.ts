@@ -9,6 +9,7 @@
  */
 
 import type { Session as SessionTag } from '../../rpc/proto/flaredb/v1/flaredb.ts'
+import type { ClientClock } from '../clock.ts'
 
 /** Smaller than the number of responses that a region caches per session. */
 const WINDOW = 96
@@ -57,10 +58,12 @@ class Session {
 
 export class Sessions {
   readonly #allocateId: () => Promise<bigint>
+  readonly #clock: ClientClock
   #sessions: Session[] = []
   #opening: Promise<void> | undefined
 
-  constructor(allocateId: () => Promise<bigint>) {
+  constructor(allocateId: () => Promise<bigint>, clock: ClientClock) {
+    this.#clock = clock
     this.#allocateId = allocateId
   }
 
@@ -88,7 +91,7 @@ export class Sessions {
   }
 
   #findAvailable(): Session | undefined {
-    const nowMs = performance.now()
+    const nowMs = this.#clock.nowMs()
     if (this.#sessions.some((session) => session.isExpired(nowMs))) {
       this.#sessions = this.#sessions.filter((session) => !session.isExpired(nowMs))
     }
@@ -97,7 +100,7 @@ export class Sessions {
 
   async #openSession(): Promise<void> {
     try {
-      this.#sessions.push(new Session(await this.#allocateId(), performance.now()))
+      this.#sessions.push(new Session(await this.#allocateId(), this.#clock.nowMs()))
     } finally {
       this.#opening = undefined
     }

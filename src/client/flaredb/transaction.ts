@@ -15,6 +15,7 @@ import {
   TxnDefinition,
   type TxnKey,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
+import { sleep } from '../clock.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
@@ -236,18 +237,19 @@ export async function transact<T>(
   run: (transaction: Transaction) => Promise<T>,
   { tries = DEFAULT_MAX_ATTEMPTS, ...options }: TransactOptions = {},
 ): Promise<TransactResult<T>> {
+  const { clock } = calls
   const { start: firstStart } = await calls.read(SERVICE, METHODS.begin, {}, options)
   let start = firstStart
   let reserved: readonly TxnKey[] = []
   for (let attempt = 1; ; attempt++) {
     const transaction = new Transaction(start, open)
-    const startedMs = performance.now()
+    const startedMs = clock.nowMs()
     let holdMs: number
     let response: CommitResponse | undefined
     try {
       const value = await run(transaction)
       await transaction.checkWithdrawnInserts()
-      holdMs = Math.ceil(2 * (performance.now() - startedMs)) + HOLD_MARGIN_MS
+      holdMs = Math.ceil(2 * (clock.nowMs() - startedMs)) + HOLD_MARGIN_MS
       const mutations = transaction.mutations()
       if (mutations.length === 0) return { value, version: start }
       const request = { start, mutations, firstStart: attempt > 1 ? firstStart : undefined }
@@ -261,8 +263,8 @@ export async function transact<T>(
     if (!again || attempt >= tries) throw new Conflict(reason, text)
     // The server's queue orders conflicts. Only other failures need a pause.
     if (reason === 'failed') {
-      const pauseMs = backoffMs(BACKOFF_MS, MAX_BACKOFF_MS, attempt) * Math.random()
-      await new Promise((resolve) => setTimeout(resolve, pauseMs))
+      const pauseMs = backoffMs(BACKOFF_MS, MAX_BACKOFF_MS, attempt) * clock.random()
+      await sleep(clock, pauseMs)
     }
     reserved = transaction.mutations().map(({ namespace, key }) => ({ namespace, key }))
     const retry = { firstStart, keys: [...reserved], holdMs }

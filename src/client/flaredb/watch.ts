@@ -3,7 +3,7 @@
  * fails, the watch resumes on another from the resolved timestamp, which may repeat later changes.
  */
 
-import { type ServiceError, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import { deepCopy } from '../../base/deep-copy.ts'
 import {
   Change_Action,
@@ -12,7 +12,9 @@ import {
   type Row,
   type WatchRequest,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
-import { responsesOf, StreamSilent } from '../endpoints.ts'
+import { sleep } from '../clock.ts'
+import { CallFailed } from '../failure.ts'
+import { StreamSilent } from '../stream.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, flareErrorOf } from './errors.ts'
 import { type Range, rangeOf } from './range.ts'
@@ -99,37 +101,33 @@ export class Watch implements AsyncIterable<Change> {
   /** Yields changes in batches. A batch is empty if only `resolved` advanced. */
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
     const { signal, timeoutMs = RECONNECT_TIMEOUT_MS } = this.#options
-    let lastResponseMs = Date.now()
+    const { clock } = this.#calls
+    let lastResponseMs = clock.nowMs()
     let needsNewLogin = this.#calls.loginCheck()
     const hasEnded = () => signal?.aborted || this.#calls.isClosed
     while (!hasEnded()) {
-      const { stream, failOver, failure } = this.#calls.stream(
-        SERVICE,
-        METHODS.watch,
-        this.#request(),
-      )
-      const cancel = () => stream.cancel()
-      signal?.addEventListener('abort', cancel)
+      const stream = this.#calls.stream(SERVICE, METHODS.watch, this.#request())
+      signal?.addEventListener('abort', stream.cancel)
       try {
-        for await (const { changes, resolved } of responsesOf(stream, this.#idleTimeoutMs)) {
+        for await (const { changes, resolved } of stream.responses(this.#idleTimeoutMs)) {
           yield { changes: changes.map(changeOf), resolved }
-          lastResponseMs = Date.now()
+          lastResponseMs = clock.nowMs()
           needsNewLogin = this.#calls.loginCheck()
           this.#resolved = resolved
         }
       } catch (error) {
         if (hasEnded()) return
-        const mayResume = canResume(error) || needsNewLogin(failure(error as ServiceError))
-        if (!mayResume || Date.now() - lastResponseMs > timeoutMs) {
+        const mayResume = canResume(error) || (error instanceof CallFailed && needsNewLogin(error))
+        if (!mayResume || clock.nowMs() - lastResponseMs > timeoutMs) {
           throw error instanceof StreamSilent
             ? new FlareError('unavailable', 'the watch timed out: no node responded')
-            : flareErrorOf(failure(error as ServiceError), false)
+            : flareErrorOf(error, false)
         }
       } finally {
-        signal?.removeEventListener('abort', cancel)
+        signal?.removeEventListener('abort', stream.cancel)
       }
-      failOver()
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
+      stream.failOver()
+      await sleep(clock, RETRY_MS)
     }
   }
 
@@ -153,8 +151,7 @@ export class Watch implements AsyncIterable<Change> {
 
 /** Whether the watch can resume on another node. */
 const canResume = (error: unknown): boolean =>
-  error instanceof StreamSilent ||
-  RESUMABLE_CODES.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
+  error instanceof StreamSilent || (error instanceof CallFailed && RESUMABLE_CODES.has(error.code))
 
 const RESUMABLE_CODES = new Set<number>([
   status.UNAVAILABLE,

@@ -3,13 +3,13 @@
  * in fragments, and hands over all responses that have arrived, so that they share a write.
  */
 
-import type { ClientDuplexStream } from '@grpc/grpc-js'
 import {
   WatchDefinition,
   type WatchRequest,
   type WatchResponse,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
 import type { Endpoints } from '../endpoints.ts'
+import type { Stream } from '../stream.ts'
 import { ALL_KEYS } from './reader.ts'
 
 /** The stream pauses at this size. */
@@ -18,20 +18,15 @@ const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 const OVERHEAD_BYTES = 300
 
 export class ChangeStream {
-  readonly #stream: ClientDuplexStream<WatchRequest, WatchResponse>
+  readonly #stream: Stream<WatchRequest, WatchResponse>
   #queue: WatchResponse[] = []
   #queuedBytes = 0
   #hasEnded = false
   #wake = (): void => {}
+  #onTaken = (): void => {}
 
   constructor(endpoints: Endpoints, startRevision: number) {
-    this.#stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch).stream
-    const onEnd = (): void => {
-      this.#hasEnded = true
-      this.#wake()
-    }
-    this.#stream.on('error', onEnd).on('end', onEnd)
-    this.#stream.on('data', (response: WatchResponse) => this.#add(response))
+    this.#stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
     const value = {
       key: ALL_KEYS,
       rangeEnd: ALL_KEYS,
@@ -42,7 +37,8 @@ export class ChangeStream {
       watchId: 0n,
       fragment: true,
     }
-    this.#stream.write({ requestUnion: { $case: 'createRequest', value } })
+    this.#stream.send({ requestUnion: { $case: 'createRequest', value } })
+    void this.#read()
   }
 
   /** Waits up to `waitMs` for a response. Returns undefined once the stream has ended. */
@@ -57,12 +53,27 @@ export class ChangeStream {
     const responses = this.#queue
     this.#queue = []
     this.#queuedBytes = 0
-    this.#stream.resume()
+    this.#onTaken()
     return responses.length === 0 && this.#hasEnded ? undefined : responses
   }
 
   close(): void {
     this.#stream.cancel()
+    this.#onTaken()
+  }
+
+  async #read(): Promise<void> {
+    try {
+      for await (const response of this.#stream.responses()) {
+        this.#add(response)
+        if (this.#queuedBytes >= MAX_QUEUED_BYTES)
+          await new Promise<void>((resolve) => (this.#onTaken = resolve))
+      }
+    } catch {
+      // The importer opens another stream, whatever has ended this one.
+    }
+    this.#hasEnded = true
+    this.#wake()
   }
 
   #add(response: WatchResponse): void {
@@ -70,7 +81,6 @@ export class ChangeStream {
     this.#queuedBytes += OVERHEAD_BYTES
     for (const { kv } of response.events)
       this.#queuedBytes += OVERHEAD_BYTES + (kv?.key.length ?? 0) + (kv?.value.length ?? 0)
-    if (this.#queuedBytes >= MAX_QUEUED_BYTES) this.#stream.pause()
     this.#wake()
   }
 }

@@ -8,7 +8,7 @@
  * that a third can be blamed on the work.
  */
 
-import type { ClientClock } from '../actors/transport.ts'
+import type { ClientClock } from '../clock.ts'
 
 /** A process isolates first losses for this long, and then not at all until `FIRST_LOSS_PERIOD_MS` is over. */
 const FIRST_LOSS_MS = 30_000

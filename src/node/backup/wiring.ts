@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeActivity } from '../../api/backup/activity.ts'
 import { type BackupDeps, takeBackup } from '../../api/backup/source.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import { SERVER_CLOCK } from '../../rpc/clock.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { Store } from '../../storage/store.ts'
 import type { RosterAccess } from '../cluster/roster-channel.ts'
@@ -21,7 +22,7 @@ export interface BackupThread extends Pick<RosterAccess, 'roster' | 'versions'> 
 const TICK_MS = 1000
 
 export const backupDeps = (
-  spec: NodeSpec,
+  spec: Pick<NodeSpec, 'tree' | 'cluster' | 'version' | 'settings'>,
   external: ExternalCaller,
   { activity, roster, versions }: BackupThread,
 ): BackupDeps => ({
@@ -33,6 +34,7 @@ export const backupDeps = (
   timeoutMs: routerTimeoutMs(spec.tree),
   flare: spec.tree.flare && flareRouter(spec, external),
   external,
+  clock: SERVER_CLOCK,
   activity,
   roster,
 })

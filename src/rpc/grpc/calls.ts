@@ -3,6 +3,7 @@
 import { MIN_POOLED_BYTES, releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import type { ServerClock } from '../clock.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
 import { runPaced } from '../input-pacer.ts'
 import { InvalidMessage } from '../protobuf.ts'
@@ -56,6 +57,7 @@ export interface CallContext {
   readonly callInterceptor: CallInterceptor
   readonly messageInterceptor: MessageInterceptor
   onCompleted(call: CompletedCall, nowMs: number): void
+  readonly clock: ServerClock
   readonly deadlines: Deadlines
   readonly responseMemory: ResponseMemory
   /** Open streaming calls, which are ended when the server stops. */
@@ -186,6 +188,10 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     this.#handler = handler
     this.#stream = stream
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.set(this, timeoutMs)
+  }
+
+  get clock(): ServerClock {
+    return this.#context.clock
   }
 
   get isClosed(): boolean {
@@ -438,6 +444,10 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#stream = stream
     this.#deframer = new MessageDeframer(context.maxMessageBytes, this.fields['grpc-encoding'])
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.set(this, timeoutMs)
+  }
+
+  get clock(): ServerClock {
+    return this.#context.clock
   }
 
   get isClosed(): boolean {

@@ -1,5 +1,7 @@
 /** Call deadlines: parses `grpc-timeout` and expires many calls with one timer. */
 
+import type { ServerClock } from '../clock.ts'
+
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -23,23 +25,28 @@ const TICK_MS = 50
 
 /**
  * A timer wheel. Deadlines are rounded up to a tick, so a call costs a set entry instead of a
- * timer. The interval timer runs only while there are deadlines.
+ * timer. The wheel turns only while there are deadlines.
  */
 export class Deadlines {
   readonly #byTick = new Map<number, Set<Call>>()
-  #timer: NodeJS.Timeout | undefined
+  readonly clock: ServerClock
+  #isTicking = false
   #lastTick = 0
+
+  constructor(clock: ServerClock) {
+    this.clock = clock
+  }
 
   /** Returns the tick to pass to `cancel`. */
   set(call: Call, afterMs: number): number {
-    const tick = Math.ceil((performance.now() + afterMs) / TICK_MS) + 1
+    const tick = Math.ceil((this.clock.monotonicMs() + afterMs) / TICK_MS) + 1
     let calls = this.#byTick.get(tick)
     if (!calls) {
       calls = new Set()
       this.#byTick.set(tick, calls)
     }
     calls.add(call)
-    if (!this.#timer) this.#startTimer()
+    if (!this.#isTicking) this.#startTicking()
     return tick
   }
 
@@ -49,14 +56,14 @@ export class Deadlines {
     this.#byTick.delete(tick)
   }
 
-  #startTimer(): void {
-    this.#lastTick = Math.floor(performance.now() / TICK_MS)
-    this.#timer = setInterval(() => this.#tick(), TICK_MS)
-    this.#timer.unref()
+  #startTicking(): void {
+    this.#lastTick = Math.floor(this.clock.monotonicMs() / TICK_MS)
+    this.#isTicking = true
+    this.clock.after(TICK_MS, () => this.#tick())
   }
 
   #tick(): void {
-    const now = Math.floor(performance.now() / TICK_MS)
+    const now = Math.floor(this.clock.monotonicMs() / TICK_MS)
     while (this.#lastTick < now) {
       this.#lastTick++
       const calls = this.#byTick.get(this.#lastTick)
@@ -64,8 +71,7 @@ export class Deadlines {
       this.#byTick.delete(this.#lastTick)
       for (const call of calls) call.expired()
     }
-    if (this.#byTick.size > 0) return
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    this.#isTicking = this.#byTick.size > 0
+    if (this.#isTicking) this.clock.after(TICK_MS, () => this.#tick())
   }
 }

@@ -52,7 +52,7 @@ export function healthService(
 class Watcher {
   readonly #call: StreamingCall<HealthResponse>
   readonly #statusOf: (name: string) => Promise<Serving>
-  #timer: NodeJS.Timeout | undefined
+  #cancelPoll = (): void => {}
   #lastSent: Serving | undefined
   #stopped = false
 
@@ -67,7 +67,7 @@ class Watcher {
 
   stop(): void {
     this.#stopped = true
-    clearTimeout(this.#timer)
+    this.#cancelPoll()
   }
 
   async #poll(name: string): Promise<void> {
@@ -76,6 +76,6 @@ class Watcher {
     if (status !== this.#lastSent) this.#call.send({ status })
     this.#lastSent = status
     if (status === Serving.SERVICE_UNKNOWN) return
-    this.#timer = setTimeout(() => void this.#poll(name), WATCH_INTERVAL_MS)
+    this.#cancelPoll = this.#call.clock.after(WATCH_INTERVAL_MS, () => void this.#poll(name))
   }
 }

@@ -49,9 +49,10 @@ export class LargeResponse {
 
   /** Returns false, and reserves nothing, if the memory is not available. `bytes` may be negative. */
   reserve(bytes: number): boolean {
+    const nowMs = this.#deadlines.clock.monotonicMs()
     // Otherwise a client could hold all the memory for hours, by reading a little now and then.
     for (const [response, sinceMs] of this.#memory.sending) {
-      if (bytes <= this.#memory.freeBytes || performance.now() - sinceMs < SLOW_READ_MS) break
+      if (bytes <= this.#memory.freeBytes || nowMs - sinceMs < SLOW_READ_MS) break
       response.expired()
     }
     if (bytes > this.#memory.freeBytes) return false
@@ -63,7 +64,7 @@ export class LargeResponse {
   /** Sends the parts as fast as the client reads them, and then the trailers. */
   send(parts: readonly Bytes[]): void {
     this.#unsent = parts.toReversed()
-    this.#memory.sending.set(this, performance.now())
+    this.#memory.sending.set(this, this.#deadlines.clock.monotonicMs())
     this.drained()
   }
 

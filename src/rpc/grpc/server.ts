@@ -36,7 +36,7 @@ export class GrpcServer {
     this.#context = {
       ...options,
       responseMemory: { freeBytes, sending: new Map() },
-      deadlines: new Deadlines(),
+      deadlines: new Deadlines(options.clock),
       openStreams: new Set(),
     }
     for (const method of services.flat()) {

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { ServerClock } from '../clock.ts'
 import { decodeMessage } from '../protobuf.ts'
 import type { HeaderFields, Peer } from '../transport.ts'
 import { MessageWriter, PREFIX_BYTES } from './framing.ts'
@@ -46,6 +47,8 @@ export interface CallTrace {
 /** A unary call as its handler sees it. */
 export interface Call {
   readonly method: MethodName
+  /** The handler takes all time from this clock. */
+  readonly clock: ServerClock
   /** Set by handlers that trace their calls. */
   trace: CallTrace | undefined
   /**
@@ -97,6 +100,8 @@ export type UnaryHandler<Request, Response> = (
 
 export interface StreamingCall<Response> {
   readonly method: MethodName
+  /** The handler takes all time from this clock. */
+  readonly clock: ServerClock
   readonly fields: HeaderFields
   readonly peer: Peer
   /** Set by the `MessageInterceptor` from the first message on. */

@@ -19,6 +19,7 @@ import { SYSTEM_ADMIN } from '../../../src/core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import { describeDefect } from '../../../src/formats/backup/defects.ts'
 import { readBackup } from '../../../src/formats/backup/reader.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import { backupOf, etcdAuthOf, membershipOf } from '../../support/client-server.ts'
 import { collect } from '../../support/collect.ts'
 import { FlareWorld, putOf } from '../../support/flare-world.ts'
@@ -241,6 +242,7 @@ test('without a quorum, IAM decides on a backup by the latest policy that the no
   )
   const policy = policyOn(N1)
   const gate = iamBackupGate(policy, {
+    clock: SERVER_CLOCK,
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,

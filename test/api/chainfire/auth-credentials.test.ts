@@ -11,6 +11,7 @@ import { AuthTokens, TOKEN_TTL_MS } from '../../../src/api/chainfire/auth/tokens
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import { AccessTable } from '../../../src/core/chainfire/auth/access.ts'
 import { INITIAL_STATE, type User } from '../../../src/core/chainfire/auth/state.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 
 const { authFailed, tooManyRequests } = ETCD_ERRORS
 const STORED = { salt: randomBytes(16), hash: hash('sha256', 'right', 'buffer') }
@@ -30,7 +31,7 @@ describe('a login', () => {
         return hash('sha256', password, 'buffer')
       },
     }
-    const passwords = new Passwords(hasher, clock, randomBytes)
+    const passwords = new Passwords(hasher, { ...SERVER_CLOCK, ...clock }, randomBytes)
     const logIn = (name: string, password: string, peer = connect(), isAbandoned = () => false) =>
       passwords.verify(
         { peer, name, password, isAbandoned },

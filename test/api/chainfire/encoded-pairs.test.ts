@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { EncodedPairs } from '../../../src/api/chainfire/encoded-pairs.ts'
 import { keyValueOf } from '../../../src/api/chainfire/kv-messages.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import { PartlyEncoded } from '../../../src/rpc/grpc/service.ts'
 import { RangeResponse } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 
@@ -21,7 +22,7 @@ test('pages in any order are encoded as the generated code encodes their pairs',
   const empty: RangeResponse = { header: undefined, kvs: [], more: false, count: 0n }
   await fc.assert(
     fc.asyncProperty(fc.array(pair), async (pairs) => {
-      const sink = new EncodedPairs({ reserve: () => true })
+      const sink = new EncodedPairs({ reserve: () => true, clock: SERVER_CLOCK })
       sink.start([pairs.length], pairs.length)
       for (const parity of [1, 0]) {
         const isInPage = (_: unknown, position: number) => position % 2 === parity

@@ -6,6 +6,7 @@ import { RECOVERING_STATUS } from '../../../src/actors/chainfire/group/protocol.
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import { LeaderMonitor } from '../../../src/api/chainfire/leader-monitor.ts'
 import type { GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import type { Status } from '../../../src/rpc/grpc/status.ts'
 import { UNUSED_CALL } from '../../support/unused.ts'
 
@@ -23,7 +24,7 @@ function monitorOf(t: TestContext, ...phases: readonly (readonly [GroupStatus, n
     if (polls >= script.length) finished.resolve()
     return script[Math.min(polls++, script.length - 1)]!
   }
-  const monitor = new LeaderMonitor({ status }, ELECTION_MS)
+  const monitor = new LeaderMonitor({ status }, SERVER_CLOCK, ELECTION_MS)
   const ended = Promise.withResolvers<Status>()
   const call = {
     ...UNUSED_CALL,

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { Client, credentials } from '@grpc/grpc-js'
 import type { Gate } from '../../../src/api/access/gate.ts'
 import { type RequiredAccess, SYSTEM_RESOURCE } from '../../../src/api/access/rule.ts'
 import type { ActorRouter, Answer } from '../../../src/api/durable/contracts.ts'
@@ -15,10 +14,9 @@ import { SessionSigner } from '../../../src/api/durable/session-signer.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { GrpcTransport } from '../../../src/client/actors/grpc-transport.ts'
-import type { Endpoints } from '../../../src/client/endpoints.ts'
+import { Endpoints } from '../../../src/client/endpoints.ts'
 import { CallFailed } from '../../../src/client/failure.ts'
 import { connect } from '../../../src/client/index.ts'
-import { PasswordLogin } from '../../../src/client/password-login.ts'
 import type { CallAnswer } from '../../../src/core/durable/types.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../../src/formats/actors.ts'
 import { GrpcServer } from '../../../src/rpc/grpc/server.ts'
@@ -214,16 +212,14 @@ describe('the actor service', { timeout: 120_000 }, () => {
 
   it('a token that is rejected in a batch is replaced by a new login', async () => {
     let logins = 0
-    const login = new PasswordLogin(async () => ({ token: `${++logins}` }))
     const rejected = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
     const endpoint = await node.listen({ gate: { admit: () => rejected } })
-    const client = new Client(endpoint, credentials.createInsecure())
-    const { requestType, responseType } = ActorBatchesDefinition.methods.call
-    const request = Buffer.from(requestType.encode({ calls: [EMPTY] }).finish())
-    const options = { interceptors: [login.interceptor] }
+    const user = { name: 'ada', password: 'secret' }
+    const client = new Endpoints({ endpoints: [endpoint], tls: undefined, user, timeoutMs: 5000 })
+    Object.assign(client, { read: async () => ({ token: `${++logins}` }) })
+    const { fullName, methods } = ActorBatchesDefinition
     for (const expected of [1, 2]) {
-      const decode = (bytes: Buffer) => responseType.decode(bytes)
-      await collect(client.makeServerStreamRequest(BATCH_PATH, () => request, decode, {}, options))
+      await client.attemptStream(fullName, methods.call, { calls: [EMPTY] }, 5000, () => {})
       assert.equal(logins, expected)
     }
     client.close()

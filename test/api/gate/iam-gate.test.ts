@@ -11,6 +11,7 @@ import { NOOP_METER } from '../../../src/base/ports.ts'
 import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { ResourceRef } from '../../../src/core/iam/types.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import type { Status } from '../../../src/rpc/grpc/status.ts'
 import { RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
@@ -40,6 +41,7 @@ const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 it('the rate limit applies per principal, and 0 disables it; a stream waits instead of failing', async (t) => {
   const gateWith = (callsPerSecond: number): IamGate =>
     new IamGate({
+      clock: SERVER_CLOCK,
       policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
       authenticator: trustingAuthenticator,
       audit: { recordAllowed: () => true, recordDenied() {} },
@@ -63,6 +65,7 @@ it('the rate limit applies per principal, and 0 disables it; a stream waits inst
 
 it('the key of one zero byte is a key like any other, unless a range starts there', () => {
   const gate = new IamGate({
+    clock: SERVER_CLOCK,
     policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
@@ -85,6 +88,7 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
   const outdated = new Snapshot({ ...records, bindings: [] })
   const policy = { snapshot: outdated, locate, poller: { listen() {}, refresh } }
   const gate = new IamGate({
+    clock: SERVER_CLOCK,
     policy,
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied: (record) => void denials.push(record) },
@@ -100,6 +104,7 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
 it('requests that wait for authentication are limited, and leave room for trusted connections', async () => {
   const poll = Promise.withResolvers<Status>()
   const gate = new IamGate({
+    clock: SERVER_CLOCK,
     policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
     authenticator: { authenticate: () => poll.promise },
     audit: { recordAllowed: () => true, recordDenied() {} },
@@ -129,6 +134,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
   }
   const policy = { snapshot, locate, poller }
   const gate = new IamGate({
+    clock: SERVER_CLOCK,
     policy,
     authenticator: trustingAuthenticator,
     audit: {
@@ -161,7 +167,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
 })
 
 it('of very many streams, only those with an expired credential are checked every second', (t) => {
-  t.mock.timers.enable({ apis: ['setInterval', 'Date'] })
+  t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
   const policy = {
     snapshot: snapshot as Snapshot | undefined,
     locate,
@@ -169,6 +175,7 @@ it('of very many streams, only those with an expired credential are checked ever
   }
   let checks = 0
   const gate = new IamGate({
+    clock: SERVER_CLOCK,
     policy,
     authenticator: {
       authenticate({ fields }) {

@@ -8,6 +8,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { etcdJsonGateway } from '../../../src/api/server.ts'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import { ConnectionSlots } from '../../../src/rpc/connection-slots.ts'
 import { GrpcServer } from '../../../src/rpc/grpc/server.ts'
 import { type Call, type StreamingCall, service } from '../../../src/rpc/grpc/service.ts'
@@ -85,6 +86,7 @@ async function start(t: TestContext, version: 1 | 2) {
       slots,
       maxMessageBytes: MIB,
       maxResponseBytes: 40 * MIB,
+      clock: SERVER_CLOCK,
       callInterceptor: () => undefined,
       messageInterceptor: { admit: () => undefined },
       onCompleted() {},

@@ -4,10 +4,9 @@
  * learns that only by taking its turn.
  */
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { networkOf } from '../../../base/ip.ts'
-import type { Clock } from '../../../base/ports.ts'
 import { ADDRESS_LIMIT, type RateLimit, RateLimiter } from '../../../core/iam/rate-limiter.ts'
+import { type ServerClock, sleep } from '../../../rpc/clock.ts'
 import type { Peer } from '../../../rpc/transport.ts'
 
 /** For one user at one address. A login behind a guess must not outlast a client's timeout. */
@@ -36,7 +35,7 @@ interface Waiter extends Attempt {
 }
 
 export class LoginQueue {
-  readonly #clock: Clock
+  readonly #clock: ServerClock
   readonly #failures = new RateLimiter()
   /** By network. */
   readonly #queues = new Map<string, Set<Waiter>>()
@@ -44,7 +43,7 @@ export class LoginQueue {
   readonly #nextOrder = new WeakMap<Peer, number>()
   #size = 0
 
-  constructor(clock: Clock) {
+  constructor(clock: ServerClock) {
     this.#clock = clock
   }
 
@@ -68,7 +67,7 @@ export class LoginQueue {
     while (queue.size > 0) {
       const waiter = this.#next(network, queue)
       if (waiter === undefined) {
-        await pause(POLL_MS)
+        await sleep(this.#clock, POLL_MS)
         continue
       }
       const checked = waiter.check()

@@ -7,8 +7,9 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../../base/bytes.ts'
 import { GenerationCache } from '../../../base/generation-cache.ts'
 import { networkOf } from '../../../base/ip.ts'
-import type { Clock, RandomBytes } from '../../../base/ports.ts'
+import type { RandomBytes } from '../../../base/ports.ts'
 import { MAX_NAME_LENGTH, type PasswordHash } from '../../../core/chainfire/auth/state.ts'
+import type { ServerClock } from '../../../rpc/clock.ts'
 import type { Rejection } from '../../../rpc/grpc/interceptor.ts'
 import type { Status } from '../../../rpc/grpc/status.ts'
 import { ETCD_ERRORS } from '../errors.ts'
@@ -38,7 +39,7 @@ export class Passwords {
   readonly #right = new GenerationCache<true>(MAX_REMEMBERED)
   readonly #wrong = new GenerationCache<true>(MAX_REMEMBERED)
 
-  constructor(hasher: Pick<PasswordHasher, 'hash'>, clock: Clock, randomBytes: RandomBytes) {
+  constructor(hasher: Pick<PasswordHasher, 'hash'>, clock: ServerClock, randomBytes: RandomBytes) {
     this.#hasher = hasher
     this.#queue = new LoginQueue(clock)
     this.#randomBytes = randomBytes

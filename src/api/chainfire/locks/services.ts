@@ -1,8 +1,7 @@
 /** `v3lockpb.Lock` and `v3electionpb.Election`. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import type { InterceptedCall } from '../../../rpc/grpc/interceptor.ts'
+import { sleep } from '../../../rpc/clock.ts'
 import { type LongCall, longCall } from '../../../rpc/grpc/long-call.ts'
 import { type Method, type StreamingHandler, service } from '../../../rpc/grpc/service.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
@@ -27,7 +26,7 @@ import type { EtcdServiceDeps } from '../deps.ts'
 import { ETCD_ERRORS, statusOf } from '../errors.ts'
 import { keyValueOf } from '../kv-messages.ts'
 import { resultOf } from '../kv-service.ts'
-import { leaseAccess } from '../lease-access.ts'
+import { type LeaseCall, leaseAccess } from '../lease-access.ts'
 import { randomLeaseId } from '../lease-service.ts'
 import { headerOf } from '../membership.ts'
 import type { Header } from '../router/chainfire.ts'
@@ -71,19 +70,19 @@ class LockCalls {
     this.#freeBytes = deps.limits.lockWaitBytes
   }
 
-  queues(call: InterceptedCall): Queues {
+  queues(call: LeaseCall): Queues {
     return new Queues({
       chainfire: this.#deps.chainfire,
       write: async (request) => {
         const outcome = await leaseAccess(this.#deps, call).txn(request)
         return 'error' in outcome && outcome.error === 'lease-not-found' ? LEASE_NOT_FOUND : outcome
       },
-      sleep: (ms) => sleep(ms, undefined, { ref: false }),
+      sleep: (ms) => sleep(this.#deps.clock, ms),
     })
   }
 
   /** Returns the request's lease, or a new one. */
-  async lease(call: InterceptedCall, lease: bigint): Promise<bigint | Status> {
+  async lease(call: LeaseCall, lease: bigint): Promise<bigint | Status> {
     if (lease !== 0n) return lease
     const id = randomLeaseId(this.#deps.random)
     const outcome = await leaseAccess(this.#deps, call).grant(id, DEFAULT_TTL_SECONDS)

@@ -30,6 +30,7 @@ interface TokenComponentsDeps extends TokenDeps {
 
 export class TokenComponents {
   readonly issuer: string
+  readonly randomBytes: TokenDeps['randomBytes']
   readonly keyring: Keyring
   readonly credentials: Credentials
   readonly authenticator: TokenAuthenticator
@@ -51,6 +52,7 @@ export class TokenComponents {
     const sessions = new Sessions({ ...deps, keyring, revoker })
     this.#deps = deps
     this.issuer = deps.issuer
+    this.randomBytes = deps.randomBytes
     this.keyring = keyring
     this.credentials = credentials
     this.revoker = revoker
