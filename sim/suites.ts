@@ -10,14 +10,7 @@ import { DurableSuite } from './durable/run.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from './engine/run.ts'
 import { ExpirySuite, generateExpirySchedule } from './expiry/suite.ts'
-import {
-  generateEventualSchedule,
-  generateFlareSchedule,
-  generateModeSchedule,
-  generateRequestsSchedule,
-} from './flaredb/generate.ts'
-import { withLeaseAttacks } from './flaredb/generate-leases.ts'
-import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
+import { FLARE_SUITES } from './flaredb/profiles.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
 import { generateLifetimeSchedule, runLifetime } from './lifetime/suite.ts'
@@ -54,12 +47,7 @@ export type Suite = (typeof SUITES)[number]
 
 const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => Schedule>> = {
   chainfire: generateChainfireSchedule,
-  flare: (seed, operations) => withLeaseAttacks(generateFlareSchedule(seed, operations)),
-  merge: generateMergeSchedule,
-  eventual: generateEventualSchedule,
-  mode: generateModeSchedule,
-  feed: generateFeedSchedule,
-  requests: generateRequestsSchedule,
+  ...FLARE_SUITES,
   iam: generateIamSchedule,
   tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,

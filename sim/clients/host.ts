@@ -11,6 +11,8 @@ export interface ClientHost {
   readonly endpoints: readonly string[]
   /** The true time in microseconds, counted from the start of the run. */
   readonly nowUs: number
+  /** Returns the name of the node at an endpoint. */
+  nameOf(endpoint: string): string
   /** Returns the random numbers of one client for one purpose. The seed and the two labels determine them. */
   random(purpose: string, client: string): RandomStream
   /** Returns the channels and the clock for a shipped client. The channels have the schedule's faults of calls. */

@@ -48,7 +48,7 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
       ...base.workload,
       ...(isBusy && { handlerTimeUs: random.pick(HANDLER_TIMES_US) }),
       ...(seed % 5 === 2 && { readers: shape.clients - 2 }),
-      ...(seed % 3 === 1 && { flareBackups: true }),
+      ...(seed % 3 === 1 && { background: ['backups'] as const }),
     },
     timeline: [...slowReads, ...base.timeline, ...generateSteps(random, threads)].sort(
       (a, b) => a.atUs - b.atUs,

@@ -12,7 +12,7 @@ import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { Phase } from '../engine/suite.ts'
 import type { RandomStream } from '../engine/world/random.ts'
-import { BackupWorkload } from '../flaredb/workload/backups.ts'
+import { BackupWorkload } from '../flaredb/backups.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
 import { decodeBackups, decodeWrite } from './backups.ts'
@@ -224,7 +224,7 @@ export class DurableSuite extends UserSuite<undefined> {
     }
     this.committed.onVersion = (key, commitTs, state) =>
       this.#versions.add(key, commitTs, state as LedgerState)
-    if (sim.schedule.workload.flareBackups)
+    if (sim.schedule.workload.background?.includes('backups'))
       this.#backups = new BackupWorkload(sim.world, () => this.anyRouter(), BACKUP_PACE)
   }
 

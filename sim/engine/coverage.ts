@@ -72,6 +72,8 @@ const FLARE_MARKS = [
   'region.write-pipelined',
   'region.pipelined-write-dropped',
   'region.peer-removed',
+  'region.collected',
+  'region.session-evicted',
   'region.merged',
   'driver.source-destroyed',
   'driver.merge-cancelled',
@@ -176,7 +178,8 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   // marks.
   if (suite === 'iam' || suite === 'tenants') return ['raft.leader-transferred']
   if (suite === 'maintenance') return ['kv.hashes-agreed', 'disk.alteration-detected']
-  if (suite === 'requests') return ['region.split', 'region.merged']
+  if (suite === 'requests')
+    return ['region.split', 'region.merged', 'region.collected', 'region.session-evicted']
   return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS
 }
 

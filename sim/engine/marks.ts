@@ -58,6 +58,8 @@ export const ALL_MARKS = [
   'disk.alteration-detected',
   'disk.damage-detected',
   'expiry.near',
+  'flare.recovered-by-force',
+  'flare.restored',
   'lifetime.old-call-refused',
   'lifetime.record-deleted',
   'lifetime.restored',

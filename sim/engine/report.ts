@@ -3,7 +3,6 @@
 import { plural } from '../../src/base/plural.ts'
 import { formatTime } from '../../src/formats/history.ts'
 import type { ExportedHistory } from './jepsen.ts'
-import type { Reach } from './reach.ts'
 import { formatServices, type PerServiceMeasures, type ServiceMeasures } from './service.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
@@ -71,8 +70,6 @@ export interface RunReport {
   readonly choices?: readonly string[] | undefined
   /** Set if the run was recorded. */
   readonly trace?: Trace
-  /** Set with `RunOptions.reach`. @internal */
-  readonly reach?: Reach
   /** Set with `RunOptions.histories`. */
   readonly histories?: readonly ExportedHistory[]
 }

@@ -1,9 +1,8 @@
 /** Runs one schedule from setup to report. Every suite (suite.ts), built in or a user's, goes through this loop. */
 
 import { type Log, NOOP_LOG } from '../../src/base/ports.ts'
-import type { ServiceDefinition } from '../../src/rpc/grpc/service.ts'
 import type { Schedule } from './faults/schedule.ts'
-import { ReachRecorder } from './reach.ts'
+import type { ReachObserver } from './reach.ts'
 import type { RunReport } from './report.ts'
 import { Simulation } from './simulation.ts'
 import type { Phase, Suite } from './suite.ts'
@@ -16,8 +15,8 @@ export interface RunOptions {
   readonly record?: RecordOptions
   /** Fills `RunReport.histories`. */
   readonly histories?: boolean
-  /** Fills `RunReport.reach` for the calls of these services. It does not change the run. */
-  readonly reach?: readonly ServiceDefinition[]
+  /** Is told of the gRPC messages and the coverage marks of the run. It does not change the run. */
+  readonly reach?: ReachObserver | undefined
   /** Wraps the events of the run, but not the checks of its history, which may take long. */
   readonly watch?: (name: string, run: (onAdvance?: () => void) => Promise<void>) => Promise<void>
 }
@@ -37,7 +36,7 @@ export async function runSuite(
     () => suite,
     options.record,
   )
-  sim.world.reach = options.reach && new ReachRecorder(options.reach)
+  sim.world.reach = options.reach
   const suite = createSuite(sim)
   const { watch = (_, run) => run() } = options
   try {

@@ -252,7 +252,6 @@ export class Simulation {
         atUs: Math.min(untilUs, this.#healedAtUs ?? untilUs),
       },
       ...(choices && { choices }),
-      ...(this.world.reach && { reach: this.world.reach.result() }),
       ...(trace && { trace: summary.retell?.(trace) ?? trace }),
     }
   }

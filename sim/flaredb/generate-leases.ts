@@ -5,7 +5,7 @@
 
 import type { Fault, Schedule, Step } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
-import { FAULTS_START_US } from './generate.ts'
+import { FAULTS_START_US, postpone } from './generate.ts'
 
 /** Just within the 20 % that docs/reference/guarantees/flaredb.md allows. */
 const SLOW_CLOCK_PPM = -199_000
@@ -27,13 +27,13 @@ interface Parts {
 type Attack = (parts: Parts, random: RandomStream) => Step[]
 
 /**
- * In two of three seeds, attacks one node after another, because any may hold the leases. The other
+ * In half of the seeds, attacks one node after another, because any may hold the leases. The other
  * faults are postponed, because they would end the leases too early.
  */
 export function withLeaseAttacks(schedule: Schedule): Schedule {
   const { seed, cluster, timeline } = schedule
-  if (seed % 3 === 0 || cluster.nodes === 1) return schedule
   const random = new Randomness(seed).stream('fault', 'leases')
+  if (random.below(2) === 0 || cluster.nodes === 1) return schedule
   const names = Array.from({ length: cluster.nodes }, (_, i) => `n${i + 1}`)
   const minority = Math.floor(cluster.nodes / 2)
   const attacks = names.slice(0, ATTACKS).flatMap((leader, i) => {
@@ -46,9 +46,6 @@ export function withLeaseAttacks(schedule: Schedule): Schedule {
   const steps = [...attacks, ...postpone(timeline, ATTACKS * PERIOD_US)]
   return { ...schedule, timeline: steps.sort((a, b) => a.atUs - b.atUs) }
 }
-
-const postpone = (steps: readonly Step[], byUs: number): Step[] =>
-  steps.map((step) => (step.on ? step : { ...step, atUs: step.atUs + byUs }))
 
 const once = (atUs: number, fault: Fault): Step => ({ atUs, forUs: 0, fault })
 const from = (atUs: number, fault: Fault): Step => ({ atUs, forUs: ATTACK_US - atUs, fault })

@@ -1,26 +1,25 @@
 /**
- * Generates schedules for the `merge` and `feed` suites. They request region merges, trigger faults
- * at specific stages of each merge and end soon afterwards, so that thousands of seeds are
- * affordable.
+ * Aims a schedule at merges, for the `merge` and `feed` suites. It requests merges, triggers faults at specific stages of each one,
+ * and ends soon afterwards, so that thousands of seeds are affordable.
  */
 
+import { must } from '../../src/base/assert.ts'
 import { FAULT_GENERATORS } from '../engine/faults/generate.ts'
 import {
   type ClusterSpec,
   type Fault,
+  nodeNames,
   PERSIST_POINTS,
   type REGION_ACTIONS,
   type Schedule,
   type Step,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
-import { generateFlareSchedule } from './generate.ts'
 import { withLateTarget } from './generate-late-target.ts'
 
 const SECOND = 1_000_000
 /** The default namespace is populated by this time. */
-const BEGIN_US = 4.7 * SECOND
-const OPERATIONS = 120
+const BEGIN_US = 2 * SECOND
 const CLIENTS = 3
 const THINK_TIME_US = 150_000
 /**
@@ -34,8 +33,6 @@ const MAX_FAULT_US = 2 * SECOND
  * takes about 100 ms.
  */
 const MAX_TRIGGER_DELAY_US = 0.04 * SECOND
-/** Long enough for a merge to complete before the retry. */
-const LOST_RESPONSE_RETRY_US = SECOND
 
 const KINDS = [
   'crash',
@@ -73,38 +70,46 @@ const BEFORE_SEALED_US = 0.004 * SECOND
 const SEALED_STAGES = MERGE_STAGES.slice(1, 5)
 const REPLICAS = 3
 
-export function generateMergeSchedule(seed: number, operations = OPERATIONS): Schedule {
-  const schedule = generateMerges(seed, operations)
-  const late = new Randomness(seed).stream('late-target', '')
-  if (late.below(8) === 0) return withLateTarget(schedule, late, BEGIN_US)
-  // The stream labels (`absence`: long outage, `unheard`: lost responses) determine every seed.
-  const random = new Randomness(seed).stream('absence', '')
-  const extended = random.below(8) === 0 ? withLongOutage(schedule, random) : schedule
-  if (new Randomness(seed).stream('unheard', '').below(4) > 0) return extended
-  return {
-    ...extended,
-    workload: { ...extended.workload, lostResponseRetryUs: LOST_RESPONSE_RETRY_US },
-  }
+/** Replaces the faults of the nodes. The schedule keeps those between the clients and the nodes. */
+export function withMerges(base: Schedule): Schedule {
+  const randomness = new Randomness(base.seed)
+  const schedule = aimAtMerges(base, randomness.stream('merge', ''))
+  const random = randomness.stream('merge', 'variant')
+  const variant = random.below(8)
+  const aimed =
+    variant === 0
+      ? withLateTarget(schedule, random, BEGIN_US)
+      : variant === 1
+        ? withLongOutage(schedule, random)
+        : schedule
+  const callFaults = base.timeline.filter(({ fault }) => fault.kind.endsWith('-calls'))
+  return { ...aimed, timeline: [...callFaults, ...aimed.timeline] }
 }
 
-function generateMerges(seed: number, operations: number): Schedule {
-  const base = generateFlareSchedule(seed, operations)
-  const random = new Randomness(seed).stream('merge', '')
+function aimAtMerges(base: Schedule, random: RandomStream): Schedule {
   const merges = random.below(6) === 0 ? 2 : 1
   const cluster = generateCluster(base.cluster, random)
   const timeline = [
     ...generateRequests(random, cluster, merges),
     ...generateFaults(random, cluster, merges),
   ]
-  const workload = {
-    ...base.workload,
-    clients: CLIENTS,
-    operations: operations * merges,
-    keys: random.between(3, 6),
-    thinkTimeUs: THINK_TIME_US,
-    until: { mark: 'driver.source-destroyed', occurrence: merges },
+  const { reservations: _, ...workload } = base.workload
+  return {
+    ...base,
+    cluster,
+    timeline,
+    clocks: Object.fromEntries(
+      nodeNames(cluster).map((name) => [name, base.clocks[name] ?? { skewMs: 0, driftPpm: 0 }]),
+    ),
+    workload: {
+      ...workload,
+      clients: CLIENTS,
+      operations: workload.operations * merges,
+      thinkTimeUs: THINK_TIME_US,
+      keyShape: workload.keyShape === 'text' ? 'text' : 'binary',
+      until: { mark: 'driver.source-destroyed', occurrence: merges },
+    },
   }
-  return { ...base, name: `merge seed ${seed}`, cluster, workload, timeline }
 }
 
 /**
@@ -135,15 +140,9 @@ function withLongOutage(schedule: Schedule, random: RandomStream): Schedule {
 /** Some runs have a fourth store, so that replicas must move before their regions can merge. */
 function generateCluster(base: ClusterSpec, random: RandomStream): ClusterSpec {
   const flare = {
+    ...must(base.flare, 'it runs FlareDB'),
     splitBytes: random.pick([12, 16, 24]) * 1024,
-    deadMs: random.below(3) === 0 ? 3000 : 30 * 60_000,
-    keepVersionsMs: random.pick([2000, 6000, 600_000]),
-    windowMs: 1000,
     merge: random.below(2) === 0,
-    tombstonesMs: 0,
-    modeChanges: false,
-    subscribers: 0,
-    clusterTime: true,
   }
   return { ...base, nodes: 3, joiningNodes: random.below(4) === 0 ? 1 : 0, flare }
 }
@@ -232,14 +231,3 @@ const request = (action: RegionAction, tries = 1): Pick<Step, 'fault' | 'forUs'>
   forUs: 0,
   fault: { kind: 'region', action, tries },
 })
-
-const SUBSCRIBERS = 3
-
-/** Adds change feed subscribers to a merge schedule. */
-export function generateFeedSchedule(seed: number, operations?: number): Schedule {
-  const base = generateMergeSchedule(seed, operations)
-  const { flare } = base.cluster
-  if (flare === undefined) throw new Error('the base schedule must configure FlareDB')
-  const spec = { ...flare, subscribers: SUBSCRIBERS }
-  return { ...base, name: `feed seed ${seed}`, cluster: { ...base.cluster, flare: spec } }
-}

@@ -1,13 +1,18 @@
 /**
- * Generates schedules for the `flare`, `eventual` and `mode` suites: the common faults plus
- * operations on regions and stores.
+ * The generator of FlareDB's schedules. A seed chooses the background work, the limits, the pace of the clients, the clocks and the
+ * faults. Each choice has a random stream of its own, so any two of them meet in some seed. The workload then chooses its operations
+ * and options in the same way (`workload/operations.ts`). `profiles.ts` narrows these choices for each suite.
  */
 
-import { generateSchedule, generateTimeline, hasMemberChanges } from '../engine/faults/generate.ts'
+import { generateSchedule, generateTimeline } from '../engine/faults/generate.ts'
 import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
+import { generateCallFaults } from '../engine/faults/generate-calls.ts'
 import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
+  type ClusterSpec,
+  type Delay,
   type Fault,
+  type FlareBackground,
   type FlareSpec,
   PERSIST_POINTS,
   REGION_ACTIONS,
@@ -16,88 +21,223 @@ import {
   type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
+import { withClocks } from './generate-clocks.ts'
+import { undisturbed } from './undisturbed.ts'
 
 const SECOND = 1_000_000
 /** Faults start after the default namespace has been created. */
-export const FAULTS_START_US = 5 * SECOND
-const OPERATIONS = 1200
+export const FAULTS_START_US = SECOND
+export const NEVER_DEAD_MS = 30 * 60_000
 const DAY_MS = 24 * 60 * 60_000
-const NEVER_DEAD_MS = 30 * 60_000
 
-const late = (percent: number, lowMs: number, highMs: number) =>
-  ({ ppm: percent * 10_000, byUs: [lowMs * 1000, highMs * 1000] }) as const
+/** The choices that a suite takes away from its seeds. */
+export interface Profile {
+  readonly operations: number
+  /** The background work that every seed has. */
+  readonly always?: readonly FlareBackground[]
+  /** If set, seeds choose their other background work only from this list. */
+  readonly only?: readonly FlareBackground[]
+  /** If true, the nodes have few faults, so that most calls succeed and the checkers can say more about each. */
+  readonly isCalm?: boolean
+}
 
-/** The seed selects one. The usual mix seldom keeps a lock or a session for long. */
-const WORKLOADS: readonly Partial<WorkloadSpec>[] = [
-  {},
-  {},
-  { late: late(10, 1, 300), lostResponseRetryUs: 3 * SECOND },
-  // Regions hold several locks of half-committed transactions when they are scanned, split or copied.
-  { keys: 18, late: late(30, 100, 900), mix: ['transfer', 'transfer', 'scan', 'scan-past', 'put'] },
-]
+/** One seed in so many has each kind of background work. */
+const ONE_IN: Readonly<Record<FlareBackground, number>> = {
+  regions: 2,
+  'stale-requests': 3,
+  feeds: 3,
+  quotas: 5,
+  backups: 5,
+  'second-namespace': 4,
+  eventual: 8,
+  modes: 8,
+  drops: 4,
+  restore: 12,
+  'forced-recovery': 12,
+}
 
-/** Accompanies slow reads, so that writes overtake some of those that fill a cache. */
-const RACES: Fault = { kind: 'probe', node: 'all', calls: 'races', intervalUs: 3 * SECOND }
-
-export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
+export function generateFlareSchedule(seed: number, profile: Profile): Schedule {
   const randomness = new Randomness(seed)
-  const random = randomness.stream('flare', '')
-  const base = generateSchedule(seed, operations)
-  const shape = { ...base.cluster, flare: generateSpec(random, seed) }
-  const changes = generateMembership(randomness, shape, hasMemberChanges(seed))
-  // Regions move only if there are more stores than replicas.
-  const addsStore = !hasMemberChanges(seed) && random.below(3) === 0
-  const cluster = { ...shape, joiningNodes: addsStore ? 1 : changes.joiningNodes }
-  // The checkers of regions do not model a disk that is wiped.
-  const steps = generateTimeline(randomness, cluster, changes.steps).filter(
-    ({ fault }) => fault.kind !== 'wipe',
+  const base = generateSchedule(seed, profile.operations)
+  const workload = generateWorkload(
+    randomness,
+    base.workload,
+    generateBackground(randomness, profile),
   )
-  const flareSteps = [
-    ...(hasHotKey(seed) ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
+  const hasHotKey = randomness.stream('hot-key', '').below(4) === 0
+  const flare = generateLimits(randomness.stream('limits', ''), workload, hasHotKey)
+  const {
+    cluster,
+    steps: changes,
+    reservations,
+  } = generateMembers(randomness, { ...base.cluster, flare }, workload, profile)
+  const steps = [
+    ...generateNodeFaults(randomness, cluster, changes, profile),
     ...generateRegionActions(randomness),
     ...generateSlowReads(randomness, FAULT_WINDOW_US).flatMap((step) => [
       step,
       { ...step, fault: RACES },
     ]),
-    ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
-    ...(cluster.flare.clusterTime
-      ? generateClockError(randomness.stream('fault', 'wrong-date'))
-      : []),
+    ...(hasHotKey ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
   ]
-  const timeline = [...steps.map((step) => retarget(step, random)), ...flareSteps]
-    .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
-    .sort((a, b) => a.atUs - b.atUs)
-  return {
+  const timeline = [
+    ...generateCallFaults(randomness, FAULTS_START_US + 2 * FAULT_WINDOW_US),
+    ...postpone(steps, FAULTS_START_US),
+  ]
+  const schedule = withClocks({
     ...base,
-    name: `flare seed ${seed}`,
     cluster,
-    workload: {
-      ...base.workload,
-      watchers: 0,
-      keys: random.between(3, 6),
-      ...(seed % 5 === 2 && { flareBackups: true }),
-      ...randomness.stream('workloads', '').pick(WORKLOADS),
-    },
-    timeline,
-  }
+    workload: { ...workload, ...(reservations && { reservations }) },
+    timeline: timeline.sort((a, b) => a.atUs - b.atUs),
+  })
+  return profile.isCalm && randomness.stream('undisturbed', '').below(3) === 0
+    ? undisturbed(schedule)
+    : schedule
 }
 
-function generateSpec(random: RandomStream, seed: number): FlareSpec {
+export const postpone = (steps: readonly Step[], byUs: number): Step[] =>
+  steps.map((step) => (step.on ? step : { ...step, atUs: step.atUs + byUs }))
+
+/** Accompanies slow reads, so that writes overtake some of those that fill a cache. */
+const RACES: Fault = { kind: 'probe', node: 'all', calls: 'races', intervalUs: 3 * SECOND }
+
+function generateBackground(
+  randomness: Randomness,
+  { always = [], only }: Profile,
+): FlareBackground[] {
+  const chosen = (only ?? (Object.keys(ONE_IN) as FlareBackground[])).filter(
+    (name) => randomness.stream('background', name).below(ONE_IN[name]) === 0,
+  )
+  // The two disasters need clusters of different sizes.
+  const possible = chosen.filter(
+    (name) => name !== 'forced-recovery' || !chosen.includes('restore'),
+  )
+  return [...new Set([...always, ...possible])]
+}
+
+const percent = (share: number, lowMs: number, highMs: number): Delay => ({
+  ppm: share * 10_000,
+  byUs: [lowMs * 1000, highMs * 1000],
+})
+
+/** With the longer delays, regions hold several locks of half-committed transactions when they are scanned, split or copied. */
+const LATE_REQUESTS = [
+  undefined,
+  undefined,
+  percent(10, 1, 30),
+  percent(10, 1, 300),
+  percent(20, 100, 900),
+  percent(1, 1000, 5000),
+]
+
+function generateWorkload(
+  randomness: Randomness,
+  base: WorkloadSpec,
+  background: FlareBackground[],
+): WorkloadSpec {
+  const choose = <T>(name: string, options: readonly T[]): T =>
+    randomness.stream('workload', name).pick(options)
+  const clients = choose('clients', [2, 3, 5, 8])
+  const late = choose('late', LATE_REQUESTS)
+  const routerCrashPpm = choose('router-crashes', [0, 0, 0, 2000])
   return {
-    splitBytes: random.pick([3, 5, 8, 16]) * 1024,
-    deadMs: random.below(3) === 0 ? 4000 : NEVER_DEAD_MS,
-    keepVersionsMs: random.pick([6000, 15_000, 600_000]),
-    windowMs: random.pick([300, 1000, 3000]),
-    clusterTime: seed % 4 === 0 || seed % 4 === 3,
-    merge: random.below(4) === 0,
-    tombstonesMs: 0,
-    modeChanges: false,
-    subscribers: hasHotKey(seed) ? 1 : 0,
-    ...(hasHotKey(seed) && seed % 2 === 0 && { uncommittedBytes: 256 }),
+    clients,
+    watchers: 0,
+    keys: choose('keys', [3, 4, 6, 10, 18]),
+    operations: base.operations,
+    // Spreads the operations over the same window as the faults.
+    thinkTimeUs: Math.floor((clients * FAULT_WINDOW_US) / base.operations),
+    inFlight: choose('in-flight', [1, 1, 2, 4]),
+    keyShape: choose('key-shape', [
+      'text',
+      'text',
+      'text',
+      'text',
+      'binary',
+      'binary',
+      'binary',
+      'long',
+    ] as const),
+    valueBytes: 0,
+    background,
+    ...(late && { late }),
+    ...(routerCrashPpm > 0 && { routerCrashPpm }),
   }
 }
 
-const hasHotKey = (seed: number): boolean => seed % 7 < 2
+/** Scales the limits down, so that collections, evictions, splits and merges happen during the calls of a short run. */
+function generateLimits(
+  random: RandomStream,
+  { keyShape, background = [] }: WorkloadSpec,
+  hasHotKey: boolean,
+): FlareSpec {
+  const isEventual = background.includes('eventual') || background.includes('modes')
+  const tombstonesMs = random.pick([DAY_MS, random.between(60, 90) * 1000])
+  const uncommittedBytes = random.below(2) === 0 && hasHotKey ? 256 : undefined
+  return {
+    // A region must have room for many versions of the longest key.
+    splitBytes: random.pick([3, 5, 8, 16]) * (keyShape === 'long' ? 256 : 1) * 1024,
+    deadMs: random.below(3) === 0 ? 4000 : NEVER_DEAD_MS,
+    keepVersionsMs: random.pick([1000, 3000, 6000, 600_000]),
+    collectEveryMs: random.pick([500, 2000]),
+    windowMs: random.pick([300, 1000, 1500]),
+    sessions: random.pick([2, 5, undefined, undefined]),
+    merge: random.below(3) === 0,
+    ...(isEventual && { tombstonesMs }),
+    ...(uncommittedBytes && { uncommittedBytes }),
+  }
+}
+
+/** Chooses the size of the cluster, and the steps that change its members or stores. */
+function generateMembers(
+  randomness: Randomness,
+  shape: ClusterSpec,
+  { background = [] }: WorkloadSpec,
+  { isCalm }: Profile,
+): { cluster: ClusterSpec; steps: readonly Step[]; reservations?: boolean } {
+  const random = randomness.stream('members', '')
+  const fixed = (nodes: number) => ({ cluster: { ...shape, nodes, joiningNodes: 0 }, steps: [] })
+  if (background.includes('restore')) return fixed(1)
+  if (background.includes('forced-recovery')) return fixed(5)
+  const choice = isCalm
+    ? 'fixed'
+    : random.pick(['fixed', 'fixed', 'fixed', 'changes', 'changes', 'store'])
+  const nodes = isCalm ? random.pick([1, 3, 3]) : Math.max(3, shape.nodes)
+  // The model of reserved places needs a roster that nothing else changes.
+  if (choice === 'fixed') return { ...fixed(nodes), reservations: random.below(3) === 0 }
+  // Regions move only if there are more stores than replicas.
+  if (choice === 'store')
+    return {
+      cluster: { ...shape, nodes: 3, joiningNodes: 1 },
+      steps: generateStoreActions(random, 3),
+    }
+  const { steps, joiningNodes } = generateMembership(randomness, shape, true)
+  // A node that never returns can take the only copy of an eventual write with it.
+  const keepDisk = (step: Step): Step =>
+    'dead' in step.fault ? { ...step, fault: { ...step.fault, dead: false } } : step
+  return {
+    cluster: { ...shape, joiningNodes },
+    steps: shape.flare?.tombstonesMs ? steps.map(keepDisk) : steps,
+  }
+}
+
+/** A calm seed keeps one in so many of the faults that it would otherwise have. */
+const CALM_ONE_IN = 6
+
+export function generateNodeFaults(
+  randomness: Randomness,
+  cluster: ClusterSpec,
+  changes: readonly Step[],
+  { isCalm }: Pick<Profile, 'isCalm'>,
+): Step[] {
+  const random = randomness.stream('fault', 'targets')
+  // The checkers of regions do not model a disk that is wiped. A sole node has nobody whom a mistake could deceive.
+  const isModelled = ({ fault: { kind } }: Step): boolean =>
+    kind !== 'wipe' && (kind !== 'misconfigure' || cluster.nodes > 1)
+  return generateTimeline(randomness, cluster, changes)
+    .filter((step) => isModelled(step) && (!isCalm || random.below(CALM_ONE_IN) === 0))
+    .map((step) => retarget(step, random))
+}
 
 /** Sends bursts of writes to one key, and splits regions, moves leaders and crashes nodes while those writes are pipelined. */
 function generateHotKey(random: RandomStream): Step[] {
@@ -141,28 +281,10 @@ function retarget(step: Step, random: RandomStream): Step {
 
 const FLARE_ACTORS = ['timestamp-oracle', 'placement-driver', 'store']
 
-/**
- * In half of the runs with cluster time, temporarily shifts the wall clock of one or all nodes by a
- * day.
- */
-function generateClockError(random: RandomStream): Step[] {
-  if (random.below(2) === 0) return []
-  const node = random.pick(['leader', 'all', 'all'])
-  const fault = {
-    kind: 'clock',
-    node,
-    jumpMs: random.pick([DAY_MS, -DAY_MS]),
-    driftPpm: 0,
-  } as const
-  return [
-    { atUs: random.below(FAULT_WINDOW_US / 2), forUs: random.between(SECOND, 10 * SECOND), fault },
-  ]
-}
-
 function generateRegionActions(randomness: Randomness): Step[] {
   return REGION_ACTIONS.flatMap((action) => {
     const random = randomness.stream('region', action)
-    return Array.from({ length: random.below(6) }, () => ({
+    return Array.from({ length: random.below(4) }, () => ({
       atUs: random.below(FAULT_WINDOW_US),
       forUs: 0,
       fault: { kind: 'region' as const, action, tries: 1 },
@@ -199,97 +321,4 @@ function generateStoreActions(random: RandomStream, nodes: number): Step[] {
     )
   }
   return steps
-}
-
-/** Operations on the strong namespace in the `eventual` suite. */
-const EVENTUAL_OPERATIONS = 150
-/** Most runs keep the clock skew below what eventual replicas tolerate. */
-const SMALL_SKEW_MS = 180
-const LARGE_SKEW_MS = 900
-
-/** Adds an eventual namespace, with smaller regions and less clock skew. Even seeds use TTLs and scans. */
-export function generateEventualSchedule(seed: number, operations = EVENTUAL_OPERATIONS): Schedule {
-  const base = generateFlareSchedule(seed, operations)
-  const random = new Randomness(seed).stream('eventual', '')
-  const { flare } = base.cluster
-  if (flare === undefined) throw new Error('the base schedule must configure FlareDB')
-  const skewMs = random.below(4) === 0 ? LARGE_SKEW_MS : SMALL_SKEW_MS
-  const spec = {
-    ...flare,
-    splitBytes: random.pick([1, 2, 3, 6]) * 1024,
-    tombstonesMs: random.below(2) === 0 ? DAY_MS : random.between(60, 90) * 1000,
-  }
-  return {
-    ...base,
-    name: `eventual seed ${seed}`,
-    cluster: { ...base.cluster, flare: spec },
-    clocks: Object.fromEntries(
-      Object.entries(base.clocks).map(([name, { driftPpm }]) => [
-        name,
-        { skewMs: random.between(-skewMs, skewMs), driftPpm },
-      ]),
-    ),
-    workload: { ...base.workload, operations, eventualOptions: seed % 2 === 0 },
-    timeline: base.timeline.map((step) => keepDisk(limitClockJump(step, random))),
-  }
-}
-
-/** A node that never returns can take the only copy of an eventual write with it. */
-const keepDisk = (step: Step): Step =>
-  'dead' in step.fault ? { ...step, fault: { ...step.fault, dead: false } } : step
-
-/** Limits clock jumps, which would otherwise dominate the run. */
-function limitClockJump(step: Step, random: RandomStream): Step {
-  const { fault } = step
-  if (fault.kind !== 'clock') return step
-  return {
-    ...step,
-    fault: { ...fault, jumpMs: random.between(-4000, random.below(3) === 0 ? 3000 : 200) },
-  }
-}
-
-const MODE_OPERATIONS = 80
-
-/** Adds a namespace that keeps changing its mode. */
-export function generateModeSchedule(seed: number, operations = MODE_OPERATIONS): Schedule {
-  const base = generateEventualSchedule(seed, operations)
-  const { flare } = base.cluster
-  if (flare === undefined) throw new Error('the base schedule must configure FlareDB')
-  const spec = { ...flare, modeChanges: true }
-  return { ...base, name: `mode seed ${seed}`, cluster: { ...base.cluster, flare: spec } }
-}
-
-const RANDOM_REQUESTS = 500
-const REQUEST_FAULTS = 8
-
-/** Few faults and small regions, because the subject is the options of requests. */
-export function generateRequestsSchedule(seed: number, operations = RANDOM_REQUESTS): Schedule {
-  const base = generateFlareSchedule(seed, operations)
-  const random = new Randomness(seed).stream('requests', '')
-  const flare = {
-    ...generateSpec(random, seed),
-    splitBytes: 8192,
-    keepVersionsMs: seed % 4 === 0 ? 600_000 : 3000,
-    merge: true,
-  }
-  const cluster = { ...base.cluster, nodes: 3, joiningNodes: 0, flare }
-  const faults = generateTimeline(new Randomness(seed), cluster, []).filter(
-    ({ fault }) => fault.kind !== 'wipe',
-  )
-  return {
-    ...base,
-    name: `requests seed ${seed}`,
-    cluster,
-    clocks: Object.fromEntries(Object.entries(base.clocks).slice(0, cluster.nodes)),
-    workload: {
-      ...base.workload,
-      clients: 1,
-      operations: 20,
-      randomRequests: operations,
-      reservations: true,
-    },
-    timeline: [...faults.slice(0, REQUEST_FAULTS), ...generateRegionActions(new Randomness(seed))]
-      .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
-      .sort((a, b) => a.atUs - b.atUs),
-  }
 }

@@ -1,128 +1,102 @@
 /**
- * The simulation suite of FlareDB. It runs the clients in `workload/`, and has `checkers/` compare the history of their
- * calls with what the nodes have stored durably.
+ * The simulation suite of FlareDB. It runs the workload in `workload/` through the shipped client, and adds what only a simulation
+ * can: faults inside the servers, disasters, and checks of the nodes' own state. `checkers/check.ts` then checks the history.
  */
 
-import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
-import {
-  type AsyncFlareRouter,
-  createAsyncFlareRouter,
-} from '../../src/api/flaredb/router/async-router.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { FlareInvariants } from '../engine/checkers/regions/invariants.ts'
 import { Reservations } from '../engine/faults/reservations.ts'
-import type { FaultOf, Schedule } from '../engine/faults/schedule.ts'
+import type { FaultOf, FlareBackground } from '../engine/faults/schedule.ts'
 import { MERGES_UNDER_FAULT, type Violation } from '../engine/report.ts'
-import { Script } from '../engine/script.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
-import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
 import { PlacementPhases } from '../placement/phases.ts'
-import { checkAborts } from './checkers/aborts.ts'
-import { checkAtomicity } from './checkers/atomicity.ts'
-import { checkBackups } from './checkers/backups.ts'
-import { checkListAppend } from './checkers/list-append.ts'
-import { FlareRecoveryChecker, TimeAdvanceChecker } from './checkers/recovery.ts'
-import { checkRegisters } from './checkers/registers.ts'
+import { SimulatedHost } from '../serving/host.ts'
+import { endpointOf } from '../serving/server.ts'
+import { BackupWorkload, backupAsReads } from './backups.ts'
+import { AbortChecker } from './checkers/aborts.ts'
+import { checkFlareHistory } from './checkers/check.ts'
+import { divergentRegions } from './checkers/convergence.ts'
+import { unsettledRegions } from './checkers/recovery.ts'
 import { checkReplicas } from './checkers/replicas.ts'
-import { checkBank, checkSnapshots, checkStale } from './checkers/snapshots.ts'
-import { checkTimestamps } from './checkers/timestamps.ts'
+import { clockErrorMs } from './clock-error.ts'
+import { recoverByForce, restoreFrom } from './disasters.ts'
+import { faultyCaller } from './faulty-caller.ts'
 import { flareHistories } from './histories.ts'
-import { BackupWorkload } from './workload/backups.ts'
-import { FlareClient } from './workload/client.ts'
-import { type FlareContext, generateFlareMix, overrideMix } from './workload/client-context.ts'
-import { ContentionChecker } from './workload/contention.ts'
-import { EventualWorkload } from './workload/eventual.ts'
-import { FeedWorkload } from './workload/feed.ts'
-import { type FlareCall, isIndeterminate, servedCalls } from './workload/history.ts'
-import { type KeySpace, keySpace } from './workload/keys.ts'
-import { largeRequests } from './workload/large-requests.ts'
-import { ModeChangeWorkload } from './workload/mode-change.ts'
-import { Operator } from './workload/operator.ts'
-import { Probes } from './workload/probes.ts'
-import { RandomRequests } from './workload/random-requests.ts'
-import { Setup } from './workload/setup.ts'
-import { StaleTargets } from './workload/stale.ts'
-import { recordTxnRequests, type TxnRequest } from './workload/txn-requests.ts'
+import { Operator } from './operator.ts'
+import { isOfClient, servedCalls } from './served-calls.ts'
+import { shippedAdmin } from './shipped-admin.ts'
+import { sendStaleRequest } from './stale.ts'
+import { isUndisturbed } from './undisturbed.ts'
+import { witnessOf } from './witness.ts'
+import { persist } from './workload/administration.ts'
+import { failuresOf, isUndetermined, resultOf } from './workload/history.ts'
+import { FlareWorkload } from './workload/workload.ts'
 
-const SETUP_TIMEOUT_US = 60_000_000
-const TIMEOUT_MS = 5000
-const MERGE_RETRY_US = 1_000_000
-const MERGE_TIMEOUT_US = 60_000_000
+const SECOND = 1_000_000
+/** The time that each step of the setup and of the recovery may take. */
+const PHASE_US = 60 * SECOND
+const POLL_US = 250_000
+const BACKUP_TIMEOUT_MS = 5000
 
 export class FlareSuite implements Suite {
-  readonly workloadDeadlineUs = 150_000_000
-  readonly #schedule: Schedule
+  readonly workloadDeadlineUs = 150 * SECOND
+  /** One key or value at its limit is larger than the simulator's tiny slices. */
+  readonly boundsWork: boolean
   readonly #sim: Simulation
   readonly #world: World
-  readonly #keys: KeySpace
-  readonly #calls: FlareCall[] = []
-  readonly #txnRequests: TxnRequest[] = []
-  readonly #clients: FlareClient[] = []
+  readonly #host: SimulatedHost
+  readonly #workload: FlareWorkload
   readonly #operator: Operator
-  readonly #probes: Probes
-  readonly #random: RandomStream
-  readonly #eventual: EventualWorkload | undefined
-  readonly #modeChange: ModeChangeWorkload | undefined
-  readonly #feed: FeedWorkload
-  readonly #requests: RandomRequests | undefined
+  readonly #aborts: AbortChecker
   readonly #reservations: Reservations | undefined
   readonly #backups: BackupWorkload | undefined
-  readonly #large: Script | undefined
+  #isStopped = false
 
   constructor(sim: Simulation) {
-    const { schedule } = sim
-    this.#schedule = schedule
-    this.#keys = keySpace(schedule.workload.keys)
+    const { world, schedule } = sim
+    const spec = schedule.workload
     this.#sim = sim
-    this.#world = this.#sim.world
-    this.#random = this.#world.randomness.stream('run', '')
-    const { accounts, lists, registers } = this.#keys
-    const splitKeys = () => [...accounts, ...lists, ...registers]
-    this.#operator = new Operator(this.#world, splitKeys, () => this.#anyRouter())
-    this.#probes = new Probes(this.#world.scheduler, this.#keys)
-    this.#createClients()
-    const tombstonesMs = schedule.cluster.flare?.tombstonesMs ?? 0
-    const modeChanges = schedule.cluster.flare?.modeChanges === true
-    if (tombstonesMs > 0 && !modeChanges)
-      this.#eventual = new EventualWorkload(
-        this.#world,
-        () => this.#anyRouter(),
-        schedule.workload.eventualOptions === true,
-      )
-    if (modeChanges) this.#modeChange = new ModeChangeWorkload(this.#world, () => this.#anyRouter())
-    const subscribers = schedule.cluster.flare?.subscribers ?? 0
-    const versions = () => this.#invariants.versions
-    this.#feed = new FeedWorkload(this.#world, () => this.#anyRouter(), versions, subscribers)
-    const { largeKeys, randomRequests, reservations } = schedule.workload
-    if (reservations) this.#reservations = new Reservations(this.#world)
-    if (schedule.workload.flareBackups)
-      this.#backups = new BackupWorkload(this.#world, () => this.#anyRouter())
-    if (randomRequests !== undefined) {
-      const keepVersionsMs = schedule.cluster.flare?.keepVersionsMs ?? 0
-      this.#requests = new RandomRequests(
-        this.#world,
-        () => this.#anyRouter(true),
-        randomRequests,
-        keepVersionsMs,
-      )
+    this.#world = world
+    this.boundsWork = spec.keyShape !== 'long'
+    this.#aborts = new AbortChecker(() => world.scheduler.nowUs)
+    const faults = {
+      random: world.randomness.stream('router-faults', ''),
+      observe: this.#aborts.observe.bind(this.#aborts),
+      rates: () => (this.#isStopped ? undefined : spec),
     }
-    if (largeKeys === undefined) return
-    this.#large = new Script(
-      this.#world,
-      largeRequests(this.#world, () => this.#anyRouter(), largeKeys),
+    this.#host = new SimulatedHost(sim, {
+      flareCaller: (inner, crash) => faultyCaller(inner, crash, faults),
+    })
+    this.#workload = new FlareWorkload(this.#host, {
+      spec,
+      names: { main: 'default', other: 'other' },
+      takeOperation: () => sim.takeOperation(),
+      isIdle: () => sim.isIdle,
+      onDrop: (id) => this.#invariants.disks.droppedNamespaces.add(id),
+    })
+    const { hot, lists } = this.#workload.keys
+    const admin = shippedAdmin(this.#workload.newCaller('scheduler'))
+    this.#operator = new Operator(
+      world,
+      () => [...hot, ...lists],
+      () => admin,
     )
+    if (spec.reservations) this.#reservations = new Reservations(world)
+    if (this.#has('backups') || this.#has('restore'))
+      this.#backups = new BackupWorkload(world, () => this.#newRouter())
   }
 
-  onExit(node: string, shard: number | undefined): void {
-    for (const client of this.#clients) client.connectionLost(node, shard)
-  }
+  /** The servers hear of exits by themselves, and break their connections. */
+  onExit(): void {}
 
   nodesWithCalls(): string[] {
-    return this.#clients.flatMap(({ pending }) => pending?.node ?? [])
+    const recent = this.#workload.history.calls.slice(-100)
+    return recent.flatMap(
+      ({ client, returnUs }) => (returnUs === undefined && this.#host.nodeOf(client)) || [],
+    )
   }
 
   isLeader(node: SimNode): boolean {
@@ -134,228 +108,191 @@ export class FlareSuite implements Suite {
   }
 
   probe(node: SimNode, calls: FaultOf<'probe'>['calls']): void {
-    this.#probes.send(node, calls)
+    if (node.up && !node.paused) this.#workload.probe(endpointOf(node.name), calls)
   }
 
   *setup(): Iterable<Phase> {
-    const { scheduler } = this.#world
-    const setup = new Setup(scheduler, this.#keys, () => this.#anyRouter())
-    setup.run()
-    const message = 'the default namespace could not be populated'
-    yield {
-      deadlineUs: SETUP_TIMEOUT_US,
-      get done() {
-        return setup.done
-      },
-      violations: () =>
-        setup.done ? [] : [{ invariant: 'liveness', message, atUs: scheduler.nowUs }],
-    }
+    yield this.#task('the namespaces could not be created and filled', () =>
+      this.#workload.setUp().then(() => []),
+    )
   }
 
   start(): void {
-    this.#eventual?.start()
-    this.#eventual?.stopAt(this.#schedule.workload.eventualUntilUs)
-    this.#modeChange?.start()
-    this.#feed.start()
-    this.#large?.start()
+    const workload = this.#workload
+    const { administrator: caller } = workload
+    workload.start()
     this.#backups?.start()
-    this.#requests?.start()
     this.#reservations?.start()
-    for (const client of this.#clients) client.start()
+    if (this.#has('stale-requests'))
+      workload.repeat('stale requests', 1, async () => {
+        const target = this.#sim.pickShard(caller.random)
+        if (target) sendStaleRequest(this.#world, target.shard.external, caller.random)
+      })
+    const strikeOnce = (name: string, disaster: () => Promise<void>): void =>
+      workload.spawn(name, () =>
+        caller
+          .sleep(caller.random.between(3 * SECOND, 12 * SECOND))
+          .then(() => workload.exclusively(disaster)),
+      )
+    if (this.#has('forced-recovery'))
+      strikeOnce('forced recovery', () => recoverByForce(this.#sim, workload))
+    if (this.#has('restore'))
+      strikeOnce('restore', async () => {
+        const complete = () =>
+          this.#backups?.completed.findLast(({ defects }) => defects.length === 0)
+        await restoreFrom(this.#sim, workload, await persist(caller, async () => complete()))
+      })
+  }
+
+  get finished(): boolean {
+    return this.#workload.finished
   }
 
   stop(): void {
-    this.#eventual?.stop()
-    this.#modeChange?.stop()
-    this.#requests?.stop()
+    this.#isStopped = true
+    this.#workload.stop()
     this.#reservations?.stop()
     this.#backups?.stop()
     this.#operator.end()
   }
 
   *recovery(): Iterable<Phase> {
-    const time = this.#schedule.cluster.flare?.clusterTime
-      ? new TimeAdvanceChecker(this.#world, (...args) => this.#askOracle(...args))
-      : undefined
-    try {
-      yield this.#recovered(time)
-      yield* this.#eventual?.finalReads() ?? []
-      const { scheduler } = this.#world
-      if (this.#schedule.workload.until?.mark === 'driver.source-destroyed') yield this.#merged()
-      const contention = { lists: this.#keys.lists, hasClusterTime: time !== undefined }
-      yield new ContentionChecker(scheduler, this.#calls, contention, () => this.#anyRouter())
-      const { flare } = this.#schedule.cluster
-      if (flare?.locations) yield* new PlacementPhases(this.#world, flare).phases()
-      // The replicas and subscribers must catch up with those transactions too.
-      yield this.#recovered(time)
-    } finally {
-      this.#feed.stop()
-    }
-  }
-
-  /** Faults may cancel the merges that a run is about, but afterwards one must complete. */
-  #merged(): Phase {
-    const { scheduler } = this.#world
-    const { disks } = this.#invariants
-    const request = (): void => {
-      if (disks.merges.count > 0) return
-      this.#operator.submit({
-        kind: 'region',
-        tries: 1,
-        action: disks.activeIds().length > 1 ? 'merge' : 'split',
-      })
-      scheduler.after(MERGE_RETRY_US, { node: 'operator', kind: 'region' }, request)
-    }
-    request()
-    const message = 'no merge completed after faults were healed'
-    return {
-      deadlineUs: scheduler.nowUs + MERGE_TIMEOUT_US,
-      get done() {
-        return disks.merges.count > 0
-      },
-      violations: () =>
-        disks.merges.count > 0 ? [] : [{ invariant: 'liveness', message, atUs: scheduler.nowUs }],
-    }
-  }
-
-  #askOracle(timeoutMs: number, onTimestamp: (timestamp: bigint) => void): void {
-    const leader = this.#world.leader()
-    if (leader === undefined) return
-    const oracle = oracleActor.ref(leader.name, SYSTEM)
-    const request = { kind: 'get-timestamps', count: 1, use: 'once' } as const
-    this.#world.groupShard(leader)?.external.ask(oracle, request, timeoutMs, (outcome) => {
-      if (outcome.ok) onTimestamp(outcome.value.first)
-    })
-  }
-
-  #recovered(time: TimeAdvanceChecker | undefined): Phase {
-    return new FlareRecoveryChecker(
-      this.#world,
-      this.#clients,
-      this.#keys,
-      () => this.#anyAsyncRouter(),
-      () => [
-        ...this.#sim.unmetMembership(),
-        ...(this.#eventual?.unmet() ?? []),
-        ...(this.#modeChange?.unmet() ?? []),
-        ...this.#feed.unmet(),
-        ...(this.#backups?.unmet() ?? []),
-        ...(this.#requests?.unmet() ?? []),
-        ...(this.#reservations?.unmet() ?? []),
-        ...(time?.done === false ? ["the oracle's time is not advancing"] : []),
-      ],
+    const { workload: spec, cluster } = this.#sim.schedule
+    yield this.#settled()
+    if (spec.until?.mark === 'driver.source-destroyed') yield this.#merged()
+    const converge = () => this.#poll(() => divergentRegions(this.#world).length === 0)
+    yield this.#task('the workload could not finish on the healed cluster', () =>
+      this.#workload.finish(this.#invariants.followsRegions ? converge : undefined),
     )
-  }
-
-  get finished(): boolean {
-    const othersFinished = [this.#eventual, this.#modeChange, this.#large, this.#requests].every(
-      (workload) => workload?.finished ?? true,
-    )
-    return othersFinished && this.#clients.every((client) => client.finished)
+    if (cluster.flare?.locations) yield* new PlacementPhases(this.#world, cluster.flare).phases()
+    // The replicas must catch up with the last calls too.
+    yield this.#settled()
   }
 
   checkHistory(): Violation[] {
-    const { versions, disks } = this.#invariants
     // The run was aborted, so the disks may lack writes that the history contains.
-    const earlier = this.#sim.violations
     if (this.#world.hasViolation) return []
-    const calls = [...this.#calls, ...this.#probes.calls]
-    const txns = calls.filter((call) => call.type === 'txn')
+    const { history, namespaces } = this.#workload
+    const backups = (this.#backups?.completed ?? []).flatMap(backupAsReads)
+    const conditions = {
+      keepVersionsMs: this.#sim.schedule.cluster.flare?.keepVersionsMs ?? 0,
+      clockErrorMs: clockErrorMs(this.#sim.schedule),
+      isUndisturbed: isUndisturbed(this.#sim.schedule),
+      // The disks show which eventual writes have won.
+      keepsEventualWrites: false,
+    }
+    const calls = [...history.calls, ...backups]
     const violations = [
-      ...checkTimestamps(
-        calls.filter((call) => call.type === 'timestamps').filter(({ first }) => first > 0n),
+      ...checkFlareHistory(
+        { ...history, calls },
+        witnessOf(this.#invariants, namespaces),
+        conditions,
       ),
-      ...checkAtomicity(calls, versions),
-      ...(disks.merges.count === 0 ? checkAborts(calls, this.#txnRequests) : []),
-      ...checkRegisters(calls, versions),
-      ...checkSnapshots(calls, this.#keys, versions),
-      ...checkBank(this.#keys, versions),
-      ...checkBackups(this.#backups?.completed ?? [], this.#keys, versions),
-      ...checkListAppend(txns.filter(({ workload }) => workload === 'append')),
-      ...checkStale(calls),
-      ...this.#feed.check(),
-      ...(this.#requests?.check() ?? []),
+      ...(this.#invariants.followsRegions ? this.#aborts.violations : []),
     ]
-    if (earlier.length + violations.length === 0) violations.push(...checkReplicas(this.#world))
-    if (earlier.length + violations.length === 0)
-      violations.push(...(this.#eventual?.check() ?? []))
-    return [...violations, ...(this.#modeChange?.check() ?? [])]
+    const isClean = this.#sim.violations.length + violations.length === 0
+    if (!isClean || !this.#invariants.followsRegions) return violations
+    return checkReplicas(this.#world)
+  }
+
+  summary(): HistorySummary {
+    const { history, namespaces, keys } = this.#workload
+    const { disks } = this.#invariants
+    const calls = history.calls.filter(isOfClient)
+    const writes = calls.filter((call) => call.type === 'write')
+    const transactions = writes.filter(({ startTs }) => startTs !== undefined)
+    const changes = history.calls.flatMap((call) =>
+      call.type === 'watch' ? call.batches.flatMap((batch) => batch.changes) : [],
+    )
+    return {
+      calls,
+      otherCalls: history.calls.filter((call) => !isOfClient(call)),
+      histories: () => flareHistories(history, namespaces.main, keys),
+      served: servedCalls(calls),
+      indeterminate: writes.filter(isUndetermined).length,
+      totals: {
+        regions: disks.ids().length,
+        merges: disks.merges.count,
+        [MERGES_UNDER_FAULT]: disks.merges.countUnderFault(this.#sim.faultTimesUs),
+        writes: writes.length,
+        transactions: transactions.length,
+        committed: transactions.filter((call) => resultOf(call) && failuresOf(call).length === 0)
+          .length,
+        ...(changes.length > 0 && { 'feed changes': changes.length }),
+        ...(this.#backups && { backups: this.#backups.completed.length }),
+      },
+    }
   }
 
   get #invariants(): FlareInvariants {
     return this.#world.flare as FlareInvariants
   }
 
-  #createClients(): void {
-    const { workload } = this.#schedule
-    const { randomness, scheduler } = this.#world
-    const context: FlareContext = {
-      scheduler,
-      calls: this.#calls,
-      observeRequest: recordTxnRequests(scheduler, this.#txnRequests),
-      keys: this.#keys,
-      mix: overrideMix(generateFlareMix(randomness.stream('mix', '')), workload),
-      thinkTimeUs: workload.thinkTimeUs,
-      lostResponseRetryUs: workload.lostResponseRetryUs,
-      connect: (random) => this.#sim.pickShard(random),
-      takeOperation: () => this.#sim.takeOperation(),
-      isIdle: () => this.#sim.isIdle,
-      stale: new StaleTargets(this.#world),
-    }
-    for (let i = 1; i <= workload.clients; i++) {
-      this.#clients.push(new FlareClient(context, randomness.stream('client', `c${i}`), i))
-    }
+  #has(background: FlareBackground): boolean {
+    return this.#sim.schedule.workload.background?.includes(background) === true
   }
 
-  #anyRouter(usesPromises = false): FlareRouter | undefined {
-    const target = this.#sim.pickShard(this.#random)
+  /** A backup is read inside a node, and with smaller pages than the server's handler would use. */
+  #newRouter(): FlareRouter | undefined {
+    const target = this.#sim.pickShard(this.#host.random('backup-node', ''))
     return (
       target &&
-      FlareRouter.create(
-        usesPromises ? this.#world.microtasks.wrap(target.shard.external) : target.shard.external,
-        {
-          node: target.node,
-          timeoutMs: TIMEOUT_MS,
-        },
-      )
+      FlareRouter.create(target.shard.external, { node: target.node, timeoutMs: BACKUP_TIMEOUT_MS })
     )
   }
 
-  #anyAsyncRouter(): AsyncFlareRouter | undefined {
-    const target = this.#sim.pickShard(this.#random)
-    const external = target && this.#world.microtasks.wrap(target.shard.external)
-    return (
-      external && createAsyncFlareRouter(external, { node: target.node, timeoutMs: TIMEOUT_MS })
-    )
+  async #poll(isDone: () => boolean): Promise<void> {
+    while (!isDone()) await this.#host.sleep('recovery', POLL_US)
   }
 
-  summary(): HistorySummary {
-    const calls = this.#calls
-    const { versions, disks } = this.#invariants
-    const txns = calls.filter((call) => call.type === 'txn')
+  /** Waits until all replicas have caught up, and the side workloads have ended. */
+  #settled(): Phase {
+    const unmet = (): string[] => [
+      ...(this.#invariants.followsRegions
+        ? [...unsettledRegions(this.#world), ...this.#sim.unmetMembership()]
+        : []),
+      ...(this.#backups?.unmet() ?? []),
+      ...(this.#reservations?.unmet() ?? []),
+    ]
+    return this.#task(unmet, () => this.#poll(() => unmet().length === 0).then(() => []))
+  }
+
+  /** Faults may cancel the merges that a run is about, but afterwards one must complete. */
+  #merged(): Phase {
+    const { disks } = this.#invariants
+    return this.#task('no merge completed after faults were healed', async () => {
+      while (disks.merges.count === 0) {
+        this.#operator.submit({
+          kind: 'region',
+          tries: 1,
+          action: disks.activeIds().length > 1 ? 'merge' : 'split',
+        })
+        await this.#host.sleep('recovery', SECOND)
+      }
+      return []
+    })
+  }
+
+  /** Returns a phase that ends with `run`, which resolves to its problems. `unmet` explains a phase that takes too long. */
+  #task(unmet: string | (() => string[]), run: () => Promise<string[]>): Phase {
+    const { scheduler } = this.#world
+    let problems: string[] | undefined
+    this.#host.spawn('suite', async () => {
+      problems = await run()
+    })
+    const explain = (): string[] =>
+      typeof unmet === 'string' ? [`${unmet}; ${this.#workload.describeProgress()}`] : unmet()
     return {
-      calls,
-      otherCalls: [
-        ...this.#probes.calls,
-        ...(this.#eventual?.history ?? []),
-        ...(this.#modeChange?.history ?? []),
-      ],
-      histories: () =>
-        flareHistories([...calls, ...this.#probes.calls], this.#sim.schedule.workload.keys),
-      served: servedCalls(calls),
-      indeterminate: calls.filter(
-        (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),
-      ).length,
-      totals: {
-        regions: disks.ids().length,
-        merges: disks.merges.count,
-        [MERGES_UNDER_FAULT]: disks.merges.countUnderFault(this.#sim.faultTimesUs),
-        versions: versions.keys().reduce((sum, key) => sum + versions.historyOf(key).length, 0),
-        transactions: txns.length,
-        ...(this.#feed.receivedChanges === 0 ? {} : { 'feed changes': this.#feed.receivedChanges }),
-        ...(this.#backups && { backups: this.#backups.completed.length }),
-        committed: txns.filter(({ outcome }) => outcome && 'commitTs' in outcome).length,
+      deadlineUs: scheduler.nowUs + (typeof unmet === 'string' ? 2 : 1) * PHASE_US,
+      get done() {
+        return problems !== undefined
       },
+      violations: () =>
+        (problems ?? explain()).map((message) => ({
+          invariant: 'liveness',
+          message,
+          atUs: scheduler.nowUs,
+        })),
     }
   }
 }

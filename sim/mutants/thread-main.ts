@@ -6,7 +6,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { type Block, blocksOf, replaceSources } from './sources.ts'
 import type { ThreadOptions, ThreadRequest, ThreadResult } from './thread.ts'
 
-const { sources = {}, coverage = [] } = workerData as ThreadOptions
+const { sources = {}, coverage = [], recordsReach } = workerData as ThreadOptions
 replaceSources(sources)
 
 const session = new Session()
@@ -20,6 +20,7 @@ if (coverage.length > 0) {
 }
 
 const { runSchedule } = await import('../suites.ts')
+const { ReachRecorder } = await import('../serving/reach-recorder.ts')
 flushCompileCache()
 
 /** Returns the counts since the last call. */
@@ -32,6 +33,8 @@ async function takeBlocks(): Promise<Record<string, Block[]>> {
 await takeBlocks()
 parentPort?.on('message', async ({ schedule, activeMutant }: ThreadRequest) => {
   Object.assign(globalThis, { activeMutant })
-  const result: ThreadResult = { report: await runSchedule(schedule), blocks: await takeBlocks() }
+  const reach = recordsReach ? new ReachRecorder() : undefined
+  const report = await runSchedule(schedule, { reach })
+  const result: ThreadResult = { report, reach: reach?.result(), blocks: await takeBlocks() }
   parentPort?.postMessage(result)
 })

@@ -8,6 +8,7 @@ import { Worker } from 'node:worker_threads'
 import { RunAborted } from '../engine/failure/shrink.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { isExpectation, mostSevereFirst, type RunReport, verdictOf } from '../engine/report.ts'
+import type { Reach } from '../serving/reach-recorder.ts'
 import type { Block } from './sources.ts'
 
 export interface ThreadOptions {
@@ -15,6 +16,8 @@ export interface ThreadOptions {
   readonly sources?: Readonly<Record<string, string>>
   /** The files whose blocks are counted. */
   readonly coverage?: readonly string[]
+  /** Whether each result has the `reach` of its run. */
+  readonly recordsReach?: boolean
 }
 
 export interface ThreadRequest {
@@ -25,6 +28,7 @@ export interface ThreadRequest {
 
 export interface ThreadResult {
   readonly report: RunReport
+  readonly reach: Reach | undefined
   /** By path. */
   readonly blocks: Readonly<Record<string, readonly Block[]>>
 }

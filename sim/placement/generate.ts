@@ -1,17 +1,21 @@
 /** Generates schedules for the `placement` suite: clusters with zones, racks and learners that grow and shrink under faults. */
 
-import { generateTimeline } from '../engine/faults/generate.ts'
 import { generateMembership } from '../engine/faults/generate-membership.ts'
 import type { FlareSpec, Schedule } from '../engine/faults/schedule.ts'
 import { Randomness } from '../engine/world/random.ts'
-import { FAULTS_START_US, generateFlareSchedule } from '../flaredb/generate.ts'
-
-const NEVER_DEAD_MS = 30 * 60_000
+import {
+  FAULTS_START_US,
+  generateFlareSchedule,
+  generateNodeFaults,
+  NEVER_DEAD_MS,
+  postpone,
+} from '../flaredb/generate.ts'
+import { withClocks } from '../flaredb/generate-clocks.ts'
 
 export function generatePlacementSchedule(seed: number, operations = 300): Schedule {
   const randomness = new Randomness(seed)
   const random = randomness.stream('placement', '')
-  const base = generateFlareSchedule(seed, operations)
+  const base = generateFlareSchedule(seed, { operations, only: ['regions', 'feeds'] })
   const shape = { ...base.cluster, nodes: random.between(3, 5), shards: 0 }
   const { steps, joiningNodes } = generateMembership(randomness, shape, true)
   const zones = ['a', 'b', 'c', 'd'].slice(0, random.between(2, 4))
@@ -28,9 +32,7 @@ export function generatePlacementSchedule(seed: number, operations = 300): Sched
     ...random.pick([{}, { leaderZone: 'a' }]),
   }
   const cluster = { ...shape, joiningNodes, flare }
-  // The checkers of regions do not model a disk that is wiped.
-  const timeline = generateTimeline(randomness, cluster, steps)
-    .filter(({ fault }) => fault.kind !== 'wipe')
-    .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
-  return { ...base, name: `placement seed ${seed}`, cluster, timeline }
+  const timeline = postpone(generateNodeFaults(randomness, cluster, steps, {}), FAULTS_START_US)
+  const { reservations: _, ...workload } = base.workload
+  return withClocks({ ...base, name: `placement seed ${seed}`, cluster, workload, timeline })
 }

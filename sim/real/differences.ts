@@ -1,21 +1,8 @@
 /** What real processes cannot do, or do differently from the simulator. */
 
-import type { Fault, FlareOperation, Schedule, Step } from '../engine/faults/schedule.ts'
+import type { Fault, Schedule, Step } from '../engine/faults/schedule.ts'
 import { describeStep } from '../engine/faults/step-results.ts'
-
-/** What the clients do. They pick evenly, so reads are listed twice. */
-export const REGISTER_OPERATIONS: readonly FlareOperation[] = [
-  'get',
-  'get',
-  'put',
-  'compare-and-set',
-  'delete',
-]
-export const FLARE_OPERATIONS: readonly FlareOperation[] = [
-  ...REGISTER_OPERATIONS,
-  'transfer',
-  'sum',
-]
+import { REAL_BACKGROUNDS } from '../flaredb/real-load.ts'
 
 /** The limits of the config keys. */
 export const MIN_SNAPSHOT_COUNT = 10
@@ -23,9 +10,6 @@ const MIN_DEAD_SECONDS = 10
 const MIN_REGION_BYTES = 1 << 20
 
 const UNSUPPORTED = {
-  'lose-calls': 'only simulated clients lose their calls',
-  'delay-calls': 'only simulated clients have their calls delayed',
-  'repeat-calls': 'only simulated clients have their calls repeated',
   probe: 'only simulated clients probe a node',
   clock: 'all nodes use the clock of this machine',
   'degrade-network': 'a link can only be open or blocked',
@@ -93,7 +77,7 @@ export function differencesOf({
   // Runs of config files and of runtime actors have the same clients and settings as their simulations.
   const isBuiltIn = !workload.runtime && !cluster.configured
   const flare = isBuiltIn ? cluster.flare : undefined
-  const otherOperations = workload.mix?.filter((name) => !FLARE_OPERATIONS.includes(name)) ?? []
+  const otherWork = workload.background?.filter((name) => !REAL_BACKGROUNDS.includes(name)) ?? []
   const ofSteps = (reasonsOf: (step: Step) => (string | false | undefined)[]) =>
     timeline.flatMap((step) =>
       reasonsOf(step).map((reason) => reason && `${describeStep(step)}: ${reason}`),
@@ -107,17 +91,15 @@ export function differencesOf({
       cluster.fidelity === 'adversarial' &&
       'cluster.fidelity: real links keep their frames in order',
     cluster.iam && 'cluster.iam: the nodes run with access: open',
-    flare?.tombstonesMs && 'cluster.flare.keep-tombstones: there is no eventual namespace',
-    flare?.modeChanges && 'cluster.flare.mode-changes: no namespace changes its mode',
-    flare?.subscribers && 'cluster.flare.subscribers: no client reads the change feed',
     isBuiltIn && workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
-    workload.largeKeys && 'workload.large-keys: no client makes large requests',
+    workload.largeKeys && !flare && 'workload.large-keys: no client makes large requests',
     workload.tickets && 'workload.tickets: no client creates or redeems tickets',
     workload.leaseTtlUs && 'workload.lease-ttl: only scripted clients use leases',
-    workload.lostResponseRetryUs && 'workload.lost-response-retry: clients discard no responses',
-    workload.late && 'workload.late: clients do not delay their requests',
+    workload.late && 'workload.late: real routers do not delay their requests',
+    workload.routerCrashPpm &&
+      'workload.router-crashes: real routers crash only with their threads',
     workload.until && 'workload.until: real nodes do not report coverage marks',
-    otherOperations.length > 0 && `workload.mix: clients do not run ${otherOperations.join(', ')}`,
+    otherWork.length > 0 && `workload.background: only the simulator runs ${otherWork.join(', ')}`,
     expect.marks.length > 0 && 'expect.marks: real nodes do not report coverage marks',
   ]
   const approximated = [
@@ -126,7 +108,8 @@ export function differencesOf({
       'restart: a process also needs a second or more to start',
     isBuiltIn &&
       workload.clients > 0 &&
-      `workload: clients only get, put, delete and compare-and-set single keys${flare ? ', and transfer between accounts' : ''}`,
+      !flare &&
+      'workload: clients only get, put, delete and compare-and-set single keys',
     flare &&
       `cluster.flare: regions split at 1 MiB or more, a store counts as down after ${MIN_DEAD_SECONDS} s or more, and other timings are those of production`,
   ]

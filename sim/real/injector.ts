@@ -1,7 +1,7 @@
 /** Applies the steps of a timeline to real processes. Targets are resolved when a step fires. */
 
 import type { ScriptedClients } from '../clients/scripted.ts'
-import type { FaultOf, Schedule, Step, Target } from '../engine/faults/schedule.ts'
+import type { CallFaults, FaultOf, Schedule, Step, Target } from '../engine/faults/schedule.ts'
 import { describeStep, StepResults } from '../engine/faults/step-results.ts'
 import { type Direction, Targets } from '../engine/faults/targets.ts'
 import { Randomness } from '../engine/world/random.ts'
@@ -30,6 +30,8 @@ export class Injector {
   readonly faults = new Map<string, number>()
   /** The differences from the simulator that only showed during the run. */
   readonly approximated = new Set<string>()
+  /** The faults between the clients and the nodes that are in effect. A `RealHost` applies them. */
+  readonly callFaults: CallFaults = {}
   readonly #deps: InjectorDeps
   readonly #randomness: Randomness
   #idleSteps = 0
@@ -112,6 +114,11 @@ export class Injector {
       case 'idle':
         this.#idleSteps++
         return this.#last(step, 'all clients', [() => this.#idleSteps--])
+      case 'lose-calls':
+      case 'delay-calls':
+      case 'repeat-calls':
+        Object.assign(this.callFaults, { [fault.kind]: fault })
+        return this.#last(step, 'all clients', [() => delete this.callFaults[fault.kind]])
       case 'pause-client':
         return this.#last(step, fault.client, [scripted.pause(fault.client)])
       case 'call':

@@ -66,6 +66,14 @@ export function findingsOf(all: readonly (readonly [string, CallHistory])[]): Fi
   }
 }
 
+export const combine = (all: readonly Findings[]): Findings => ({
+  undecided: all.flatMap(({ undecided }) => undecided),
+  calls: all.flatMap(({ calls }) => calls),
+  indeterminate: all.reduce((sum, { indeterminate }) => sum + indeterminate, 0),
+  violations: all.flatMap(({ violations }) => violations),
+  histories: () => all.flatMap((each) => each.histories()),
+})
+
 /** What was observed besides the calls. */
 export interface Observed {
   readonly violations: readonly Violation[]

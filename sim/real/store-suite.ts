@@ -2,14 +2,17 @@
 
 import { retryFor } from '../../src/cli/smoke/check.ts'
 import { ScriptedClients } from '../clients/scripted.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import type { Schedule, Step } from '../engine/faults/schedule.ts'
+import { FlareLoad, type FlareLoadOptions } from '../flaredb/real-load.ts'
 import { openAccounts } from './bank.ts'
+import type { CheckedLoad } from './checked-load.ts'
 import type { RealCluster } from './cluster.ts'
 import { settingsOf } from './differences.ts'
 import { type Clock, History } from './history.ts'
+import { RealHost } from './host.ts'
 import type { Injector } from './injector.ts'
 import { plasmaProgram } from './node.ts'
-import { type Added, findingsOf } from './report.ts'
+import { type Added, combine, findingsOf } from './report.ts'
 import { RealRequests } from './requests.ts'
 import { type RealClients, type RealSuite, SERVE_TIMEOUT_MS, type Stage } from './suite.ts'
 import { connectFlare, Workload } from './workload.ts'
@@ -32,6 +35,8 @@ interface Soak {
   /** Returns a node's config overrides. */
   setsOf(node: string): readonly string[]
   onLine(node: string, line: string): void
+  /** Replaces the options of FlareDB's checked load. */
+  readonly flare: Partial<FlareLoadOptions>
   /** Must be safe to repeat. */
   setUp(cluster: RealCluster): Promise<void>
   play(playing: Playing): Promise<Added>
@@ -55,6 +60,26 @@ export function storeSuite(schedule: Schedule, soak?: Soak): RealSuite {
   }
 }
 
+/** Returns the workloads and checkers of the simulator's suites that apply to a schedule. */
+function checkedLoadsOf(
+  schedule: Schedule,
+  { cluster, clock }: Stage,
+  { callFaults }: Injector,
+  soak: Soak | undefined,
+): CheckedLoad[] {
+  const { seed, timeline, workload } = schedule
+  if (!schedule.cluster.flare || workload.clients === 0) return []
+  const nodes = new Map(cluster.nodes.map(({ name, local }) => [local.endpoint, name]))
+  const undoesWrites = ({ fault }: Step): boolean =>
+    ['wipe', 'delay-calls', 'repeat-calls'].includes(fault.kind) || ('dead' in fault && fault.dead)
+  const options = {
+    spec: workload,
+    keepsEventualWrites: !timeline.some(undoesWrites),
+    ...soak?.flare,
+  }
+  return [new FlareLoad(new RealHost({ nodes, seed, clock, faults: callFaults }), options)]
+}
+
 function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined): RealClients {
   const { cluster, clock, print } = stage
   const { clients, operations, durationUs } = schedule.workload
@@ -63,6 +88,8 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
   const requests = new RealRequests()
   const checkRecovery = (each: Workload) => stage.awaitRecovery((node) => each.readBack(node))
   let added: Promise<Added> | undefined
+  let loads: CheckedLoad[] = []
+  const calls = () => loads.reduce((sum, load) => sum + load.calls, history.calls.length)
   return {
     scripted: new ScriptedClients({
       ...{ clock, print },
@@ -71,21 +98,32 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
           requests.send(cluster.node(node), 'chainfire', request),
         ),
     }),
-    calls: () => history.calls.length,
+    calls,
     hasWork: (lastStepUs) =>
       durationUs === undefined
-        ? clients > 0 && history.calls.length < operations && clock.nowUs < lastStepUs + MAX_TAIL_US
+        ? clients > 0 && calls() < operations && clock.nowUs < lastStepUs + MAX_TAIL_US
         : clock.nowUs < durationUs,
-    run(goesOn, injector) {
+    async run(goesOn, injector) {
+      const isIdle = () => injector.isIdle
       added = soak?.play({ schedule, cluster, clock, history, injector, goesOn, checkRecovery })
-      return workload.run(goesOn, () => injector.isIdle)
+      loads = checkedLoadsOf(schedule, stage, injector, soak)
+      // A checked load remembers every value that it reads, so a soak test gets its bulk of data from the simpler clients.
+      const needsRegisters = soak !== undefined || loads.length === 0
+      await Promise.all([
+        needsRegisters && workload.run(goesOn, isIdle),
+        ...loads.map((load) => load.run(goesOn, isIdle)),
+      ])
     },
     async finish() {
       await checkRecovery(workload)
+      const checks = await Promise.all(loads.map((load) => load.finish()))
       const { histories = [], levels } = (await added) ?? {}
       const service = schedule.cluster.flare ? 'flaredb' : 'chainfire'
       const all = [history, ...histories].map((each) => [service, each] as const)
-      return () => ({ ...findingsOf(all), ...(levels && { levels }) })
+      return () => ({
+        ...combine([findingsOf(all), ...checks.map((check) => check())]),
+        ...(levels && { levels }),
+      })
     },
   }
 }

@@ -2,11 +2,10 @@
 
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { CALL_TIMEOUT_MS } from '../clients/services.ts'
-import type { FlareOperation, Schedule } from '../engine/faults/schedule.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { checkTotal, transfer } from './bank.ts'
 import type { RealCluster } from './cluster.ts'
-import { FLARE_OPERATIONS, REGISTER_OPERATIONS } from './differences.ts'
 import type { Clock, History } from './history.ts'
 import type { RealNode } from './node.ts'
 import {
@@ -16,6 +15,11 @@ import {
   type Registers,
   type Versioned,
 } from './registers.ts'
+
+/** The clients pick evenly, so reads are listed twice. */
+const REGISTER_OPERATIONS = ['get', 'get', 'put', 'compare-and-set', 'delete'] as const
+const FLARE_OPERATIONS = [...REGISTER_OPERATIONS, 'transfer', 'sum'] as const
+type Operation = (typeof FLARE_OPERATIONS)[number]
 
 /** As in the simulator: the pause after a failure, and the average number of calls per connection. */
 const RECONNECT_US = 150_000
@@ -67,8 +71,7 @@ export class Workload {
     const random = new Randomness(seed).stream('client', name)
     const flare = cluster.flare && connectFlare(this.#cluster.nodes, index % cluster.nodes)
     const session = { name, random, known: new Map(), flare }
-    const chosen = workload.mix?.filter((each) => FLARE_OPERATIONS.includes(each)) ?? []
-    const operations = !flare ? REGISTER_OPERATIONS : chosen.length > 0 ? chosen : FLARE_OPERATIONS
+    const operations: readonly Operation[] = flare ? FLARE_OPERATIONS : REGISTER_OPERATIONS
     let node = this.#cluster.members[index % cluster.nodes]
     while (goesOn()) {
       if (!node?.isListening || random.below(CALLS_PER_CONNECTION) === 0) {
@@ -84,7 +87,7 @@ export class Workload {
   }
 
   /** Resolves with whether the call succeeded. */
-  async #call(session: Session, node: RealNode, operation: FlareOperation): Promise<boolean> {
+  async #call(session: Session, node: RealNode, operation: Operation): Promise<boolean> {
     const { name, random, known, flare } = session
     const history = this.#history
     if (flare && operation === 'transfer') return (await transfer(history, flare, random)).ok

@@ -10,7 +10,7 @@ workload:
   keys: 4
   duration: 8s
   think-time: 2ms
-  mix: [transfer, mismatch, mismatch, mismatch]
+  mix: [transfer, compare-and-set, compare-and-set, compare-and-set]
   late: { share: 0%, by: 0ms }
 timeline:
   - { at: 0s, region: { action: split, tries: 10 } }

@@ -4,7 +4,7 @@
 schedule: 1
 name: transactions time out
 seed: 1
-cluster: { flare: { split-size: 3KiB, keep-versions: 2s, subscribers: 1 } }
+cluster: { flare: { split-size: 3KiB, keep-versions: 2s } }
 workload:
   clients: 24
   keys: 6
@@ -12,6 +12,7 @@ workload:
   think-time: 300ms
   mix: [transfer, append, scan, get, put]
   late: { share: 15%, by: 500ms..6s }
+  background: [feeds]
 timeline:
   - { at: 3s, every: 2s, until: 12s, region: { action: split } }
   - { at: 5s, for: 7s, stall-disk: { node: all } }

@@ -38,6 +38,10 @@ export class SimulatedHost implements ClientHost {
     return this.#sim.world.scheduler.nowUs
   }
 
+  nameOf(endpoint: string): string {
+    return nodeAt(endpoint)
+  }
+
   random(purpose: string, client: string): RandomStream {
     const name = `${purpose} ${client}`
     const stream = this.#streams.get(name) ?? this.#sim.world.randomness.stream(purpose, client)

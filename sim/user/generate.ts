@@ -139,11 +139,7 @@ const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
     deadMs: 30 * 60_000,
     keepVersionsMs: 600_000,
     windowMs: 3000,
-    clusterTime: true,
     merge: false,
-    tombstonesMs: 0,
-    modeChanges: false,
-    subscribers: 0,
   },
 })
 

@@ -22,7 +22,7 @@ import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
-import { Operator } from '../flaredb/workload/operator.ts'
+import { Operator, routerAdmin } from '../flaredb/operator.ts'
 import { Calendar, NEAR_MS } from './calendar.ts'
 import { Checks } from './checks.ts'
 import type { RecordedCall } from './client-state.ts'
@@ -195,7 +195,10 @@ export class UserSuite<Shared> implements Suite {
     this.#operator = new Operator(
       world,
       () => this.splitKeys(),
-      () => this.anyRouter(),
+      () => {
+        const router = this.anyRouter()
+        return router && routerAdmin(router)
+      },
     )
   }
 

@@ -3,31 +3,36 @@
  * failure.
  */
 
-// @covers flaredb src/client/flaredb sim/real/{bank,history}.ts sim/flaredb/checkers/mode-change.ts
+// @covers flaredb src/client/flaredb sim/real/{bank,history,host}.ts sim/flaredb
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { FLARE_OPERATION_NAMES, type WorkloadSpec } from '../../sim/engine/faults/schedule.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
-import { checkModeChanges } from '../../sim/flaredb/checkers/mode-change.ts'
+import { FlareLoad } from '../../sim/flaredb/real-load.ts'
 import { checkTotal, openAccounts, transfer } from '../../sim/real/bank.ts'
 import { Clock, History } from '../../sim/real/history.ts'
+import { RealHost } from '../../sim/real/host.ts'
 import {
   Conflict,
   connect,
   type FlareClient,
-  type ModeName,
   type Region,
   textOf,
   VersionMismatch,
 } from '../../src/client/flaredb/index.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
-import { ModeChangeClients } from '../support/mode-change-clients.ts'
 import { fetchPage } from '../support/page.ts'
 import { FLAREDB } from '../support/program.ts'
 
-const MODE_NAMESPACE = 'turning'
-const MODE_CALLS = 300
+const WORKLOAD: WorkloadSpec = {
+  ...{ clients: 4, watchers: 0, keys: 10, operations: 0, thinkTimeUs: 20_000, valueBytes: 0 },
+  keyShape: 'binary',
+  mix: FLARE_OPERATION_NAMES,
+  background: ['regions', 'feeds', 'modes'],
+}
+const CALLS_BETWEEN_KILLS = 800
 
 describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
   let cluster: TestCluster
@@ -259,39 +264,39 @@ describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
     }
   })
 
-  async function changeMode(mode: ModeName): Promise<void> {
-    await all.admin.setMode(MODE_NAMESPACE, mode)
-    let progress = ''
-    await until(
-      90_000,
-      () => `the namespace is not ${mode}: ${progress}`,
-      async () => {
-        const [info] = await all.admin.namespaces(MODE_NAMESPACE)
-        progress = info?.doing ?? 'gone'
-        return progress === '' && info?.mode === mode
-      },
+  it("the simulator's workload passes its checkers, while namespaces change and nodes are killed", async (t) => {
+    const nodes = new Map(
+      cluster.nodes.map(({ name }, i) => [cluster.endpoints[i] as string, name]),
     )
-  }
-
-  it('mode changes under load preserve every acknowledged result', async (t) => {
-    await all.admin.createNamespace(MODE_NAMESPACE, 'eventual')
-    const load = new ModeChangeClients(MODE_NAMESPACE, cluster.endpoints, 40)
-    t.after(() => load.stop().catch(() => {}))
-    await load.waitForCalls('eventual', MODE_CALLS)
-    await changeMode('strong')
-    await load.waitForCalls('strong', MODE_CALLS)
-    await changeMode('eventual')
-    await load.waitForCalls('eventual', MODE_CALLS)
-    // The mode change must wait for a node that is down.
-    await cluster.kill(2)
-    const changed = changeMode('strong')
-    await cluster.startNode(2)
-    await changed
-    await load.waitForCalls('strong', MODE_CALLS)
-    await load.stop()
-    const { calls } = load
-    const outcomes = Map.groupBy(calls, (call) => (call.type === 'write' ? call.status : 'read'))
-    t.diagnostic([...outcomes].map(([outcome, { length }]) => `${length} ${outcome}`).join(', '))
-    assert.deepEqual(checkModeChanges(calls), [])
+    const clock = new Clock()
+    const load = new FlareLoad(new RealHost({ nodes, seed: 1, clock }), {
+      spec: WORKLOAD,
+      keepsEventualWrites: true,
+    })
+    let isOver = false
+    const running = load.run(
+      () => !isOver,
+      () => false,
+    )
+    const awaitCalls = (goal = load.calls + CALLS_BETWEEN_KILLS) =>
+      until(
+        60_000,
+        () => `only ${load.calls} calls were made`,
+        async () => load.calls >= goal,
+      )
+    try {
+      for (const node of cluster.nodes.keys()) {
+        await awaitCalls()
+        await cluster.kill(node)
+        await cluster.startNode(node)
+      }
+      await awaitCalls()
+    } finally {
+      isOver = true
+      await running
+    }
+    const { violations, calls, indeterminate } = (await load.finish())()
+    t.diagnostic(`${calls.length} calls, of which ${indeterminate} writes had an unknown outcome`)
+    assert.deepEqual(violations, [])
   })
 })

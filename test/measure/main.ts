@@ -1,7 +1,8 @@
 /** `npm run measure`: how much of the source the simulator executes, and how much of it the tests check. */
 
 import { availableParallelism } from 'node:os'
-import { Command, InvalidArgumentError } from 'commander'
+import { Argument, Command, InvalidArgumentError } from 'commander'
+import { SERVICES } from '../reach/services.ts'
 import { changedLines, changedSince, filesOf, isCommit } from '../runner/git.ts'
 import { reachable, readGraph, reversed } from '../runner/graph.ts'
 import { allTests, isLight } from '../runner/parts.ts'
@@ -11,6 +12,7 @@ import { printCoverage } from './coverage.ts'
 import { filesIn, modulesIn, ROOT, readSource } from './files.ts'
 import { describeFates, type MutateOptions, runMutations } from './mutate.ts'
 import { type Mutation, mutationsOf, sample } from './mutations.ts'
+import { printReach } from './reach.ts'
 import { lineOf } from './syntax.ts'
 import { simulatorRuns, type Trial, testFile } from './trials.ts'
 
@@ -88,6 +90,21 @@ const subcommand = (name: string, description: string): Command =>
     .description(description)
     .option('--seeds <count>', 'seeds of each suite, besides all schedule files', positive, 2)
     .option('--jobs <count>', 'cores to use', positive, Math.min(MAX_LANES, availableParallelism()))
+
+program
+  .command('reach', { isDefault: true })
+  .description(
+    'print which calls meet which events in the seeds of the full tier, and the lines that no seed runs',
+  )
+  .addArgument(
+    new Argument('[service...]', 'default: all').choices(SERVICES.map(({ name }) => name)),
+  )
+  .option('--percent <share>', 'the share of the seeds to run', positive, 100)
+  .option('--jobs <count>', 'cores to use', positive, availableParallelism())
+  .action(async (names: string[], flags: { percent: number; jobs: number }) => {
+    for (const service of SERVICES.filter(({ name }) => names.length === 0 || names.includes(name)))
+      await printReach(service, flags.percent / 100, flags.jobs)
+  })
 
 subcommand('coverage', `report the simulator's branch coverage of ${SIMULATED.join(' and ')}`)
   .argument('[path...]', 'list the branches under these paths that no run took')

@@ -97,6 +97,7 @@ export class Injector {
   readonly #active = new Set<() => void>()
   /** Wiped nodes that rejoin under a new member id. */
   readonly #rejoins = new Set<string>()
+  readonly #heldDown = new Set<SimNode>()
   /** Set once a disk was wiped or damaged. */
   #diskLost = false
   #healed = false
@@ -330,13 +331,24 @@ export class Injector {
     this.#world.onExit(node.name)
   }
 
+  /** Crashes a node, and keeps it down even if the faults are healed. Returns the function that starts it again. */
+  holdDown(node: SimNode): () => void {
+    this.#heldDown.add(node)
+    this.#kill(node)
+    return () => {
+      this.#heldDown.delete(node)
+      this.#start(node)
+    }
+  }
+
   /** Stops restarting nodes, so that the run can shut down. */
   end(): void {
     this.#stopped = true
   }
 
   #start(node: SimNode): void {
-    if (node.up || this.#stopped || !this.#changes.mayStart(node)) return
+    if (node.up || this.#stopped || this.#heldDown.has(node) || !this.#changes.mayStart(node))
+      return
     if (node.versions.disk > node.versions.max) {
       // The old release exits, and its message tells the operator to install the new one.
       if (node.process > 0) this.#world.mark('upgrade.rollback-refused', node.name)

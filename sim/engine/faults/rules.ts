@@ -192,16 +192,20 @@ function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Probl
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)
     yield problem('runs only beside Chainfire; remove flare or locks', 'workload', 'locks')
-  if (flare?.modeChanges && flare.tombstonesMs === 0)
-    yield problem('needs keep-tombstones', 'cluster', 'flare', 'mode-changes')
+  if (workload.background?.includes('restore') && cluster.nodes + cluster.joiningNodes !== 1)
+    yield problem('restore needs a cluster of one node', 'workload', 'background')
+  if (workload.background?.includes('forced-recovery') && cluster.nodes < 5)
+    yield problem(
+      'forced-recovery needs five nodes, because two are lost',
+      'workload',
+      'background',
+    )
   const flareOnly = {
     actors: workload.actors || undefined,
     mix: workload.mix,
     late: workload.late,
-    'lost-response-retry': workload.lostResponseRetryUs,
-    'eventual-until': workload.eventualUntilUs,
-    'eventual-options': workload.eventualOptions,
-    'flare-backups': workload.flareBackups,
+    background: workload.background,
+    'router-crashes': workload.routerCrashPpm,
   }
   for (const [key, value] of Object.entries(flareOnly)) {
     if (!flare && value !== undefined) yield problem('needs cluster.flare', 'workload', key)

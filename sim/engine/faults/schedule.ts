@@ -123,18 +123,14 @@ export interface FlareSpec {
   readonly windowMs: number
   /** Raft rejects proposals while this many bytes are not committed. */
   readonly uncommittedBytes?: number
-  /** If false, each node uses its own wall clock. Safety must not depend on cluster time. */
-  readonly clusterTime: boolean
+  /** How often the safe point of garbage collection advances. Default: once a minute, as on real nodes. */
+  readonly collectEveryMs?: number | undefined
+  /** How many clients' sessions a region remembers. Default: 1024, as on real nodes. */
+  readonly sessions?: number | undefined
   /** Whether small adjacent regions merge automatically. */
   readonly merge: boolean
-  /**
-   * Tombstone retention of an additional eventual namespace. With 0, the run has no such namespace.
-   */
-  readonly tombstonesMs: number
-  /** Adds a namespace that keeps switching between strong and eventual mode. */
-  readonly modeChanges: boolean
-  /** Number of change feed subscribers on the default namespace. */
-  readonly subscribers: number
+  /** How long an eventual namespace keeps tombstones. Its sweeps of expired keys are scaled down with it. Default: a day. */
+  readonly tombstonesMs?: number | undefined
   /** As in a config file. By default 3, so that five nodes have room to move replicas. */
   readonly replicas?: number | 'auto' | undefined
   /** The zone and rack of n1, n2 and so on, such as `a/1`. With them, the run ends by checking placement and fault tolerance. */
@@ -204,8 +200,6 @@ export interface WorkloadSpec {
   readonly leaseTtlUs?: readonly [low: number, high: number]
   /** If set, another client loads this many keys, and then makes requests that cover them all. */
   readonly largeKeys?: number
-  /** If set, other FlareDB clients make this many requests with random options. */
-  readonly randomRequests?: number
   /** If true, IAM's workload is that of tenants, instead of the one of tokens and audit logs. */
   readonly tenants?: boolean
   /** If true, an operator keeps reserving and cancelling places in the roster. */
@@ -224,23 +218,16 @@ export interface WorkloadSpec {
   readonly backups?: boolean
   /** If true, Chainfire imports a random history instead of serving clients. */
   readonly import?: boolean
-  /**
-   * If set, FlareDB clients discard half of the responses to session writes and retry within this
-   * time.
-   */
-  readonly lostResponseRetryUs?: number
   /** Ends the workload early at this coverage mark. */
   readonly until?: MarkTrigger
   /** If set, FlareDB clients choose only among these operations, with equal probability. */
   readonly mix?: readonly FlareOperation[]
-  /** If set, FlareDB clients delay this share of their requests by a time within the range. */
+  /** What happens to FlareDB's regions and namespaces while the clients make their calls. */
+  readonly background?: readonly FlareBackground[]
+  /** If set, FlareDB's routers delay this share of their requests to regions by a time within the range. */
   readonly late?: Delay
-  /** If set, the clients of the eventual namespace stop at this time. */
-  readonly eventualUntilUs?: number
-  /** The clients of the eventual namespace also use TTLs and scans. */
-  readonly eventualOptions?: boolean
-  /** Another client keeps taking backups of FlareDB. */
-  readonly flareBackups?: boolean
+  /** The share of those requests, in parts per million, instead of which the router's thread crashes. */
+  readonly routerCrashPpm?: number
 }
 
 /** The faults that strike only what `browser()` does. */
@@ -263,23 +250,22 @@ export const ACTOR_FAULTS = [
 ] as const
 export type ActorFault = (typeof ACTOR_FAULTS)[number]
 
+/** `sim/flaredb/workload/operations.ts` defines them. */
 export const FLARE_OPERATION_NAMES = [
-  'put',
-  'get',
-  'compare-and-set',
-  'delete',
-  'get-past',
-  'scan',
-  'scan-past',
-  'sum',
-  'transfer',
-  'append',
-  'timestamps',
-  'stale',
-  'mismatch',
-  'get-account',
+  ...(['put', 'delete', 'compare-and-set', 'batch', 'delete-range'] as const),
+  ...(['get', 'get-past', 'scan', 'scan-past', 'checksum', 'timestamps', 'watch'] as const),
+  ...(['transact', 'transfer', 'append', 'commit-repeatedly', 'burst', 'race'] as const),
+  ...(['eventual-write', 'eventual-read', 'eventual-delete-range'] as const),
+  ...(['largest-value', 'invalid', 'inspect', 'reconnect'] as const),
 ] as const
 export type FlareOperation = (typeof FLARE_OPERATION_NAMES)[number]
+
+/** docs/reference/simulator.md describes each kind of background work. */
+export const FLARE_BACKGROUNDS = [
+  ...(['regions', 'stale-requests', 'feeds', 'quotas', 'backups'] as const),
+  ...(['second-namespace', 'eventual', 'modes', 'drops', 'restore', 'forced-recovery'] as const),
+] as const
+export type FlareBackground = (typeof FLARE_BACKGROUNDS)[number]
 
 /** The n-th occurrence of a coverage mark such as `region.sealed`, counted from 1. */
 export interface MarkTrigger {

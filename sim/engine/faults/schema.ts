@@ -26,6 +26,7 @@ import {
   END_OF_TIME_US,
   type Expectations,
   type Fault,
+  FLARE_BACKGROUNDS,
   FLARE_OPERATION_NAMES,
   type FlareSpec,
   KEY_SHAPES,
@@ -80,30 +81,21 @@ const flare = mapping<FlareSpec>({
     integer(1, 2 ** 30),
     'Makes Raft reject proposals while this many bytes are not committed',
   ),
-  clusterTime: optional(
-    'cluster-time',
-    flag,
-    'Whether the nodes agree on a common time. If false, each node uses its own wall clock',
-    true,
+  collectEveryMs: optional(
+    'collect-every',
+    milliseconds(1000, YEAR_MS),
+    'How often the safe point of garbage collection advances. Default: 1m',
+  ),
+  sessions: optional(
+    'sessions',
+    integer(1, 1024),
+    "How many clients' sessions a region remembers. Default: 1024",
   ),
   merge: optional('merge', flag, 'Merges small regions automatically', false),
   tombstonesMs: optional(
     'keep-tombstones',
-    milliseconds(0, YEAR_MS),
-    'If above 0s, adds an eventual namespace that keeps the tombstones of deleted keys this long',
-    '0s',
-  ),
-  modeChanges: optional(
-    'mode-changes',
-    flag,
-    'Adds a namespace that switches between strong and eventual mode. Needs keep-tombstones',
-    false,
-  ),
-  subscribers: optional(
-    'subscribers',
-    integer(0, 16),
-    'The number of clients that follow the change feed of the default namespace',
-    0,
+    milliseconds(1000, YEAR_MS),
+    'How long an eventual namespace keeps the tombstones of deleted keys. Default: 24h',
   ),
   replicas: optional(
     'replicas',
@@ -351,11 +343,6 @@ const workload = mapping<WorkloadSpec>({
     integer(16, 100_000),
     'Adds a client that writes this many keys, and then makes requests that each cover all of them',
   ),
-  randomRequests: optional(
-    'random-requests',
-    integer(1, 100_000),
-    'Adds FlareDB clients that make this many requests with random options',
-  ),
   tenants: optional(
     'tenants',
     flag,
@@ -397,31 +384,25 @@ const workload = mapping<WorkloadSpec>({
     flag,
     'Creates, redeems and revokes tickets for joining the cluster during the Chainfire workload',
   ),
-  lostResponseRetryUs: optional(
-    'lost-response-retry',
-    period,
-    'FlareDB clients discard half of the responses to session writes, and retry within this time',
-  ),
   mix: optional(
     'mix',
     list(choice(FLARE_OPERATION_NAMES), 1),
     'Restricts FlareDB clients to these operations, which they choose with equal probability',
   ),
-  late: optional('late', mapping(DELAY), 'FlareDB clients delay some requests'),
-  eventualUntilUs: optional(
-    'eventual-until',
-    time,
-    'The time at which the clients of the eventual namespace stop',
+  background: optional(
+    'background',
+    list(choice(FLARE_BACKGROUNDS)),
+    "What happens to FlareDB's regions and namespaces while the clients make their calls",
   ),
-  eventualOptions: optional(
-    'eventual-options',
-    flag,
-    'The clients of the eventual namespace also use TTLs and scans',
+  late: optional(
+    'late',
+    mapping(DELAY),
+    "FlareDB's routers delay some of their requests to regions",
   ),
-  flareBackups: optional(
-    'flare-backups',
-    flag,
-    'Adds a client that keeps taking backups of FlareDB',
+  routerCrashPpm: optional(
+    'router-crashes',
+    share,
+    "The share of the requests to FlareDB's regions instead of which the router's thread crashes",
   ),
 })
 

@@ -11,38 +11,47 @@ import { REGION_SLICES } from './slices.ts'
 
 /** A region rejects writes at this multiple of its split size. */
 const MAX_SIZE_FACTOR = 4
+/** This is still more than the clocks of an eventual namespace's replicas may differ. */
+const SWEEP_MS = 3000
 
 export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOptions {
   const { compactEntries, keepEntries } = cluster
   const { splitBytes, deadMs, keepVersionsMs, windowMs, merge, tombstonesMs } = spec
+  const { placement, region } = FLARE_OPTIONS
   return {
     ...FLARE_OPTIONS,
     clock: { stepAfterMs: 2000, sampleTtlMs: 2000 },
     oracle: { windowMs, leaseMs: 500 },
     placement: {
-      ...FLARE_OPTIONS.placement,
+      ...placement,
       replicas: spec.replicas ?? 3,
       leaderZone: spec.leaderZone,
       silentMs: Math.min(3000, deadMs / 2),
       deadMs,
       keepVersionsMs,
+      safePointIntervalMs: spec.collectEveryMs ?? placement.safePointIntervalMs,
       warmUpMs: 1500,
       moveTimeoutMs: 15_000,
       merge: {
-        ...FLARE_OPTIONS.placement.merge,
+        ...placement.merge,
         enabled: merge,
         bytes: splitBytes / 3,
         cooldownMs: 2000,
       },
     },
     region: {
-      ...FLARE_OPTIONS.region,
+      ...region,
       ...REGION_SLICES,
       splitBytes,
       maxBytes: splitBytes * MAX_SIZE_FACTOR,
       logEntries: compactEntries,
       keepEntries,
-      tombstoneMs: tombstonesMs || FLARE_OPTIONS.region.tombstoneMs,
+      maxSessions: spec.sessions ?? region.maxSessions,
+      ...(tombstonesMs && {
+        tombstoneMs: tombstonesMs,
+        sweepIntervalMs: SWEEP_MS,
+        expiryMarginMs: SWEEP_MS,
+      }),
     },
   }
 }

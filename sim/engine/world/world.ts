@@ -43,7 +43,7 @@ import {
   type Schedule,
 } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
-import type { ReachRecorder } from '../reach.ts'
+import type { ReachObserver } from '../reach.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
@@ -145,7 +145,7 @@ export class World {
   /** Set only in a recorded run. */
   readonly recorder: Recorder | undefined
   /** Set only if the run records its reach. */
-  reach: ReachRecorder | undefined
+  reach: ReachObserver | undefined
   readonly microtasks = new MicrotaskDrain()
   /** They hear of the shards of all nodes, except in a simulation of runtime actors. */
   readonly shardListeners = new Set<ShardListener>()
@@ -158,7 +158,7 @@ export class World {
   readonly systemObserver = new KvObserver(SYSTEM)
   readonly rosters = new RosterChecker({
     mark: (name, node) => this.mark(name, node),
-    report: (invariant, message) => this.reportViolation(invariant, message),
+    report: (invariant, message) => this.#isRestored || this.reportViolation(invariant, message),
     hadRole: (node, role) => GROUPS.every((group) => this.groups.hadRole(node, group, role)),
   })
   readonly groups: RaftChecker
@@ -341,10 +341,11 @@ export class World {
   }
 
   /** Puts a restored store on the disk of a node that has not started. The checkers of logs cannot follow it from there. */
-  restore({ setup: { disk } }: SimNode, ops: readonly StoreOp[]): void {
+  restore({ name, setup: { disk } }: SimNode, ops: readonly StoreOp[]): void {
     this.#isRestored = true
     disk.preload(ops)
-    disk.onBatchDurable = () => {}
+    this.flare?.stopFollowingRegions()
+    disk.onBatchDurable = (batch) => this.flare?.onDurable(name, batch, this.scheduler.nowUs)
     disk.onLogDurable = () => {}
   }
 
@@ -374,9 +375,10 @@ export class World {
     const config = configOf(cluster, name)
     const disk = new SimDisk(scheduler, randomness.stream('disk', name), name)
     const clock = clocks[name] ?? { skewMs: 0, driftPpm: 0 }
-    // Start offsets add to wall clock skew. Eventual namespaces and tokens can be checked only if
-    // the skew is small. A user's nodes get only the skew that the schedule gives them.
-    const hasSmallSkew = cluster.flare?.tombstonesMs || cluster.iam || config || isStandalone
+    // Start offsets add to wall clock skew. TTLs and tokens can be checked only if the skew is known.
+    // A user's nodes get only the skew that the schedule gives them.
+    const hasTtls = cluster.flare !== undefined && !this.#schedule.workload.actors
+    const hasSmallSkew = hasTtls || cluster.iam || config || isStandalone
     const maxOffsetUs = hasSmallSkew ? 1 : 1_000_000_000
     const startUs = randomness.stream('clock', name).below(maxOffsetUs)
     const node: SimNode = new SimNode({
@@ -447,7 +449,9 @@ export class World {
     disk.onLogDurable = (op) => {
       const logs = this.#pins.has(op.group)
         ? this.#observerOf(op.group).logs
-        : this.flare?.disks.logsOf(op.group)
+        : this.flare?.followsRegions
+          ? this.flare.disks.logsOf(op.group)
+          : undefined
       logs?.onLogDurable(name, op, scheduler.nowUs)
     }
     return node
@@ -496,11 +500,9 @@ export class World {
     this.#programs.set(name, { options, deps })
     const suite = this.#events.suite?.()
     return {
-      actors: (suite?.defineActors?.(options, deps) ?? defineActors(options, deps))
-        .filter(({ kind }) => kind !== clockActor.kind || cluster.flare?.clusterTime !== false)
-        .map((definition) =>
-          suite?.boundsWork === false ? definition : this.#work.wrap(definition),
-        ),
+      actors: (suite?.defineActors?.(options, deps) ?? defineActors(options, deps)).map(
+        (definition) => (suite?.boundsWork === false ? definition : this.#work.wrap(definition)),
+      ),
       ports: PORTS,
       local: cluster.messages,
       limits: config

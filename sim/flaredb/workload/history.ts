@@ -1,195 +1,241 @@
 /**
- * The histories of the FlareDB workloads: every call with its virtual times. Keys and values are
- * text.
+ * The history of a FlareDB workload: every call that a client has made, with its times and with what the client was told.
+ * It contains nothing that a user's program could not know. Keys and values are Latin-1 text, which sorts as the bytes do.
  */
 
-import type { Problem } from '../../../src/api/flaredb/router/async-router.ts'
-import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
-import type { FlareRecord } from '../../../src/formats/backup/records.ts'
-import type { ServedCall } from '../../engine/suite.ts'
+export type Mode = 'strong' | 'eventual'
 
-interface BaseCall {
-  readonly client: string
-  readonly node: string
-  readonly invokeUs: number
-  /** Undefined if the call has not returned. Such a write may or may not have taken effect. */
-  returnUs: number | undefined
-}
-
-export interface ObservedRow {
+export interface Row {
   readonly key: string
   readonly value: string
   readonly version: bigint
+  /** In Unix milliseconds, or 0 for never. It is undefined if the method does not return it. */
+  readonly expiresMs: number | undefined
 }
 
-/** A put or delete of one key. Values are unique in a run. */
-export interface WriteCall extends BaseCall {
+/** An empty `to` is unbounded. */
+export interface KeyRange {
+  readonly from: string
+  readonly to: string
+}
+
+export const isInRange = ({ from, to }: KeyRange, key: string): boolean =>
+  key >= from && (to === '' || key < to)
+
+/** The error of a call, or of one part of a batch. */
+export interface Failure {
+  /** The `reason` of the client's `FlareError`, or `exception` if the client has thrown anything else. */
+  readonly reason: string
+  readonly text: string
+  /** With `version-mismatch`: the version that the key had, or 0 if it did not exist. */
+  readonly current?: bigint
+  /** With `partly-deleted`: how many keys the range delete has deleted, all of them below `next`. */
+  readonly partly?: { readonly deleted: number; readonly next: string }
+}
+
+export const isFailure = (outcome: object | undefined): outcome is Failure =>
+  outcome !== undefined && 'reason' in outcome
+
+interface BaseCall<Result> {
+  readonly client: string
+  /** The name of the client's method or of the RPC, for messages. */
+  readonly method: string
+  /** The node that got the call's last request. */
+  node: string | undefined
+  readonly invokeUs: number
+  /** It is undefined, like `outcome`, until the call returns. */
+  returnUs: number | undefined
+  outcome: Result | Failure | undefined
+}
+
+export interface Mutation {
+  readonly namespace: string
+  readonly key: string
+  /** A lock only makes a transaction conflict with other writers of the key. */
+  readonly action: 'put' | 'delete' | 'lock'
+  /** The value of a put. It is unique in the history, unless it is empty. */
+  readonly value?: string
+  readonly ttlMs?: number
+  readonly expiresMs?: number
+  /** The version that the key must have, or 0 if it must not exist. A transaction's insert expects 0 in its snapshot. */
+  readonly expect?: bigint
+}
+
+/** The outcome of those mutations of a call that succeed or fail together. */
+export interface Part {
+  /** Indexes into the call's mutations. */
+  readonly ops: readonly number[]
+  /** It is undefined if the part has failed, or if the method returns no version. */
+  readonly version?: bigint | undefined
+  readonly failure?: Failure | undefined
+}
+
+/** A put, delete, compare-and-swap or batch, or the commit of a transaction. */
+export interface WriteCall extends BaseCall<{ readonly parts: readonly Part[] }> {
   readonly type: 'write'
+  readonly mode: Mode
+  readonly mutations: readonly Mutation[]
+  /** The start timestamp of a transaction. Calls with the same one are repeats of one commit. */
+  readonly startTs?: bigint
+  /** In an eventual namespace: a version that the write must exceed. */
+  readonly after?: bigint
+}
+
+export interface RangeDeleteCall extends BaseCall<RangeDeleted> {
+  readonly type: 'delete-range'
+  readonly mode: Mode
+  readonly namespace: string
+  readonly range: KeyRange
+  /** The most keys that the call may delete. */
+  readonly limit?: number
+}
+
+export interface RangeDeleted {
+  readonly deleted: number
+  /** Set if the call has covered only the keys below this one. */
+  readonly next?: string | undefined
+}
+
+/** A get of some keys, one page of a scan, all pages of a scan, or a namespace in a backup. */
+export interface ReadCall extends BaseCall<ReadResult> {
+  readonly type: 'read'
+  readonly mode: Mode
+  readonly namespace: string
+  /** A get has `keys`, and any other read has `range`. */
+  readonly keys?: readonly string[]
+  readonly range?: KeyRange
+  /** The most rows of a page. */
+  readonly limit?: number
+  readonly reverse?: boolean
+  readonly keysOnly?: boolean
+  /** The snapshot's timestamp. Without it, the call reads the latest values. */
+  readonly at?: bigint | undefined
+  /** True for several pages without `at`, each of which is a snapshot of its own. */
+  readonly isPaged?: boolean
+  /** In a transaction: the values that it has written so far. An undefined value is a delete. */
+  readonly buffered?: ReadonlyMap<string, string | undefined>
+  /** In an eventual namespace: the time since which all replicas have been known to agree. */
+  readonly convergedUs?: number | undefined
+}
+
+export interface ReadResult {
+  readonly rows: readonly Row[]
+  /** Set if the page has ended early: the `from` of the next page, or its `to` in a reverse scan. */
+  readonly next?: string | undefined
+}
+
+export interface ChecksumCall extends BaseCall<Checksum> {
+  readonly type: 'checksum'
+  readonly namespace: string
+  readonly range: KeyRange
+  readonly at: bigint | undefined
+}
+
+export interface Checksum {
+  readonly rows: number
+  readonly bytes: number
+  readonly hash: bigint
+  readonly at: bigint
+}
+
+export interface Change {
   readonly key: string
   /** Undefined for a delete. */
   readonly value: string | undefined
-  readonly expect: bigint | undefined
-  /** In a session: the shortest time after which an attempt ended as undetermined. */
-  undeterminedAfterUs?: number
-  outcome:
-    | { readonly type: 'written'; readonly version: bigint }
-    | { readonly type: 'mismatch'; readonly found: bigint }
-    | Problem
-    | undefined
+  readonly version: bigint
+  readonly expiresMs: number
+  readonly previous: Row | undefined
 }
 
-/** A multi-key get, or a scan of the entire namespace across all pages. */
-export interface ReadCall extends BaseCall {
-  readonly type: 'get' | 'scan'
-  readonly keys: readonly string[]
-  /** The snapshot timestamp. Undefined reads the latest values. */
-  readonly readTs: bigint | undefined
-  readonly reverse: boolean
-  rows: readonly ObservedRow[] | undefined
-}
-
-export interface TxnCall extends BaseCall {
-  readonly type: 'txn'
-  startTs: bigint
-  readonly workload: 'append' | 'transfer' | 'overwrite'
-  readonly reads: ObservedRow[]
-  /** All keys that were read, including missing ones. */
-  readonly readKeys: string[]
-  readonly writes: { readonly key: string; readonly value: string }[]
-  readonly appends: { readonly key: string; readonly element: string }[]
-  /** When the client asked the router to commit. */
-  commitUs?: number
-  outcome:
-    | { readonly type: 'committed'; readonly commitTs: bigint }
-    | { readonly type: 'aborted' }
-    | Problem
-    | undefined
-}
-
-export interface TimestampsCall extends BaseCall {
-  readonly type: 'timestamps'
-  first: bigint
-  count: number
-}
-
-/** A request with a stale epoch, sent directly to a region. It must be rejected. */
-export interface StaleCall extends BaseCall {
-  readonly type: 'stale'
-  readonly region: number
-  readonly version: number
-  accepted: boolean
-}
-
-export interface Backup {
-  /** When its timestamp was known. */
-  chosenUs?: number
-  timestamp: bigint
-  /** As they were read. */
-  readonly records?: FlareRecord[]
-  readonly namespaces: { readonly name: string; readonly rows: ObservedRow[] }[]
-  /** An empty `namespace` is all of them, and an empty `to` is unbounded. */
-  readonly defects: { readonly namespace: string; readonly from: string; readonly to: string }[]
-}
-
-export type FlareCall = WriteCall | ReadCall | TxnCall | TimestampsCall | StaleCall
-
-/** Leaves out stale requests, which are meant to fail. */
-export function servedCalls(calls: readonly FlareCall[]): ServedCall[] {
-  return calls
-    .filter((call) => call.type !== 'stale')
-    .map((call) => {
-      const { client, node, invokeUs, returnUs } = call
-      const write = call.type === 'write' || (call.type === 'txn' && call.writes.length > 0)
-      return { client, node, invokeUs, returnUs, write, ok: wasServed(call) }
-    })
-}
-
-function wasServed(call: Exclude<FlareCall, StaleCall>): boolean {
-  if (call.type === 'timestamps') return call.first > 0n
-  if (!('outcome' in call)) return call.rows !== undefined
-  if (call.outcome === undefined || !('type' in call.outcome)) return false
-  // A transaction that aborts before it writes has failed to read. A later abort is a conflict.
-  return call.type === 'write' || call.outcome.type === 'committed' || call.writes.length > 0
-}
-
-/** Whether the call may or may not have taken effect. */
-export function isIndeterminate(call: WriteCall | TxnCall): boolean {
-  const { outcome } = call
-  return outcome === undefined || ('reason' in outcome && outcome.reason === 'undetermined')
-}
-
-interface BaseEventualCall {
-  readonly client: string
-  readonly invokeUs: number
-  /** Undefined if the call has not returned. */
-  returnUs: number | undefined
-}
-
-export interface EventualWriteCall extends BaseEventualCall {
-  readonly type: 'write'
-  /** An undefined value is a delete. A TTL of 0 never ends. */
-  readonly ops: readonly {
-    readonly key: string
-    readonly value: string | undefined
-    readonly ttlMs: number
+/** A watch, from its start until it is closed or fails. The client may reconnect many times in between. */
+export interface WatchCall extends BaseCall<Record<never, never>> {
+  readonly type: 'watch'
+  readonly namespace: string
+  readonly range: KeyRange
+  readonly since: bigint | undefined
+  readonly keysOnly: boolean
+  readonly previous: boolean
+  readonly holdMs: number
+  readonly batches: {
+    readonly atUs: number
+    readonly changes: Change[]
+    readonly resolved: bigint
   }[]
-  /** The write must get a higher version than this. */
-  readonly after: bigint | undefined
-  /** The acknowledged sub-batches: their indexes in `ops` and their version. */
-  readonly subBatches: { readonly ops: readonly number[]; readonly version: bigint }[]
 }
 
-/** A get, or one page of a scan. An empty `to` is the end of the namespace. */
-export type EventualQuery =
-  | { readonly keys: readonly string[] }
-  | {
-      readonly from: string
-      readonly to: string
-      readonly limit: number
-      readonly reverse: boolean
-      readonly keysOnly: boolean
-    }
-
-export interface EventualResultRow extends ObservedRow {
-  readonly expiryMs: number
+/** A request for timestamps, or the start of one attempt of a transaction. */
+export interface TimestampsCall
+  extends BaseCall<{ readonly first: bigint; readonly count: number }> {
+  readonly type: 'timestamps'
+  readonly count: number
 }
 
-export interface EventualReadCall extends BaseEventualCall {
-  readonly type: 'read'
-  readonly query: EventualQuery
-  /** Set if the replicas had converged: since when, and the nodes' times before and after the call. */
-  readonly converged?: { readonly sinceUs: number; readonly clocksMs: readonly number[] }
-  rows: readonly EventualResultRow[] | undefined
-  /** Where the scan continues. */
-  next?: string | undefined
+/** A change of a namespace. After it, calls may fail in ways that they otherwise must not. */
+export interface NamespaceCall extends BaseCall<Record<never, never>> {
+  readonly type: 'namespace'
+  readonly namespace: string
+  readonly action: 'create' | 'drop' | 'set-mode' | 'limit'
+  readonly mode?: Mode
 }
 
-export type EventualCall = EventualWriteCall | EventualReadCall
-
-interface BaseModeChangeCall {
-  readonly client: string
-  readonly key: string
-  readonly mode: NamespaceMode
-  readonly invokeUs: number
-  /** Undefined if the call has not returned. */
-  returnUs: number | undefined
+/** A call that neither reads nor writes keys, or that must be refused. */
+export interface OtherCall extends BaseCall<{ readonly problem?: string | undefined }> {
+  readonly type: 'other'
+  /** The reason with which the call must fail, unless the cluster is unavailable. */
+  readonly mustFail?: string
 }
 
-export interface ModeChangeWrite extends BaseModeChangeCall {
-  readonly type: 'write'
-  /** Unique within the run. Undefined for a delete. */
-  readonly value: string | undefined
-  /** The expected version of a compare-and-set. */
-  readonly expect: bigint | undefined
-  /** `maybe-duplicated`: applied, and possibly applied again at a later version by a retry. */
-  status: 'indeterminate' | 'applied' | 'maybe-duplicated' | 'rejected'
-  version: bigint
+export type FlareCall =
+  | WriteCall
+  | RangeDeleteCall
+  | ReadCall
+  | ChecksumCall
+  | WatchCall
+  | TimestampsCall
+  | NamespaceCall
+  | OtherCall
+
+/**
+ * From the timestamp `at` on, a namespace has exactly these rows, whatever was written before. That happens when the namespace
+ * is dropped, restored from a backup, or recovered by force.
+ */
+export interface Reset {
+  /** In a `gap`, nothing was destroyed, but the witness could not see the namespace. */
+  readonly cause: 'drop' | 'restore' | 'recovery' | 'gap'
+  readonly namespace: string
+  readonly at: bigint
+  readonly rows: readonly Row[]
+  /** The time from which all calls must see the reset. */
+  readonly sinceUs: number
+  /** If set, nothing is known about the namespace from this timestamp until `at`. */
+  readonly unknownSince?: bigint
 }
 
-export interface ModeChangeRead extends BaseModeChangeCall {
-  readonly type: 'read'
-  /** Undefined if the key did not exist. */
-  row: ObservedRow | undefined
+export interface FlareHistory {
+  /** In the order of their invocations. */
+  readonly calls: FlareCall[]
+  readonly resets: Reset[]
 }
 
-export type ModeChangeCall = ModeChangeWrite | ModeChangeRead
+/** Returns the result of a call that has succeeded. */
+export const resultOf = <Call extends FlareCall>({ outcome }: Call) =>
+  (isFailure(outcome) ? undefined : outcome) as Exclude<Call['outcome'], Failure>
+
+/** Returns the errors of a call: its own, or those of its parts. */
+export function failuresOf(call: FlareCall): Failure[] {
+  if (isFailure(call.outcome)) return [call.outcome]
+  if (call.type !== 'write') return []
+  return resultOf(call)?.parts.flatMap(({ failure }) => failure ?? []) ?? []
+}
+
+/** Whether the client does not know if the call has taken effect. */
+export const isUndetermined = (call: FlareCall): boolean =>
+  call.outcome === undefined || failuresOf(call).some(({ reason }) => reason === 'undetermined')
+
+/** Returns the physical part of a timestamp, in Unix milliseconds. */
+export const msOf = (timestamp: bigint): number => Number(timestamp >> 16n)
+
+/** Returns the first timestamp of a millisecond. */
+export const timestampAt = (ms: number): bigint => BigInt(ms) << 16n
+
+export const laterOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)

@@ -1,46 +1,57 @@
-/** The keys and values of the FlareDB workload. */
+/** The keys of a FlareDB workload. There are few of them, so that calls meet. */
+
+import type { WorkloadSpec } from '../../engine/faults/schedule.ts'
 
 export interface KeySpace {
-  /** Bank accounts, whose total balance never changes. */
-  readonly accounts: readonly string[]
-  /** Lists that transactions append to. */
+  /** The keys that most calls use. They lie between the fillers, so that a call with several keys spans regions. */
+  readonly hot: readonly string[]
+  /** They are written at the start and seldom afterwards, and make the regions large enough to split. */
+  readonly fillers: readonly string[]
+  /** Only the operation `append` writes them, so that its history can be exported for Elle. */
   readonly lists: readonly string[]
-  /** Keys for non-transactional writes. */
-  readonly registers: readonly string[]
-  /** Written once during setup, to make regions large enough to split. */
-  readonly staticKeys: readonly string[]
 }
 
-export const OPENING_BALANCE = 100
-const STATIC_VALUE_BYTES = 120
+/** The length limit of docs/reference/flaredb.md. */
+export const MAX_KEY_BYTES = 8192
+export const FILLER_BYTES = 120
 
-const numberedKeys = (letter: string, count: number, digits = 2): string[] =>
-  Array.from({ length: count }, (_, i) => `${letter}${String(i).padStart(digits, '0')}`)
+const LETTERS = ['a', 'k', 'u', 'd', 'p', 'z']
+/** These are the keys at which successors, prefixes and the encoding of versions can go wrong. */
+const BINARY = [
+  '\x00',
+  'a',
+  '\xff',
+  'a\x00',
+  'a\xff',
+  '\xff\xff',
+  'm',
+  '\x00\x00',
+  'a\x00\x00',
+  'm\xff\xff',
+]
+const LONG = ['\xff', 'm', '\x00'].map((byte) => byte.repeat(MAX_KEY_BYTES))
 
-/** Key prefixes that interleave with those of the static keys. */
-const PREFIXES = ['a', 'd', 'k', 'p', 'u', 'z']
-
-const spreadKeys = (kind: string, count: number): string[] =>
-  Array.from({ length: count }, (_, i) => `${PREFIXES[i % PREFIXES.length]}${kind}${i}`)
-
-/**
- * Spreads each kind of key across the namespace, so that regions hold all kinds and most
- * transactions span regions.
- */
-export function keySpace(keys: number): KeySpace {
+export function keySpace({
+  keys,
+  keyShape = 'text',
+}: Pick<WorkloadSpec, 'keys' | 'keyShape'>): KeySpace {
+  const text = Array.from({ length: keys }, (_, i) => `${LETTERS[i % LETTERS.length]}${i}`)
+  const special = { text: [], binary: BINARY, long: [...LONG, ...BINARY] }[keyShape]
+  const numbered = (letter: string, count: number) =>
+    Array.from({ length: count }, (_, i) => `${letter}${String(i).padStart(3, '0')}`)
   return {
-    accounts: spreadKeys('a', keys),
-    lists: spreadKeys('l', keys),
-    registers: spreadKeys('r', keys),
-    staticKeys: ['b', 'f', 'm', 's', 'x'].flatMap((letter) => numberedKeys(letter, 12, 3)),
+    hot: [...special, ...text].slice(0, keys),
+    fillers: ['b', 'f', 'n', 's', 'x'].flatMap((letter) => numbered(letter, 12)),
+    lists: ['l', 'n005-', 'l-']
+      .flatMap((prefix) => numbered(prefix, 2))
+      .slice(0, Math.max(2, keys)),
   }
 }
 
-export const staticValueOf = (key: string): string => `${key} `.padEnd(STATIC_VALUE_BYTES, key)
+export const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 
-/** Includes the writer to make the value unique. */
-export const balanceValue = (balance: number, writer: string): string => `${balance} ${writer}`
-export const balanceIn = (value: string): number => Number(value.slice(0, value.indexOf(' ')))
+export const textOf = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
-export const elementsIn = (value: string | undefined): readonly string[] =>
-  value === undefined || value === '' ? [] : value.split(',')
+/** A list is stored as its elements, with commas between them. */
+export const elementsIn = (value: string | undefined): string[] => (value ? value.split(',') : [])

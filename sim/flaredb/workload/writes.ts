@@ -1,117 +1,167 @@
+/** The writes to a strong namespace outside of transactions. */
+
+import type { BatchOp, BatchPart, EventualPart } from '../../../src/client/flaredb/index.ts'
+import { KvDefinition } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { type Caller, failureOf } from './caller.ts'
+import { isInRange, type KeyRange, type Mutation, type Part } from './history.ts'
+import { bytesOf, textOf } from './keys.ts'
+
+/** Writes one key, with the client's method for that kind of mutation. Resolves to the version of a successful put. */
+export async function writeKey(caller: Caller, mutation: Mutation): Promise<bigint | undefined> {
+  const { namespace, action, ttlMs = 0, expect } = mutation
+  const table = caller.db.namespace(namespace)
+  const [key, value] = [bytesOf(mutation.key), bytesOf(mutation.value ?? '')]
+  const method = expect === undefined ? action : action === 'put' ? 'cas' : 'casDelete'
+  const send = (): Promise<unknown> => {
+    if (action === 'put')
+      return expect === undefined
+        ? table.put(key, value, { ttlMs })
+        : table.cas(key, value, expect, { ttlMs })
+    return expect === undefined ? table.delete(key) : table.casDelete(key, expect)
+  }
+  const result = await caller.call(
+    { type: 'write', method, mode: 'strong', mutations: [mutation] },
+    async () => {
+      const sent = send()
+      scribbleOn(key, value)
+      return { parts: [{ ops: [0], version: (await sent) as bigint | undefined }] }
+    },
+  )
+  return result?.parts[0]?.version
+}
+
+/** Resolves to whether all parts were written. */
+export async function writeBatch(
+  caller: Caller,
+  namespace: string,
+  mutations: readonly Mutation[],
+): Promise<boolean> {
+  const result = await caller.call(
+    { type: 'write', method: 'batch', mode: 'strong', mutations },
+    async () => {
+      const ops = mutations.map(batchOpOf)
+      const parts = caller.db.namespace(namespace).batch(ops)
+      scribbleOn(...ops.map(({ key }) => key as Uint8Array))
+      return { parts: (await parts).map(partOf) }
+    },
+  )
+  return result?.parts.every(({ failure }) => failure === undefined) ?? false
+}
+
+/** A program may reuse its buffers as soon as a method has returned its promise. */
+function scribbleOn(...buffers: readonly Uint8Array[]): void {
+  for (const buffer of buffers) buffer.fill(0x21)
+}
+
+export function batchOpOf({
+  key,
+  action,
+  value = '',
+  ttlMs,
+  expiresMs,
+  expect,
+}: Mutation): BatchOp {
+  const common = { key: bytesOf(key), ...(expect !== undefined && { expect }) }
+  if (action === 'delete') return { op: 'delete', ...common }
+  const lifetime = { ...(ttlMs && { ttlMs }), ...(expiresMs && { expiresMs: BigInt(expiresMs) }) }
+  return { op: 'put', ...common, value: bytesOf(value), ...lifetime }
+}
+
+export const partOf = ({ ops, version, error }: BatchPart | EventualPart): Part => ({
+  ops,
+  version,
+  failure: error && failureOf(error),
+})
+
+function target({ choose }: Caller): Pick<Mutation, 'namespace' | 'key'> {
+  return { namespace: choose.strongNamespace(), key: choose.keysToWrite(1)[0] as string }
+}
+
+export const put = (caller: Caller, where = target(caller)) =>
+  writeKey(caller, {
+    ...where,
+    action: 'put',
+    value: caller.choose.value(),
+    ...caller.choose.ttl(),
+  })
+
+export const remove = (caller: Caller) => writeKey(caller, { ...target(caller), action: 'delete' })
+
+export function compareAndSet(caller: Caller) {
+  const { choose } = caller
+  const where = target(caller)
+  const expect = choose.expectedVersion(where.namespace, where.key)
+  if (expect !== 0n && choose.oneIn(4))
+    return writeKey(caller, { ...where, action: 'delete', expect })
+  return writeKey(caller, {
+    ...where,
+    action: 'put',
+    value: choose.value(),
+    ...choose.ttl(),
+    expect,
+  })
+}
+
+export function batch(caller: Caller) {
+  const { choose } = caller
+  const [namespace, isConditional] = [choose.strongNamespace(), choose.oneIn(3)]
+  const mutations = choose
+    .keysToWrite(8)
+    .map((key) => choose.mutation(namespace, key, isConditional))
+  return writeBatch(caller, namespace, mutations)
+}
+
 /**
- * A client's puts, deletes and compare-and-sets. Some clients use a session to deduplicate retries.
+ * Sends puts of one key that follow each other into the log, without waiting for any. Among them are the commands that must
+ * wait for those instead: competing compare-and-swaps, and whatever `alongside` sends.
  */
-
-import type { Problem } from '../../../src/api/flaredb/router/outcome.ts'
-import { RETRY_REFUSED } from '../../../src/api/flaredb/router/writer.ts'
-import { EMPTY } from '../../../src/base/bytes.ts'
-import {
-  type IdempotencyKey,
-  type Timestamp,
-  timestamp,
-} from '../../../src/core/flaredb/region/types.ts'
-import { bytesOf } from '../../chainfire/workload/requests.ts'
-import { type ClientHandle, RECONNECT_US } from './client-context.ts'
-import type { WriteCall } from './history.ts'
-
-export class Writes {
-  readonly #client: ClientHandle
-  readonly #usesSession: boolean
-  #session: Timestamp | undefined
-  #sequence = 0
-
-  constructor(client: ClientHandle, usesSession: boolean) {
-    this.#client = client
-    this.#usesSession = usesSession
+export async function burst(
+  caller: Caller,
+  alongside: (namespace: string, key: string) => Promise<unknown>,
+) {
+  const where = {
+    namespace: caller.choose.strongNamespace(),
+    key: caller.shared.knowledge.keys.hot[0] as string,
   }
-
-  /** With a session, a write whose response is lost is retried under the same sequence number. */
-  write(key: string, value: string | undefined, expect: bigint | undefined): void {
-    const call: WriteCall = {
-      type: 'write',
-      key,
-      value,
-      expect,
-      outcome: undefined,
-      ...this.#client.newCall(),
-    }
-    this.#client.begin(call)
-    if (!this.#usesSession) {
-      this.#send(call, undefined)
-      return
-    }
-    this.#sequence++
-    const sequence = this.#sequence
-    const send = (): void => {
-      const session = this.#session
-      if (session === undefined) this.#openSession(send)
-      else this.#send(call, { session, sequence, ackedBelow: sequence })
-    }
-    this.#client.setRetry(send)
-    send()
+  const compete = async (): Promise<unknown> => {
+    const expect = await put(caller, where)
+    if (expect === undefined) return undefined
+    const swap = () =>
+      writeKey(caller, { ...where, action: 'put', value: caller.choose.value(), expect })
+    return Promise.all([put(caller, where), swap(), swap()])
   }
-
-  #openSession(onOpened: () => void): void {
-    this.#client.connection?.router.getTimestamps(1, (result) => {
-      if (!result.ok) {
-        this.#client.onResponse(result)
-        return
-      }
-      this.#session = result.value.first
-      onOpened()
-    })
-  }
-
-  #send(call: WriteCall, session: IdempotencyKey | undefined): void {
-    const { key, value, expect } = call
-    const op = {
-      key: bytesOf(key),
-      action: value === undefined ? ('delete' as const) : ('put' as const),
-      value: value === undefined ? EMPTY : bytesOf(value),
-      ttlMs: 0,
-      expect: expect === undefined ? undefined : timestamp(expect),
-    }
-    const { scheduler } = this.#client.context
-    const sentUs = scheduler.nowUs
-    this.#client.connection?.router.write('', op, session, (result) => {
-      if (this.#client.pending !== call) return
-      if (result.ok && session !== undefined && this.#dropResponse()) return
-      if (result.ok && result.value.type === 'written') {
-        call.outcome = result.value
-        this.#client.knownVersions.set(key, value === undefined ? 0n : result.value.version)
-      } else if (result.ok && result.value.type === 'mismatch') {
-        const found = result.value.versions[0] ?? 0n
-        call.outcome = { type: 'mismatch', found }
-        this.#client.knownVersions.set(key, found)
-      } else if (result.ok) {
-        return
-      } else if (session !== undefined && result.problem.reason === 'undetermined') {
-        // A full disk ends the retries early, although the session has forgotten nothing.
-        if (!result.problem.text.includes(RETRY_REFUSED))
-          call.undeterminedAfterUs = Math.min(
-            call.undeterminedAfterUs ?? Number.POSITIVE_INFINITY,
-            scheduler.nowUs - sentUs,
-          )
-        this.#client.scheduleNext(RECONNECT_US)
-        return
-      } else {
-        // This attempt was rejected, but an earlier one may have been applied.
-        call.outcome = this.#client.retries > 0 ? INDETERMINATE : result.problem
-      }
-      this.#client.onResponse(result)
-    })
-  }
-
-  /** Randomly discards a response and schedules a retry. Returns whether it did. */
-  #dropResponse(): boolean {
-    const { context, random } = this.#client
-    if (context.lostResponseRetryUs === undefined || random.below(2) === 0) return false
-    this.#client.scheduleNext(random.below(context.lostResponseRetryUs))
-    return true
-  }
+  const putLater = () => caller.sleep(caller.random.below(3000)).then(() => put(caller, where))
+  await Promise.all([
+    put(caller, where),
+    putLater(),
+    putLater(),
+    compete(),
+    alongside(where.namespace, where.key),
+  ])
 }
 
-const INDETERMINATE: Problem = {
-  reason: 'undetermined',
-  text: 'an earlier attempt got no response',
+export async function deleteRange(caller: Caller, sparedKeys: readonly string[]): Promise<void> {
+  const { choose, db } = caller
+  const namespace = choose.strongNamespace()
+  const { given, range } = choose.range()
+  if (sparedKeys.some((key) => isInRange(range, key))) return
+  const invocation = { type: 'delete-range', mode: 'strong', namespace, range } as const
+  if (!choose.oneIn(3)) {
+    await caller.call({ ...invocation, method: 'deleteRange' }, async () => ({
+      deleted: await db.namespace(namespace).deleteRange(given),
+    }))
+    return
+  }
+  const limit = choose.pageLimit()
+  await caller.call({ ...invocation, method: 'Kv.DeleteRange', limit }, async () => {
+    const request = { namespace, ...boundsOf(range), limit }
+    const { deleted, hasMore, nextKey } = await caller.write(KvDefinition, 'deleteRange', request)
+    return { deleted: Number(deleted), next: hasMore ? textOf(nextKey) : undefined }
+  })
 }
+
+/** Returns a range as the fields of a request. */
+export const boundsOf = ({ from, to }: KeyRange) => ({
+  startKey: bytesOf(from),
+  endKey: bytesOf(to),
+})

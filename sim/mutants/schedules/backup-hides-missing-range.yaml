@@ -3,8 +3,7 @@ schedule: 1
 name: backup-hides-missing-range
 seed: 5
 cluster: { nodes: 5, flare: {} }
-workload:
-  { flare-backups: true, clients: 1, keys: 6, duration: 12s, think-time: 200ms, mix: [transfer] }
+workload: { clients: 1, keys: 6, duration: 12s, think-time: 200ms, mix: [transfer], background: [backups] }
 timeline:
   - { at: 2s, for: 14s, partition: { groups: [[n1], [n2], [n3], [n4], [n5]] } }
 expect: { all-steps: false }

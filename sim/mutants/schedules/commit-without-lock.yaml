@@ -9,7 +9,7 @@ workload:
   keys: 24
   duration: 8s
   think-time: 20ms
-  mix: [transfer, transfer, sum]
+  mix: [transfer, transfer, scan-past]
   late: { share: 100%, by: 100ms..150ms }
 timeline:
   - { at: 4s, for: 3800ms, pause: { node: follower } }

@@ -2,7 +2,7 @@
 schedule: 1
 name: an eventual replica writes in the future
 seed: 1
-cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m, cluster-time: false } }
+cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m } }
 clocks: { n2: { skew: 2s } }
-workload: { clients: 1, keys: 2, operations: 5, mix: [get], eventual-until: 5s }
+workload: { clients: 3, keys: 2, mix: [eventual-write, eventual-write, eventual-read], duration: 5s, think-time: 100ms, background: [eventual] }
 timeline: []

@@ -3,17 +3,9 @@
 schedule: 1
 name: the oracle runs out of its window
 seed: 2
-cluster: { flare: { split-size: 64KiB, timestamp-window: 300ms, cluster-time: false } }
+cluster: { flare: { split-size: 64KiB, timestamp-window: 300ms } }
 clocks: { n1: { skew: 20s } }
-workload:
-  {
-    clients: 4,
-    keys: 2,
-    duration: 8s,
-    think-time: 100ms,
-    mix: [timestamps],
-    late: { share: 0%, by: 0ms },
-  }
+workload: { clients: 4, keys: 2, duration: 8s, think-time: 100ms, mix: [timestamps], late: { share: 0%, by: 0ms } }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }
   - { at: 4s, for: 1500ms, stall-disk: { node: n1 } }

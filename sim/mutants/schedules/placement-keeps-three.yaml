@@ -1,7 +1,7 @@
 schedule: 1
 name: placement-keeps-three
 seed: 1
-cluster: { nodes: 5, joining-nodes: 2, keep-entries: 0, flare: { split-size: 3KiB, keep-versions: 15s, timestamp-window: 300ms, cluster-time: false, replicas: auto, locations: [ b/2, a/1, b/1, b/2, a/1, b/2, c/1 ], leader-zone: a } }
+cluster: { nodes: 5, joining-nodes: 2, keep-entries: 0, flare: { split-size: 3KiB, keep-versions: 15s, timestamp-window: 300ms, replicas: auto, locations: [b/2, a/1, b/1, b/2, a/1, b/2, c/1], leader-zone: a } }
 clocks:
   n1: { skew: 719ms, drift: 260ppm }
   n2: { skew: 1.602s, drift: -415ppm }
@@ -11,7 +11,7 @@ clocks:
   n6: { skew: 574ms, drift: -18ppm }
 workload: { clients: 8, watchers: 0, keys: 6, operations: 300, think-time: 640ms }
 timeline:
-  - { on: { mark: raft.joint-entered }, for: 4.360896s, partition: { groups: [ [ trigger, n6, n7 ], rest ] } }
+  - { on: { mark: raft.joint-entered }, for: 4.360896s, partition: { groups: [[trigger, n6, n7], rest] } }
   - { on: { mark: roster.joining }, after: 240us, crash: { node: trigger, point: durable, restart: 101.778ms } }
   - { on: { mark: membership.drain, occurrence: 2 }, after: 2.03ms, for: 3.82907s, partition: { from: trigger, to: rest, direction: one-way } }
   - { on: { mark: roster.active }, after: 2.193ms, for: 4.979644s, partition: { from: trigger, to: rest, direction: one-way } }

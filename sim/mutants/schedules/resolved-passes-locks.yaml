@@ -3,7 +3,7 @@
 schedule: 1
 name: commits arrive late while subscribers poll
 seed: 1
-cluster: { flare: { split-size: 3KiB, subscribers: 3 } }
+cluster: { flare: { split-size: 3KiB } }
 workload:
   clients: 4
   keys: 12
@@ -11,3 +11,4 @@ workload:
   think-time: 100ms
   mix: [transfer, put]
   late: { share: 30%, by: 300ms..900ms }
+  background: [feeds]

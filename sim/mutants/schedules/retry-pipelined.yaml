@@ -2,7 +2,7 @@
 schedule: 1
 name: retry-pipelined
 seed: 1
-cluster: { nodes: 3, flare: { split-size: 1MiB, subscribers: 1 } }
-workload: { clients: 0, duration: 5s }
+cluster: { nodes: 3, flare: { split-size: 1MiB } }
+workload: { clients: 0, duration: 5s, background: [feeds] }
 timeline:
   - { at: 4s, for: 1s, probe: { node: all, calls: hot-key } }

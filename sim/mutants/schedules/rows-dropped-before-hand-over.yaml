@@ -4,9 +4,8 @@
 schedule: 1
 name: a removed replica has the only copy of some rows
 seed: 1
-cluster:
-  { joining-nodes: 1, flare: { split-size: 64KiB, store-down-time: 3s, keep-tombstones: 60m } }
-workload: { clients: 1, keys: 2, operations: 60, think-time: 300ms, mix: [get], eventual-until: 8s }
+cluster: { joining-nodes: 1, flare: { split-size: 64KiB, store-down-time: 3s, keep-tombstones: 60m } }
+workload: { clients: 3, keys: 2, think-time: 100ms, mix: [eventual-write, eventual-write, eventual-read], duration: 8s, background: [eventual] }
 timeline:
   - { at: 7s, for: 1s, stall-disk: { node: n1 } }
   - { at: 7s, for: 1s, stall-disk: { node: n2 } }

@@ -4,8 +4,8 @@
 schedule: 1
 name: a replica is cut off before a change to strong mode
 seed: 1
-cluster: { nodes: 4, flare: { split-size: 64KiB, keep-tombstones: 60m, mode-changes: true } }
-workload: { clients: 1, keys: 2, operations: 5, mix: [get] }
+cluster: { nodes: 4, flare: { split-size: 64KiB, keep-tombstones: 60m } }
+workload: { clients: 1, keys: 2, operations: 5, mix: [put, get, delete, eventual-write, eventual-write, eventual-read], background: [eventual, modes] }
 timeline:
   - { at: 3s, transfer: { node: n3 } }
   - on: { mark: region.mode-switch, occurrence: 6 }

@@ -10,7 +10,7 @@ workload:
   keys: 3
   duration: 8s
   think-time: 2ms
-  mix: [transfer, get-account, get-account, get-account, get-account, get-account, get-account]
+  mix: [transfer, get, get, get, get, get, get]
   late: { share: 0%, by: 0ms }
 timeline:
   - { at: 0s, region: { action: split, tries: 40 } }

@@ -3,8 +3,7 @@ schedule: 1
 name: timestamp-lease-never-ends
 seed: 1
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
-workload:
-  { actors: true, flare-backups: true, clients: 2, watchers: 0, operations: 60, think-time: 150ms }
+workload: { actors: true, clients: 2, watchers: 0, operations: 60, think-time: 150ms, background: [backups] }
 timeline:
   - { on: { mark: workload.started }, after: 400ms, region: { action: split, tries: 5 } }
   - { on: { mark: workload.started }, after: 600ms, region: { action: split, tries: 5 } }

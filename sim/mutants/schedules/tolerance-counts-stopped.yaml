@@ -1,14 +1,15 @@
 schedule: 1
 name: tolerance-counts-stopped
 seed: 3
-cluster: { nodes: 5, joining-nodes: 1, fidelity: adversarial, compact-entries: 20, flare: { split-size: 16KiB, timestamp-window: 1s, replicas: auto, locations: [ d/2, d/2, b/2, a/2, d/1, a/2 ] } }
+cluster: { nodes: 5, joining-nodes: 1, fidelity: adversarial, compact-entries: 20, flare: { split-size: 16KiB, timestamp-window: 1s, replicas: auto, locations: [d/2, d/2, b/2, a/2, d/1, a/2] } }
 clocks:
   n1: { skew: -651ms, drift: -457ppm }
   n2: { skew: 1.171s, drift: -226ppm }
   n3: { skew: 82ms, drift: -35ppm }
-workload: { clients: 8, watchers: 0, keys: 4, operations: 300, think-time: 640ms, lost-response-retry: 3s, late: { share: 10%, by: 1ms..300ms } }
+workload: { clients: 8, watchers: 0, keys: 4, operations: 300, think-time: 640ms, late: { share: 10%, by: 1ms..300ms } }
 timeline:
-  - { on: { mark: raft.joint-entered }, for: 3.552359s, partition: { groups: [ [ trigger, n6 ], rest ] } }
+  - { at: 0s, lose-calls: { replies: 30% }, for: 60s }
+  - { on: { mark: raft.joint-entered }, for: 3.552359s, partition: { groups: [[trigger, n6], rest] } }
   - { on: { mark: roster.active }, after: 947us, throw: { node: leader, actor: membership, point: in-flight } }
   - { on: { mark: raft.snapshot-installed, occurrence: 2 }, after: 1.028ms, throw: { node: trigger, actor: region, point: in-flight } }
   - { on: { mark: membership.drain, occurrence: 2 }, after: 1.333ms, throw: { node: random, actor: membership } }

@@ -1,7 +1,7 @@
 schedule: 1
 name: tolerance-half-suffices
 seed: 2
-cluster: { nodes: 4, joining-nodes: 2, fidelity: adversarial, compact-entries: 20, flare: { split-size: 8KiB, timestamp-window: 300ms, cluster-time: false, replicas: 3, locations: [ c/2, d/2, c/1, a/2, a/1, c/2 ], leader-zone: a } }
+cluster: { nodes: 4, joining-nodes: 2, fidelity: adversarial, compact-entries: 20, flare: { split-size: 8KiB, timestamp-window: 300ms, replicas: 3, locations: [c/2, d/2, c/1, a/2, a/1, c/2], leader-zone: a } }
 clocks:
   n1: { skew: 1.816s, drift: 234ppm }
   n2: { skew: -41ms, drift: -72ppm }
@@ -9,7 +9,7 @@ clocks:
   n4: { skew: 316ms, drift: 485ppm }
   n5: { skew: -1.667s, drift: 248ppm }
   n6: { skew: -1.517s, drift: 141ppm }
-workload: { watchers: 0, keys: 6, operations: 300, think-time: 480ms, flare-backups: true }
+workload: { watchers: 0, keys: 6, operations: 300, think-time: 480ms, background: [backups] }
 timeline:
   - { on: { mark: roster.active }, after: 1.281ms, for: 1.588775s, partition: { from: leader, to: rest, direction: one-way } }
   - { on: { mark: membership.demote }, after: 1.439ms, crash: { node: trigger, point: in-flight, restart: 196.637ms } }

@@ -1,7 +1,7 @@
 schedule: 1
 name: tolerance-ignores-regions
 seed: 29
-cluster: { nodes: 5, joining-nodes: 2, fidelity: adversarial, compact-entries: 60, flare: { split-size: 3KiB, keep-versions: 6s, cluster-time: false, replicas: 3, locations: [ a/2, c/2, a/2, a/2, c/1, c/1, b/2 ] } }
+cluster: { nodes: 5, joining-nodes: 2, fidelity: adversarial, compact-entries: 60, flare: { split-size: 3KiB, keep-versions: 6s, replicas: 3, locations: [a/2, c/2, a/2, a/2, c/1, c/1, b/2] } }
 clocks:
   n1: { skew: -1.891s, drift: -166ppm }
   n2: { skew: 584ms, drift: 8ppm }
@@ -9,7 +9,7 @@ clocks:
   n4: { skew: -1.169s, drift: 400ppm }
 workload: { clients: 5, watchers: 0, keys: 6, operations: 300, think-time: 400ms }
 timeline:
-  - { on: { mark: raft.joint-entered }, for: 4.912717s, partition: { groups: [ [ trigger, n6, n7 ], rest ] } }
+  - { on: { mark: raft.joint-entered }, for: 4.912717s, partition: { groups: [[trigger, n6, n7], rest] } }
   - { on: { mark: raft.joint-entered, occurrence: 2 }, after: 411us, for: 3.59212s, partition: { from: leader, to: rest, direction: one-way } }
   - { on: { mark: roster.leaving }, after: 2.347ms, crash: { node: random, point: in-flight, restart: 185.55ms } }
   - { on: { mark: membership.announce }, after: 3.005ms, for: 1.30405s, partition: { from: trigger, to: rest, direction: one-way } }

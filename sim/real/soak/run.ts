@@ -24,7 +24,7 @@ import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
 import { Reloads } from './reloads.ts'
 import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
-import { soakSchedule } from './schedule.ts'
+import { CHECKED_WORKLOAD, soakSchedule } from './schedule.ts'
 import { attackers, honestUser, type Ports } from './users.ts'
 import { Workers } from './workers.ts'
 
@@ -68,6 +68,7 @@ export async function runSoak(
       'users.port=0',
       ...issuer.sets,
     ],
+    flare: { spec: CHECKED_WORKLOAD, keepVersionsMs: 1000 * retentionSecondsOf(durationUs) },
     onLine(node, line) {
       reloads.onLine(node, line)
       appendFileSync(log, `${node} ${line}\n`)

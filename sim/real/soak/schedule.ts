@@ -1,7 +1,12 @@
 /** The schedule of a soak test: rounds that each have every kind of step. */
 
 import { parseSchedule } from '../../engine/faults/parse.ts'
-import type { Fault, Schedule } from '../../engine/faults/schedule.ts'
+import {
+  type Fault,
+  FLARE_OPERATION_NAMES,
+  type Schedule,
+  type WorkloadSpec,
+} from '../../engine/faults/schedule.ts'
 import { Randomness } from '../../engine/world/random.ts'
 
 const ROUND_US = 120_000_000
@@ -20,6 +25,14 @@ cluster: { nodes: 3, joining-nodes: 1, compact-entries: 1000, flare: { split-siz
 workload: { clients: 4, keys: 64, think-time: 1s, value-size: 16KiB }
 timeline: []
 `
+
+/** The workload of the simulator's suites, with every operation. It runs beside the clients above, in namespaces of its own. */
+export const CHECKED_WORKLOAD: WorkloadSpec = {
+  ...{ clients: 3, watchers: 1, keys: 10, operations: 0, thinkTimeUs: 500_000, valueBytes: 0 },
+  keyShape: 'binary',
+  mix: FLARE_OPERATION_NAMES,
+  background: ['regions', 'feeds', 'modes', 'drops'],
+}
 
 export function soakSchedule(seed: number, durationUs: number): Schedule {
   const random = new Randomness(seed).stream('soak', '')

@@ -3,7 +3,7 @@
 import { STEP_AFTER_MS } from '../../core/flaredb/clock/cluster-time.ts'
 import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/flaredb/placement/limits.ts'
 import type { StoreLabel } from '../../core/flaredb/placement/types.ts'
-import { MAX_PAGE_ROWS } from '../../core/flaredb/region/limits.ts'
+import { MAX_PAGE_ROWS, MAX_SESSIONS } from '../../core/flaredb/region/limits.ts'
 
 export interface FlareOptions {
   /** The failure domains of this node's store. */
@@ -60,6 +60,12 @@ export interface RegionOptions {
   readonly quiesceTicks: number
   /** The minimum lifetime of a tombstone in an eventual namespace. */
   readonly tombstoneMs: number
+  /** How often a replica of an eventual namespace looks for expired rows and old tombstones. */
+  readonly sweepIntervalMs: number
+  /** Such a row keeps its value for this long after it has expired, in case this node's clock is ahead of another's. */
+  readonly expiryMarginMs: number
+  /** How many sessions a region remembers. Only the simulator changes this, because all replicas must evict alike. */
+  readonly maxSessions: number
 }
 
 const MIB = 1024 * 1024
@@ -85,5 +91,8 @@ export const FLARE_OPTIONS: FlareOptions = {
     verifiesScanCache: false,
     quiesceTicks: 5,
     tombstoneMs: 24 * 60 * 60 * 1000,
+    sweepIntervalMs: 120_000,
+    expiryMarginMs: 60_000,
+    maxSessions: MAX_SESSIONS,
   },
 }

@@ -18,6 +18,8 @@ const MAX_CLOCK_SKEW_MS = 500
 const SLACK_MS = 100
 
 interface DurableRow {
+  readonly namespace: number
+  readonly key: string
   readonly timestamp: HybridTimestamp
   readonly version: bigint
   /** Undefined for a deletion. */
@@ -30,8 +32,8 @@ interface DurableRow {
 export class EventualObserver {
   readonly violations: Violation[] = []
   readonly #wallMs: (disk: string) => number
-  /** Rows by key and timestamp. */
-  readonly #rows = new Map<string, Map<string, DurableRow & { readonly hash: number }>>()
+  /** Rows by storage key and timestamp. */
+  readonly #rows = new Map<string, DurableRow & { readonly hash: number }>()
   /** The current timestamp by disk and storage key. */
   readonly #currentTimestamps = new Map<string, HybridTimestamp>()
   readonly #latestMs = new Map<string, number>()
@@ -59,50 +61,53 @@ export class EventualObserver {
         atUs,
       )
     }
-    this.#record(disk, row, hashBytes(op.value), atUs)
+    this.#record(disk, op, row, atUs)
     this.#checkFuture(disk, row, atUs)
   }
 
-  keys(): readonly string[] {
-    return [...this.#rows.keys()].sort()
+  /** The disk has been replaced, so its keys may go back to older rows. */
+  onWipe(): void {
+    this.#currentTimestamps.clear()
   }
 
-  rowsOf(key: string): readonly DurableRow[] {
-    return [...(this.#rows.get(key)?.values() ?? [])]
+  /** Returns the rows that clients have written, in the order in which they win against each other. */
+  written(): DurableRow[] {
+    const rows = [...this.#rows.values()].filter(
+      ({ timestamp }) => timestamp.writer !== CONVERTED_WRITER,
+    )
+    return rows.sort((a, b) => Number(orderOf(a.timestamp) - orderOf(b.timestamp)))
   }
 
-  /** Returns the row on which all replicas must converge. */
-  latest(key: string): DurableRow | undefined {
-    let latest: DurableRow | undefined
-    for (const row of this.rowsOf(key)) {
-      if (latest === undefined || orderOf(row.timestamp) > orderOf(latest.timestamp)) latest = row
-    }
-    return latest
-  }
-
-  #record(disk: string, row: EventualRow, hash: number, atUs: number): void {
-    const name = keyText(row.key)
-    const rows = this.#rows.get(name) ?? new Map<string, DurableRow & { readonly hash: number }>()
-    this.#rows.set(name, rows)
-    const seen = rows.get(formatTimestamp(row.timestamp))
-    if (seen !== undefined) {
-      if (seen.hash !== hash)
-        this.#report(
-          'timestamps',
-          `two different rows have the same timestamp: ${formatRow(row)}`,
-          atUs,
-        )
-      return
-    }
-    if (!this.#writerDisks.has(row.timestamp.writer))
-      this.#writerDisks.set(row.timestamp.writer, disk)
+  #record(
+    disk: string,
+    op: Extract<StoreOp, { type: 'put' }>,
+    row: EventualRow,
+    atUs: number,
+  ): void {
+    const { timestamp, expiryMs } = row
+    const name = `${keyText(op.key)} ${formatTimestamp(timestamp)}`
+    const hash = hashBytes(op.value)
+    const seen = this.#rows.get(name)
+    // A sweep turns an expired row into a tombstone with the same timestamp.
+    const isSwept = row.kind === 'tombstone' && (seen?.expiryMs ?? 0) > 0
+    if (seen !== undefined && seen.hash !== hash && !isSwept)
+      this.#report(
+        'timestamps',
+        `two different rows have the same timestamp: ${formatRow(row)}`,
+        atUs,
+      )
+    if (seen !== undefined) return
+    if (!this.#writerDisks.has(timestamp.writer)) this.#writerDisks.set(timestamp.writer, disk)
+    const namespace = new DataView(op.key.buffer, op.key.byteOffset + 1, 4).getUint32(0)
     const value = row.kind === 'put' ? keyText(row.value) : undefined
-    const { timestamp } = row
-    rows.set(formatTimestamp(timestamp), {
+    const version = versionOf(timestamp)
+    this.#rows.set(name, {
+      namespace,
+      key: keyText(row.key),
       timestamp,
-      version: versionOf(timestamp),
+      version,
       value,
-      expiryMs: row.expiryMs,
+      expiryMs,
       atUs,
       hash,
     })
@@ -131,7 +136,7 @@ export class EventualObserver {
 const CONVERTED_WRITER = 0
 
 /** The version that clients see. */
-export const versionOf = ({ ms, counter }: HybridTimestamp): bigint =>
+const versionOf = ({ ms, counter }: HybridTimestamp): bigint =>
   BigInt(ms) * 65_536n + BigInt(counter)
 
 /** The writer breaks ties. */

@@ -14,6 +14,8 @@ export class FlareInvariants {
   readonly eventual: EventualObserver
   readonly disks = new StoredRegionChecker()
   readonly running: RunningRegionChecker
+  /** False after a restore or a forced recovery, which break the invariants of regions and their logs on purpose. */
+  followsRegions = true
 
   /** @param wallMs Returns a node's current view of the wall clock. */
   constructor(wallMs: (node: string) => number, onMark: OnMark) {
@@ -42,15 +44,21 @@ export class FlareInvariants {
     )
   }
 
+  /** From now on, only the versions of keys are observed. */
+  stopFollowingRegions(): void {
+    this.followsRegions = false
+    this.eventual.onWipe()
+  }
+
   onDurable(disk: string, ops: readonly StoreOp[], atUs: number): void {
     for (const op of ops) {
       this.versions.onDurable(disk, op, atUs)
       this.eventual.onDurable(disk, op, atUs)
     }
-    this.disks.onDurable(disk, ops, atUs)
+    if (this.followsRegions) this.disks.onDurable(disk, ops, atUs)
   }
 
   check(node: ObservedNode, shard: Shard, nowUs: number): void {
-    this.running.check(node, shard, nowUs)
+    if (this.followsRegions) this.running.check(node, shard, nowUs)
   }
 }

@@ -229,6 +229,7 @@ export class Namespaces {
       return false
     }
     const regions = dropNamespace(cluster, name)
+    context.mark('driver.namespace-dropped')
     this.#state.whenDurable(() => {
       for (const descriptor of regions) removeAllPeers(context, descriptor)
     })

@@ -15,7 +15,6 @@ import {
   rejectNotLeader,
 } from './leader-state.ts'
 
-const ADVANCE_INTERVAL_MS = 60_000
 /** Applies while regions without a recent heartbeat hold the safe point back. */
 const RETRY_INTERVAL_MS = 5000
 
@@ -43,9 +42,9 @@ export class GcSafePoint {
   }
 
   tick(): void {
-    const { context, cluster } = this.#state
+    const { context, cluster, limits } = this.#state
     if (context.nowMs < this.#nextAdvanceMs || cluster.regions.size === 0) return
-    this.#nextAdvanceMs = context.nowMs + ADVANCE_INTERVAL_MS
+    this.#nextAdvanceMs = context.nowMs + limits.safePointIntervalMs
     this.#fetchTimestamp()
   }
 

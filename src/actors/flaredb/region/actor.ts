@@ -66,6 +66,7 @@ export function defineRegion(
     cacheBudgets,
     scanSlots: createScanSlots(),
     runs: new PeerRuns(),
+    maxSessions: region.maxSessions,
   }
   return defineActor({
     ...regionActor,
@@ -102,6 +103,7 @@ interface Shared {
   readonly cacheBudgets: CacheBudgets
   readonly scanSlots: ShardScanSlots
   readonly runs: PeerRuns
+  readonly maxSessions: number
 }
 
 /**
@@ -196,7 +198,9 @@ class RegionActor implements Actor<RegionProtocol> {
       return planInstall(context, this.#id, this.#shared.options)
     }
     recoverRaft(context, regionGroup(this.#id), planResumedInstall, (recovered) =>
-      loadAppliedState(context, this.#id, (state) => onLoaded(recovered, state)),
+      loadAppliedState(context, this.#id, this.#shared.maxSessions, (state) =>
+        onLoaded(recovered, state),
+      ),
     )
   }
 

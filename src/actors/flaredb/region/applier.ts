@@ -72,7 +72,7 @@ export class Applier {
 
   /** Returns undefined if the entry must wait for its merge source. */
   #applyEntry(entry: Entry): AppliedEntry | undefined {
-    const { state } = this.#replica
+    const { context, state } = this.#replica
     if (entry.kind === 'config')
       return state.applyConfChange(entry, decodeConfiguration(entry.data))
     if (entry.kind === 'noop') {
@@ -86,7 +86,10 @@ export class Applier {
       this.#loadMergeSource(command.source)
       return undefined
     }
+    const { evicted } = state.sessions
     const applied = state.apply(entry, command, source)
+    if (state.sessions.evicted !== evicted) context.mark('region.session-evicted')
+    if (command.type === 'data' && command.freed.rows > 0) context.mark('region.collected')
     if (command.type === 'digest' && applied.outcome === 'done') {
       this.#observer.onDigestEntry(entry.index, command.ts)
     }

@@ -97,7 +97,7 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
   #reload(resume: () => void): void {
     const { replica } = this.#owner
     replica.context.meter.count('plasma_region_snapshots_total')
-    loadAppliedState(replica.context, replica.id, (state) => {
+    loadAppliedState(replica.context, replica.id, replica.flare.region.maxSessions, (state) => {
       replica.state = state
       resume()
       if (replica.intact) this.#owner.afterInstall()

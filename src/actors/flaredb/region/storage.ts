@@ -61,9 +61,10 @@ export function loadPeerState(
 export function loadAppliedState(
   context: Context,
   region: RegionId,
+  maxSessions: number,
   onLoaded: (state: RegionReplica) => void,
 ): void {
   loadPeerState(context, requireMeta(context, region), ({ meta, sessions, locks }) =>
-    onLoaded(new RegionReplica(meta, sessions, locks)),
+    onLoaded(new RegionReplica(meta, sessions, locks, maxSessions)),
   )
 }

@@ -24,6 +24,8 @@ export interface PlacementLimits {
   readonly warmUpMs: number
   /** The GC life time: superseded versions are kept for at least this long. */
   readonly keepVersionsMs: number
+  /** How often the safe point of garbage collection advances. */
+  readonly safePointIntervalMs: number
   readonly merge: MergeLimits
 }
 
@@ -54,6 +56,7 @@ export const PLACEMENT_LIMITS: PlacementLimits = {
   patrolRegions: 200,
   warmUpMs: 5000,
   keepVersionsMs: 10 * 60_000,
+  safePointIntervalMs: 60_000,
   merge: {
     enabled: true,
     bytes: 16 * 1024 * 1024,

@@ -55,9 +55,14 @@ export class RegionReplica {
   #collections = 0
   #writtenRows = 0
 
-  constructor(meta: ReplicaMeta, sessions: readonly SessionRecord[], locks: Iterable<LockRow>) {
+  constructor(
+    meta: ReplicaMeta,
+    sessions: readonly SessionRecord[],
+    locks: Iterable<LockRow>,
+    maxSessions?: number,
+  ) {
     this.#meta = { ...meta }
-    this.sessions = new SessionTable(sessions, meta.evictedSession)
+    this.sessions = new SessionTable(sessions, meta.evictedSession, maxSessions)
     for (const lock of locks) this.locks.put(lock)
   }
 

@@ -45,10 +45,12 @@ export class SessionTable {
   readonly #sessions = new Map<Timestamp, Session>()
   readonly #changed = new Set<Timestamp>()
   readonly #deleted = new Set<Timestamp>()
+  readonly #maxSessions: number
   #evicted: Timestamp
   #uses = 0
 
-  constructor(records: readonly SessionRecord[] = [], evicted = NO_TS) {
+  constructor(records: readonly SessionRecord[] = [], evicted = NO_TS, maxSessions = MAX_SESSIONS) {
+    this.#maxSessions = maxSessions
     this.#evicted = evicted
     const byUse = [...records].sort((a, b) => a.usedAt - b.usedAt)
     for (const { session, usedAt, ackedBelow, results, batchResults = [] } of byUse) {
@@ -102,7 +104,7 @@ export class SessionTable {
     else session.batchResults = [...session.batchResults, { sequence, span, version }]
     acknowledge(session, ackedBelow)
     this.#changed.add(id)
-    if (this.#sessions.size > MAX_SESSIONS) this.#evictOldest()
+    if (this.#sessions.size > this.#maxSessions) this.#evictOldest()
   }
 
   /**
@@ -120,7 +122,7 @@ export class SessionTable {
     }
     this.#evicted = laterTs(this.#evicted, evicted)
     this.#sort()
-    while (this.#sessions.size > MAX_SESSIONS) this.#evictOldest()
+    while (this.#sessions.size > this.#maxSessions) this.#evictOldest()
   }
 
   records(): SessionRecord[] {
@@ -138,7 +140,7 @@ export class SessionTable {
 
   /** Checks SESSIONS-I1 and SESSIONS-I2. */
   checkInvariants(): void {
-    assert(this.#sessions.size <= MAX_SESSIONS, 'SESSIONS-I2: too many sessions')
+    assert(this.#sessions.size <= this.#maxSessions, 'SESSIONS-I2: too many sessions')
     for (const { results, batchResults, ackedBelow } of this.#sessions.values()) {
       assert(results.size <= SESSION_WINDOW, 'SESSIONS-I1: too many results')
       assert(batchResults.length <= MAX_BATCH_RESULTS, 'SESSIONS-I1: too many results of batches')

@@ -28,14 +28,12 @@ import type { EventualProtocol } from './protocol.ts'
 import { rowBytes } from './protocol.ts'
 import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
 import { fetchValues, type RowStore } from './row-store.ts'
-import { EXPIRY_MARGIN_MS, TombstoneSweep } from './sweep.ts'
+import { TombstoneSweep } from './sweep.ts'
 
 type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>
 type Sender<K extends keyof EventualProtocol> = SenderOf<EventualProtocol, K>
 
 const MIN_TIMER_MS = 5
-/** How often a replica checks whether it needs a sweep. */
-const SWEEP_INTERVAL_MS = 120_000
 /** Until the first sweep after a start, split or merge, tombstones count towards the quota again. */
 const FIRST_SWEEP_MS = 1000
 /** Applies separately to `compare-ranges` and `fetch-rows`. */
@@ -208,8 +206,9 @@ export class AntiEntropy {
   }
 
   #sweepIfDue(): void {
-    this.#sweepTimer.start(SWEEP_INTERVAL_MS)
-    const hasDeadRows = this.#rows.unsweptSinceMs + EXPIRY_MARGIN_MS < this.#context.wallMs
+    const { sweepIntervalMs, expiryMarginMs } = this.#replica.flare.region
+    this.#sweepTimer.start(sweepIntervalMs)
+    const hasDeadRows = this.#rows.unsweptSinceMs + expiryMarginMs < this.#context.wallMs
     if (!hasDeadRows && !this.#canPurge()) return
     this.#replica.requestTimestamps(1, (now) => {
       if (now !== undefined) this.#confirmedMs = physicalMs(now)
@@ -219,7 +218,8 @@ export class AntiEntropy {
   }
 
   #newSweep(): TombstoneSweep {
-    return new TombstoneSweep(this.#rows, Math.min(this.#context.wallMs, this.#confirmedMs))
+    const nowMs = Math.min(this.#context.wallMs, this.#confirmedMs)
+    return new TombstoneSweep(this.#rows, nowMs, this.#replica.flare.region.expiryMarginMs)
   }
 
   #startSweep(): void {

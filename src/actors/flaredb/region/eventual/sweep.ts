@@ -12,9 +12,6 @@ import type { Row } from '../../../../storage/store.ts'
 import { eventualRow, readEventualRow } from '../../rows/eventual.ts'
 import { diskBytesOf, type RowStore } from './row-store.ts'
 
-/** A row keeps its value for this long after it has expired, in case this node's clock is ahead of another's. */
-export const EXPIRY_MARGIN_MS = 60_000
-
 export class TombstoneSweep {
   readonly #rows: RowStore
   readonly #horizonMs: number
@@ -26,10 +23,10 @@ export class TombstoneSweep {
   #nextExpiryMs = Infinity
 
   /** `nowMs` must not be ahead of the cluster's time, because a tombstone destroys its key's value on every replica. */
-  constructor(rows: RowStore, nowMs: number) {
+  constructor(rows: RowStore, nowMs: number, expiryMarginMs: number) {
     this.#rows = rows
     this.#horizonMs = rows.horizonMs
-    this.#expiredBeforeMs = nowMs - EXPIRY_MARGIN_MS
+    this.#expiredBeforeMs = nowMs - expiryMarginMs
     this.#previous = {
       oldestDeadMs: rows.state.oldestDeletionMs,
       unsweptSinceMs: rows.unsweptSinceMs,

@@ -1,0 +1,65 @@
+/**
+ * Checks timestamps against the order of calls, and against true time.
+ *
+ * A key expires when timestamps reach its version plus its TTL, which the other checkers verify. So every key lives for its TTL in
+ * true time exactly if timestamps advance as true time does. This file checks that for all timestamps of a run, whether or not a key
+ * happened to expire between them.
+ */
+
+import type { Violation } from '../../engine/report.ts'
+import { type FlareCall, msOf, resultOf } from '../workload/history.ts'
+import { issuedFor } from './bounds.ts'
+import { type Context, finding } from './findings.ts'
+import { checkTimestamps } from './timestamps.ts'
+
+export function* checkTime(context: Context): Generator<Violation> {
+  const { calls, bounds } = context
+  const requests = calls.filter((call) => call.type === 'timestamps')
+  yield* checkTimestamps(
+    requests.flatMap((call) =>
+      [resultOf(call) ?? []]
+        .flat()
+        .map((result) => ({ ...call, ...result, node: call.node ?? '' })),
+    ),
+  )
+  for (const call of requests)
+    if ((resultOf(call)?.count ?? call.count) !== call.count)
+      yield finding(
+        'time',
+        call,
+        `asked for ${call.count} timestamps, and got ${resultOf(call)?.count}`,
+      )
+  for (const call of calls) {
+    const [issued, known] = [issuedFor(call), bounds.knownBefore(call.invokeUs)]
+    if (issued !== undefined && known !== undefined && issued < known.timestamp)
+      yield finding(
+        'linearizable',
+        call,
+        `got the timestamp ${issued}, although version ${known.timestamp} was known before it began`,
+        undefined,
+        known.call,
+      )
+  }
+  yield* checkRate(context)
+}
+
+/** Each timestamp bounds the offset of cluster time from true time. All these bounds must leave room for one offset. */
+function* checkRate({ calls, clockErrorMs }: Context): Generator<Violation> {
+  if (clockErrorMs === undefined) return
+  const issued = calls.filter((call) => (issuedFor(call) ?? 0n) > 0n)
+  const offsetMs = (call: FlareCall, atUs = 0): number =>
+    msOf(issuedFor(call) as bigint) - atUs / 1000
+  const [ahead] = issued.toSorted((a, b) => offsetMs(b, b.returnUs) - offsetMs(a, a.returnUs))
+  const [behind] = issued.toSorted((a, b) => offsetMs(a, a.invokeUs) - offsetMs(b, b.invokeUs))
+  if (ahead === undefined || behind === undefined) return
+  const gapMs = Math.round(offsetMs(ahead, ahead.returnUs) - offsetMs(behind, behind.invokeUs))
+  const effect = ahead.invokeUs > behind.invokeUs ? 'early' : 'late'
+  if (gapMs > clockErrorMs)
+    yield finding(
+      'expiry',
+      ahead,
+      `got a timestamp that was ${gapMs} ms further ahead of true time than that of ${behind.client}, so keys expire that much too ${effect}`,
+      undefined,
+      behind,
+    )
+}

@@ -1,0 +1,41 @@
+/** Derives from a schedule how closely cluster time must follow true time. The checkers of TTLs allow for that much. */
+
+import { nodeNames, type Schedule } from '../engine/faults/schedule.ts'
+import { RESTORE_MARGIN_MS } from './disasters.ts'
+
+/** Cluster time ignores a smaller disagreement among the nodes' clocks. See `src/core/flaredb/clock/cluster-time.ts`. */
+const TOLERANCE_MS = 250
+/** The documented effect of requests for very many timestamps. */
+const BURST_MS = 32
+/** The error that remains if all clocks agree. */
+export const EXACT_CLOCK_ERROR_MS = TOLERANCE_MS + BURST_MS
+/** No run lasts longer, so drift adds up for at most this long. */
+const RUN_MS = 300_000
+
+/** Returns undefined unless a majority of the nodes has about the right date throughout, as the guarantees demand. */
+export function clockErrorMs({
+  cluster,
+  clocks,
+  timeline,
+  network = [],
+  workload,
+}: Schedule): number | undefined {
+  const faults = timeline.map(({ fault }) => fault)
+  const wrong = new Set(faults.flatMap((fault) => (fault.kind === 'clock' ? fault.node : [])))
+  const names = nodeNames(cluster)
+  const mayShrink = faults.some(({ kind }) => kind === 'remove' || kind === 'replace')
+  const isMinority =
+    wrong.size === 1 &&
+    cluster.nodes >= 3 &&
+    !mayShrink &&
+    [...wrong].every((node) => names.includes(node))
+  if (wrong.size > 0 && !isMinority) return undefined
+  const skewsMs = names.map((name) => clocks[name]?.skewMs ?? 0)
+  const driftPpm = Math.max(...names.map((name) => Math.abs(clocks[name]?.driftPpm ?? 0)))
+  const latenciesUs = [...faults, ...network].map((each) =>
+    'latencyUs' in each ? each.latencyUs[1] : 0,
+  )
+  const spreadMs = Math.max(...skewsMs) - Math.min(...skewsMs) + (2 * driftPpm * RUN_MS) / 1_000_000
+  const restoreMs = workload.background?.includes('restore') ? RESTORE_MARGIN_MS : 0
+  return restoreMs + spreadMs + Math.max(0, ...latenciesUs) / 1000 + EXACT_CLOCK_ERROR_MS
+}

@@ -1,0 +1,36 @@
+/** Says what the reach of each service is measured against: its gRPC services, its events, its seeds and its code. */
+
+import type { SimMark } from '../../sim/engine/marks.ts'
+import type { Suite } from '../../sim/suites.ts'
+
+export interface Service {
+  readonly name: string
+  /** The full names of its gRPC services. */
+  readonly apis: readonly string[]
+  /** What can happen to the service during a call, each with the coverage marks that show it. */
+  readonly events: Readonly<Record<string, readonly SimMark[]>>
+  /** The number of seeds that the full tier runs of each suite. */
+  readonly seeds: Readonly<Partial<Record<Suite, number>>>
+  /** The files and folders whose lines the seeds should reach. */
+  readonly code: Readonly<Record<string, readonly string[]>>
+}
+
+export const SERVICES: readonly Service[] = [
+  {
+    name: 'flaredb',
+    apis: ['Kv', 'KvCas', 'KvRaw', 'Txn', 'Admin'].map((name) => `flaredb.v1.${name}`),
+    events: {
+      collect: ['region.collected', 'eventual.purged'],
+      expire: ['region.read-met-expiry'],
+      evict: ['region.session-evicted'],
+      split: ['region.split'],
+      merge: ['region.sealed', 'region.merged'],
+      mode: ['region.mode-seal', 'region.mode-convert', 'region.mode-switch'],
+      drop: ['driver.namespace-dropped', 'region.rows-deleted'],
+      restore: ['flare.restored'],
+      recover: ['flare.recovered-by-force'],
+    },
+    seeds: { requests: 100, flare: 40, mode: 30, eventual: 20, feed: 20 },
+    code: { client: ['src/client/flaredb'], handlers: ['src/api/flaredb'] },
+  },
+]
