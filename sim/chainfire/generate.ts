@@ -1,40 +1,66 @@
-/** Generates schedules for the `chainfire` and `maintenance` suites. */
+/** Generates schedules for the `chainfire` and `maintenance` suites. Each choice has a random stream of its own. */
 
 import { generateSchedule } from '../engine/faults/generate.ts'
 import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import { generateCallFaults } from '../engine/faults/generate-calls.ts'
+import type { Schedule, WorkloadSpec } from '../engine/faults/schedule.ts'
 import { Randomness } from '../engine/world/random.ts'
 
-/** Each seed adds a random subset of the other workloads to the clients. */
-export function generateChainfireSchedule(seed: number, operations?: number): Schedule {
-  const base = generateSchedule(seed, operations)
-  const random = new Randomness(seed).stream('workloads', '')
-  const oneIn = (count: number): boolean => random.below(count) === 0
-  const workload = {
-    ...base.workload,
-    ...(oneIn(3) && { backups: true }),
-    ...(oneIn(3) && { locks: true }),
-    ...(oneIn(4) && { etcdAuth: true }),
-    // The largest values do not fit in the cache.
-    valueBytes: random.pick([0, 0, 0, 200, 3072]),
-  }
-  const slowReads = generateSlowReads(new Randomness(seed), FAULT_WINDOW_US)
-  return { ...base, workload, timeline: [...slowReads, ...base.timeline] }
-}
-
+const CHAINFIRE_OPERATIONS = 1600
 const MAINTENANCE_OPERATIONS = 800
 const QUOTA_BYTES = 4096
+
+const choose = <T>(seed: number, name: string, choices: readonly T[]): T =>
+  new Randomness(seed).stream('workloads', name).pick(choices)
+
+const oneIn = (seed: number, name: string, count: number): boolean =>
+  new Randomness(seed).stream('workloads', name).below(count) === 0
+
+/** Adds a random subset of the other workloads, options and faults of calls to the engine's schedule. */
+function generateWithOptions(seed: number, operations: number): Schedule {
+  const base = generateSchedule(seed, operations)
+  const randomness = new Randomness(seed)
+  const workload: WorkloadSpec = {
+    ...base.workload,
+    ...(oneIn(seed, 'backups', 3) && { backups: true }),
+    ...(oneIn(seed, 'locks', 3) && { locks: true }),
+    ...(oneIn(seed, 'etcd-auth', 4) && { etcdAuth: true }),
+    ...(oneIn(seed, 'limits', 3) && { tightLimits: true }),
+    ...(oneIn(seed, 'in-flight', 3) && { inFlight: choose(seed, 'calls', [2, 4]) }),
+    ...(oneIn(seed, 'keys', 2) && { keyShape: choose(seed, 'shape', ['binary', 'long'] as const) }),
+  }
+  const timeline = [
+    ...generateCallFaults(randomness, FAULT_WINDOW_US),
+    ...generateSlowReads(randomness, FAULT_WINDOW_US),
+    ...base.timeline,
+  ]
+  return { ...base, workload, timeline }
+}
+
+export function generateChainfireSchedule(
+  seed: number,
+  operations = CHAINFIRE_OPERATIONS,
+): Schedule {
+  const base = generateWithOptions(seed, operations)
+  // The largest values do not fit in the cache.
+  const valueBytes = choose(seed, 'values', [0, 0, 0, 200, 3072])
+  if (!oneIn(seed, 'import', 16)) return { ...base, workload: { ...base.workload, valueBytes } }
+  // An import needs an empty store, and no other client can write until it has ended.
+  const { keys, thinkTimeUs } = base.workload
+  const workload = { clients: 0, watchers: 0, keys, operations, thinkTimeUs, valueBytes: 0 }
+  return { ...base, workload: { ...workload, import: true } }
+}
 
 /** Adds the operator. One seed in three has a small quota. */
 export function generateMaintenanceSchedule(
   seed: number,
   operations = MAINTENANCE_OPERATIONS,
 ): Schedule {
-  const base = generateSchedule(seed, operations)
-  const quota = seed % 3 === 0 && { quotaBytes: QUOTA_BYTES }
+  const base = generateWithOptions(seed, operations)
+  const quota = oneIn(seed, 'quota', 3) && { quotaBytes: QUOTA_BYTES }
   return {
     ...base,
     name: `maintenance seed ${seed}`,
-    workload: { ...base.workload, locks: false, maintenance: true, ...quota },
+    workload: { ...base.workload, maintenance: true, ...quota },
   }
 }

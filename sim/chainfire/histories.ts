@@ -14,8 +14,11 @@ import type { Schedule } from '../engine/faults/schedule.ts'
 import { type ExportedHistory, registerHistories } from '../engine/jepsen.ts'
 import { type Call, isIndeterminate } from './workload/history.ts'
 
-export function chainfireHistories(calls: readonly Call[], schedule: Schedule): ExportedHistory[] {
-  const generated = Array.from({ length: schedule.workload.keys }, (_, i) => `k${i}`)
+export function chainfireHistories(
+  calls: readonly Call[],
+  generated: readonly string[],
+  schedule: Schedule,
+): ExportedHistory[] {
   const scripted = schedule.timeline.flatMap(({ fault }) =>
     fault.kind === 'call' && 'key' in fault.request ? (fault.request.key ?? []) : [],
   )

@@ -1,120 +1,95 @@
 /**
- * The simulation suite of Chainfire, the etcd-compatible store. It runs the clients in `workload/` and whichever other
- * workloads the schedule enables, such as IAM's, and passes the recorded history to `checkers/`.
+ * The simulation suite of Chainfire, the etcd-compatible store. It runs the workload of `workload/workload.ts` and the
+ * schedule's scripted clients on simulated nodes. Then it passes what they saw to `checkers/chainfire.ts`, together with
+ * what became durable on the disks.
  */
 
-import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
-import { WatchMemory } from '../../src/api/chainfire/watch-sender.ts'
-import type { Shard } from '../../src/runtime/shard.ts'
-import type { Schedule, ScriptedCall, Step } from '../engine/faults/schedule.ts'
+import { type ClientLimits, ETCD_LIMITS } from '../../src/api/limits.ts'
+import { ScriptedClients } from '../clients/scripted.ts'
+import type { Fault, KeyRequest, Schedule, ScriptedCall, Step } from '../engine/faults/schedule.ts'
 import type { Violation } from '../engine/report.ts'
-import { Script } from '../engine/script.ts'
-import type { ShardTarget, Simulation } from '../engine/simulation.ts'
+import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import { KEEP_REVISIONS } from '../engine/world/slices.ts'
-import { GROUP, type World } from '../engine/world/world.ts'
-import { EtcdAuthWorkload } from '../etcd-auth/workload.ts'
+import type { World } from '../engine/world/world.ts'
+import { authWitnessOf } from '../etcd-auth/witness.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
-import { checkBackups } from './checkers/backup.ts'
-import { Compactions, checkErrors } from './checkers/errors.ts'
-import { checkLeases, LeaseModel } from './checkers/lease.ts'
-import { checkLeaseQueries } from './checkers/lease-queries.ts'
-import { checkLinearizable } from './checkers/linearizability.ts'
-import { AlarmModel } from './checkers/maintenance.ts'
+import { SimulatedHost } from '../serving/host.ts'
+import { endpointOf } from '../serving/server.ts'
+import { checkChainfire } from './checkers/chainfire.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
-import { checkValidations } from './checkers/validation.ts'
-import { checkWatches } from './checkers/watch.ts'
 import { chainfireHistories } from './histories.ts'
 import { SilentCorruption } from './silent-corruption.ts'
-import { BackupReaders } from './workload/backups.ts'
-import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
-import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
-import { ImportWorkload } from './workload/import.ts'
-import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
-import { LockWorkload } from './workload/locks.ts'
-import { Operator } from './workload/operator.ts'
-import { put } from './workload/requests.ts'
-import { ScriptedClients } from './workload/scripted.ts'
-import { Watcher } from './workload/watcher.ts'
+import { Caller } from './workload/caller.ts'
+import { isIndeterminate, servedCall } from './workload/history.ts'
+import { observe, ScriptedRequests } from './workload/scripted.ts'
+import { ChainfireWorkload } from './workload/workload.ts'
 
-const REQUEST_TIMEOUT_MS = 4000
-const LEASE_TTL_US = [2_000_000, 8_000_000] as const
-const WATCH_BUFFER_BYTES = 400
+const REMOTE_ADDRESS = '192.0.2.1'
+/** In every run, a few events fill a stream's window, and a few slow streams fill the memory for watches. */
+const WATCH_LIMITS = { watchWindowBytes: 500, watchBufferBytes: 400 }
+/** These faults do not slow a node down, and do not make a call arrive late. */
+const HARMLESS: readonly Fault['kind'][] = ['call', 'idle', 'pause-client', 'lose-calls']
+/** The cluster has recovered this long after a step has ended. */
+const AFTERMATH_US = 10_000_000
 
 export class ChainfireSuite implements Suite {
   readonly workloadDeadlineUs = 120_000_000
-  readonly #schedule: Schedule
   readonly #sim: Simulation
   readonly #world: World
-  readonly #history: History = { calls: [], watches: [], validations: [] }
-  readonly #clients: Client[] = []
-  readonly #watchers: Watcher[] = []
-  readonly #connections = new Map<Shard, Connection>()
+  readonly #host: SimulatedHost
+  readonly #workload: ChainfireWorkload
   /** The workloads that have their own clients and checkers. */
-  readonly #others: readonly (
-    | IamWorkload
-    | ImportWorkload
-    | LockWorkload
-    | Operator
-    | TicketWorkload
-  )[]
-  readonly #scripts: Script[] = []
-  readonly #locks: LockWorkload | undefined
-  readonly #import: ImportWorkload | undefined
-  readonly #operator: Operator | undefined
+  readonly #others: readonly (IamWorkload | TicketWorkload)[]
   readonly #scripted: ScriptedClients
-  readonly #backups: BackupReaders | undefined
+  readonly #scriptedRequests = new ScriptedRequests()
 
   constructor(sim: Simulation) {
-    this.#schedule = sim.schedule
+    const { world, schedule } = sim
+    const { cluster, workload: spec } = schedule
+    const tight = spec.tightLimits && tightLimits(schedule, world.randomness.stream('limits', ''))
+    const limits = { ...ETCD_LIMITS, ...WATCH_LIMITS, ...tight, slowMs: 0 }
+    const host = new SimulatedHost(sim, { limits })
     this.#sim = sim
-    this.#world = sim.world
-    this.#createClients()
-    this.#scripted = new ScriptedClients(this.#world, this.#history, (node) =>
-      this.#connectTo(this.#world.node(node)),
-    )
-    const { cluster, workload } = sim.schedule
-    this.#locks = workload.locks
-      ? new LockWorkload(this.#world, this.#history, (node) => this.#connectTo(node))
-      : undefined
-    this.#backups = workload.backups ? new BackupReaders(this.#world) : undefined
-    this.#import = workload.import
-      ? new ImportWorkload(this.#world, (node) => this.#connectTo(node)?.chainfire)
-      : undefined
-    this.#operator = workload.maintenance
-      ? new Operator(this.#world, this.#history, (node) => this.#connectTo(node))
-      : undefined
+    this.#world = world
+    this.#host = host
+    this.#workload = new ChainfireWorkload({
+      host,
+      spec,
+      limits: { ...limits, isMemoryScarce: Boolean(tight) },
+      takeOperation: () => sim.takeOperation(),
+      isIdle: () => sim.isIdle,
+      mark: (name) => world.mark(name, ''),
+      remoteEnvironmentOf: (client) => host.environmentOf(client, REMOTE_ADDRESS),
+    })
+    this.#scripted = new ScriptedClients({
+      clock: host,
+      perform: (call, node) => this.#perform(call, node),
+    })
     this.#others = [
-      ...(this.#import ? [this.#import] : []),
-      ...(this.#operator ? [this.#operator] : []),
-      ...(this.#locks ? [this.#locks] : []),
-      ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
-      ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world, cluster.nodes)] : []),
-      ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
+      ...(cluster.iam ? createIamWorkloads(this.#world, spec) : []),
+      ...(spec.tickets ? [new TicketWorkload(this.#world)] : []),
     ]
   }
 
-  onExit(node: string, shard: number | undefined): void {
-    for (const client of [...this.#clients, ...this.#watchers, this.#scripted])
-      client.connectionLost(node, shard)
-    this.#locks?.connectionLost(node, shard)
-  }
+  /** The clients learn of an exit from their connections. */
+  onExit(): void {}
 
   nodesWithCalls(): string[] {
-    return [
-      ...this.#clients.flatMap(({ pending }) => pending?.node ?? []),
-      ...this.#scripted.nodesWithCalls(),
-    ]
+    const pending = this.#workload.context.history.calls.filter(({ outcome }) => !outcome)
+    return pending.flatMap(({ client }) => this.#host.nodeOf(client) ?? [])
   }
 
   submitCall(step: Step, call: ScriptedCall, resolveNode: () => string): void {
-    this.#scripted.call(step, call, resolveNode)
+    this.#world.microtasks.requestDrain()
+    void this.#scripted.call(step, call, resolveNode)
   }
 
   pauseClient(client: string): () => void {
-    return this.#scripted.pause(client)
+    return this.#world.microtasks.draining(this.#scripted.pause(client))
   }
 
   isLeader(node: SimNode): boolean {
@@ -122,157 +97,99 @@ export class ChainfireSuite implements Suite {
   }
 
   start(): void {
-    for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
-    for (const workload of [...this.#others, ...this.#scripts]) workload.start()
-    this.#backups?.start()
+    for (const workload of [this.#workload, ...this.#others]) workload.start()
   }
 
   get finished(): boolean {
-    return [...this.#clients, ...this.#others, ...this.#scripts, this.#scripted].every(
-      ({ finished }) => finished,
-    )
+    return this.#scripted.isIdle && [this.#workload, ...this.#others].every((each) => each.finished)
   }
 
   stop(): void {
+    this.#workload.settle()
     for (const workload of this.#others) workload.stop()
-    this.#backups?.stop()
   }
 
   *recovery(): Iterable<Phase> {
-    yield new RecoveryChecker(
-      this.#world,
-      this.#clients,
-      this.#watchers,
-      (node, value) => this.#probeWrite(node, value),
-      () => [...this.#sim.unmetMembership(), ...this.#others.flatMap((each) => each.unmet())],
-    )
-    if (this.#operator === undefined) return
-    for (const watcher of this.#watchers) watcher.stop()
-    yield new SilentCorruption(this.#world, this.#operator)
+    const workload = this.#workload
+    yield new RecoveryChecker(this.#world, () => [
+      ...this.#sim.unmetMembership(),
+      ...[workload, ...this.#others].flatMap((each) => each.unmet()),
+    ])
+    this.#world.microtasks.requestDrain()
+    workload.close()
+    if (workload.operator) yield new SilentCorruption(this.#world, workload.operator)
   }
 
   checkHistory(): Violation[] {
-    const { observer } = this.#world
     // The run was aborted, so the disks may lack writes that the history contains.
     if (this.#world.hasViolation) return []
-    const timeline = observer.timeline(this.#import?.endRevision)
-    const { calls, watches, validations } = this.#history
-    const leases = new LeaseModel(calls, observer.leases())
-    const compactions = new Compactions(calls, KEEP_REVISIONS)
-    const hasQuota = this.#schedule.workload.quotaBytes !== undefined
-    const alarms = new AlarmModel(this.#operator?.history.changes, hasQuota)
+    const { observer } = this.#world
+    const { schedule } = this.#sim
+    const { histories, context } = this.#workload
+    const hasFullDisk = schedule.timeline.some(({ fault }) => fault.kind === 'full-disk')
     return [
-      ...checkLinearizable(calls, timeline),
-      ...checkWatches(watches, timeline, (revision, atUs) => compactions.atMost(revision, atUs)),
-      ...(this.#import ? [] : checkLeases(calls, observer.leases())),
-      ...checkErrors(calls, { timeline, compactions, leases, alarms }),
-      ...checkLeaseQueries(calls, leases, timeline),
-      ...checkValidations(validations),
-      ...checkBackups(this.#backups?.backups ?? [], { calls, timeline, leases }),
+      ...checkChainfire(histories, {
+        timeline: observer.timeline(histories.import?.endRevision),
+        leases: observer.leases(),
+        ...(histories.auth && { auth: authWitnessOf(this.#sim, histories.auth) }),
+        limits: context.limits,
+        keepRevisions: KEEP_REVISIONS,
+        mayLackSpace: hasFullDisk || schedule.workload.quotaBytes !== undefined,
+        isCalm: (fromUs, toUs) => isCalm(schedule, fromUs, toUs),
+      }),
       ...this.#others.flatMap((workload) => workload.check()),
       ...this.#scripted.violations,
     ]
   }
 
   summary(): HistorySummary {
-    const { calls, watches } = this.#history
+    const { history, keys } = this.#workload.context
+    const { calls, watches } = history
     const { observer } = this.#world
+    const responses = watches.flatMap((watch) => watch.responses)
     return {
       calls,
-      histories: () => chainfireHistories(calls, this.#schedule),
+      histories: () => chainfireHistories(calls, keys, this.#sim.schedule),
       served: calls.map(servedCall),
       indeterminate: calls.filter(isIndeterminate).length,
       totals: {
         revisions: observer.lastRevision,
-        'watch events': watches.reduce(
-          (sum, watch) =>
-            sum + watch.responses.reduce((n, { response }) => n + response.events.length, 0),
-          0,
-        ),
-        'leases ended': observer.leases().filter((lifetime) => lifetime.endedUs !== undefined)
-          .length,
+        'watch events': responses.reduce((sum, { response }) => sum + response.events.length, 0),
+        'leases ended': observer.leases().filter(({ endedUs }) => endedUs !== undefined).length,
       },
     }
   }
 
-  #createClients(): void {
-    const { workload } = this.#schedule
-    const { randomness, scheduler } = this.#world
-    const context: WorkloadContext = {
-      scheduler,
-      history: this.#history,
-      keys: Array.from({ length: workload.keys }, (_, i) => `k${i}`),
-      mix: generateMix(randomness.stream('mix', '')),
-      thinkTimeUs: workload.thinkTimeUs,
-      valueBytes: workload.valueBytes,
-      leaseTtlUs: workload.leaseTtlUs ?? LEASE_TTL_US,
-      leases: [],
-      seenRevision: 1,
-      connect: (random) => {
-        const target = this.#sim.pickShard(random)
-        return target && this.#connection(target)
-      },
-      takeOperation: () => this.#sim.takeOperation(),
-      isIdle: () => this.#sim.isIdle,
-      requestDrain: () => this.#world.microtasks.requestDrain(),
-    }
-    for (let i = 1; i <= workload.clients; i++) {
-      this.#clients.push(new Client(context, randomness.stream('client', `c${i}`), i))
-    }
-    for (let i = 1; i <= workload.watchers; i++) {
-      this.#watchers.push(new Watcher(context, randomness.stream('watcher', `w${i}`), i))
-    }
-    if (workload.largeKeys === undefined) return
-    const random = randomness.stream('large', '')
-    const steps = largeRequests(context, random, workload.largeKeys)
-    this.#scripts.push(new Script(this.#world, steps))
-    this.#watchers.push(new Watcher(context, random, 0, LARGE_RANGE))
+  /** Makes a single attempt at the node. */
+  async #perform({ client, request }: ScriptedCall, node: string) {
+    const caller = new Caller(this.#workload.context, client, { endpoints: [endpointOf(node)] })
+    // The parser allows calls to actors only in other suites.
+    const translated = this.#scriptedRequests.translate(request as KeyRequest)
+    const { outcome } = await caller.send(translated, { retry: false })
+    caller.close()
+    await caller.sleep(0)
+    return observe(outcome as NonNullable<typeof outcome>)
   }
+}
 
-  /** Writes outside the workload and records the call in the history. */
-  async #probeWrite(node: SimNode, value: string): Promise<boolean> {
-    const chainfire = this.#connectTo(node)?.chainfire
-    if (chainfire === undefined) return false
-    this.#world.microtasks.requestDrain()
-    const call: WriteCall = {
-      type: 'write',
-      command: put('fence', value),
-      client: 'fence',
-      node: node.name,
-      invokeUs: this.#world.scheduler.nowUs,
-      returnUs: undefined,
-      outcome: undefined,
-    }
-    this.#history.calls.push(call)
-    call.outcome = await chainfire.write(call.command)
-    call.returnUs = this.#world.scheduler.nowUs
-    return call.outcome.ok
+/** Returns limits that the generated requests reach now and then. */
+function tightLimits({ workload }: Schedule, random: RandomStream): Partial<ClientLimits> {
+  return {
+    maxTxnOps: random.pick([4, 6, ETCD_LIMITS.maxTxnOps]),
+    maxRequestBytes: workload.valueBytes + random.pick([400, 2000]),
+    maxResponseBytes: random.pick([600, 6000, ETCD_LIMITS.maxResponseBytes]),
+    maxWatchers: random.pick([6, 10]),
+    lockWaitBytes: random.pick([30_000, ETCD_LIMITS.lockWaitBytes]),
   }
+}
 
-  #connectTo(node: SimNode): Connection | undefined {
-    const number = node.setup.workers === 0 ? 0 : 1
-    const shard = node.isStore ? undefined : node.shards[number]
-    return shard && this.#connection({ node: node.name, number, shard })
-  }
-
-  #connection({ node, number, shard }: ShardTarget): Connection {
-    let connection = this.#connections.get(shard)
-    if (connection === undefined) {
-      const external = this.#world.microtasks.wrap(shard.external)
-      const options = {
-        node,
-        group: GROUP,
-        shard: number,
-        timeoutMs: REQUEST_TIMEOUT_MS,
-      }
-      connection = {
-        node,
-        shard: number,
-        chainfire: createChainfireRouter(external, options),
-        watchMemory: new WatchMemory(WATCH_BUFFER_BYTES),
-      }
-      this.#connections.set(shard, connection)
-    }
-    return connection
-  }
+function isCalm({ timeline, workload }: Schedule, fromUs: number, toUs: number): boolean {
+  const isElsewhere = ({ atUs, forUs, on, fault }: Step): boolean =>
+    on === undefined &&
+    (atUs > toUs || (fault.kind !== 'clock' && atUs + forUs + AFTERMATH_US < fromUs))
+  // The operator moves the leader at any time.
+  return (
+    !workload.maintenance &&
+    timeline.every((step) => HARMLESS.includes(step.fault.kind) || isElsewhere(step))
+  )
 }

@@ -14,8 +14,10 @@ import type { Violation } from '../engine/report.ts'
 import type { Phase } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
+import { endpointOf } from '../serving/server.ts'
+import { outcomeOf } from './workload/caller.ts'
+import { refusalOf } from './workload/history.ts'
 import type { Operator } from './workload/operator.ts'
-import { rangeOf } from './workload/requests.ts'
 
 const TIMEOUT_US = 120_000_000
 const POLL_US = 500_000
@@ -32,7 +34,7 @@ export class SilentCorruption implements Phase {
     this.#world = world
     this.#operator = operator
     this.deadlineUs = world.scheduler.nowUs + TIMEOUT_US
-    this.#run()
+    operator.context.host.spawn(operator.name, () => this.#run())
   }
 
   get done(): boolean {
@@ -48,7 +50,8 @@ export class SilentCorruption implements Phase {
   async #run(): Promise<void> {
     const world = this.#world
     const operator = this.#operator
-    await operator.end()
+    // The operator's last round must end first.
+    await operator.sleep(2 * POLL_US)
     const voters = world.rosters.latest?.members.filter(({ role }) => role === 'voter') ?? []
     if (voters.length < 3) {
       this.#problem = undefined
@@ -56,10 +59,8 @@ export class SilentCorruption implements Phase {
     }
     const victim = world.randomness.stream('silent-corruption', '').pick(world.replicas)
     // Its rows are then complete and durable, and no compaction rewrites them.
-    while (
-      !(await operator.call(victim, (chainfire) => chainfire.alarms()))?.ok ||
-      !(await operator.call(victim, (chainfire) => chainfire.defragment()))?.ok
-    ) {
+    const options = { endpoint: endpointOf(victim.name) }
+    while (!(await operator.listAlarms(options)).ok || !(await operator.defragment(options)).ok) {
       await operator.sleep(POLL_US)
     }
     const member = must(
@@ -77,10 +78,11 @@ export class SilentCorruption implements Phase {
 
   async #findProblem(victim: SimNode): Promise<string | undefined> {
     for (const node of this.#world.replicas) {
-      const read = await this.#operator.call(node, (chainfire) => chainfire.range(rangeOf('k')))
-      const isRefused = read && 'unavailable' in read && read.unavailable === 'corrupt'
+      const options = { endpoint: endpointOf(node.name), retry: false }
+      const read = await outcomeOf(this.#operator.typed.kv.get('k', options))
+      const isRefused = refusalOf(read) === 'corrupt cluster'
       if (node === victim && !isRefused) return `the altered data of ${node.name} was not detected`
-      if (node !== victim && !read?.ok) return `${node.name} is intact, but does not serve reads`
+      if (node !== victim && !read.ok) return `${node.name} is intact, but does not serve reads`
     }
     return this.#world.leader() === victim ? `${victim.name} is corrupt, but leads` : undefined
   }

@@ -12,9 +12,8 @@ import { assert } from '../../src/base/assert.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import type { ActorTransport } from '../../src/client/actors/transport.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
-import { isIndeterminate } from '../chainfire/workload/history.ts'
 import { bytesOf } from '../chainfire/workload/requests.ts'
-import { ChainfireRequests, observe } from '../chainfire/workload/scripted.ts'
+import { observe, ScriptedRequests } from '../chainfire/workload/scripted.ts'
 import { CallError } from '../clients/history.ts'
 import { CALL_TIMEOUT_MS, callActor, type Service } from '../clients/services.ts'
 import { keyText } from '../engine/checkers/timeline.ts'
@@ -39,7 +38,7 @@ export class SimulatedRequests {
   readonly #world: World
   readonly #tasks: Tasks
   readonly #actors: () => readonly DurableActor[]
-  readonly #chainfire = new ChainfireRequests()
+  readonly #chainfire = new ScriptedRequests()
   readonly #routers = new WeakMap<Shard, Routers>()
   readonly #open = new Set<{ readonly node: string; fail(reason: string): void }>()
 
@@ -79,12 +78,7 @@ export class SimulatedRequests {
   async #route(routers: Routers, service: Service, request: ScriptedRequest): Promise<Observation> {
     if (service === 'actors' || request.kind === 'actor') return callActor(routers.actors, request)
     if (service === 'flaredb') return callFlare(routers.flare, request)
-    const caller = { client: '', node: '', invokeUs: 0 }
-    const [call, response] = this.#chainfire.send(caller, request, routers.chainfire)
-    call.outcome = (await response) as never
-    const seen = observe(call)
-    if (seen.result !== 'unavailable') return seen
-    throw new CallError(seen.reason ?? 'unavailable', isIndeterminate(call))
+    return callChainfire(routers.chainfire, this.#chainfire.translate(request))
   }
 
   #routersOf(name: string): Routers | undefined {
@@ -122,6 +116,21 @@ export class SimulatedRequests {
       },
     }
   }
+}
+
+async function callChainfire(
+  router: Chainfire,
+  request: ReturnType<ScriptedRequests['translate']>,
+): Promise<Observation> {
+  const outcome = await (request.type === 'write'
+    ? router.write(request.command)
+    : request.type === 'range'
+      ? router.range(request.request)
+      : router.keepAlive(request.id))
+  if (outcome.ok) return observe(outcome)
+  if ('error' in outcome) return { result: 'not-found', reason: outcome.error }
+  const { unavailable } = outcome
+  throw new CallError(unavailable, /^(leader-changed|timeout)/.test(unavailable))
 }
 
 async function callFlare(router: AsyncFlareRouter, request: KeyRequest): Promise<Observation> {

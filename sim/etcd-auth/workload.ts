@@ -1,214 +1,246 @@
 /**
- * The workload of etcd's Auth service: administrators change users and roles, and enable and disable
- * authentication, while clients present old and new tokens to the gates of all nodes. Tokens are
- * issued directly, because hashing a password needs a real thread.
+ * The workload of etcd's users. While administrators change the users and roles (`admin.ts`), users log in, present old and
+ * new tokens to all nodes, and watch keys. Some call from another machine. Their data calls also enter Chainfire's history,
+ * whose checkers verify that a denied write has changed nothing.
  */
 
-import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
-import { rangeOf } from '../../src/actors/chainfire/system/requests.ts'
-import { OPEN_GATE } from '../../src/api/access/gate.ts'
-import { CHAINFIRE } from '../../src/api/chainfire/auth/marker.ts'
-import { createEtcdAuth, type EtcdAuth } from '../../src/api/gate/etcd-auth.ts'
-import { EMPTY, keyBytes } from '../../src/base/bytes.ts'
-import { nodeName } from '../../src/base/ids.ts'
-import { NOOP_METER } from '../../src/base/ports.ts'
-import { AccessTable } from '../../src/core/chainfire/auth/access.ts'
+import type { CallOptions } from '../../src/client/endpoints.ts'
+import { AuthDefinition as Auth } from '../../src/rpc/proto/etcdserverpb/auth.ts'
+import { Caller, ROOT } from '../chainfire/workload/caller.ts'
+import type { Context } from '../chainfire/workload/context.ts'
+import { DENIAL, type Outcome, type Request, refusalOf } from '../chainfire/workload/history.ts'
 import {
-  type AuthState,
-  INITIAL_STATE,
-  type KeyRange,
-} from '../../src/core/chainfire/auth/state.ts'
-import { SERVER_CLOCK } from '../../src/rpc/clock.ts'
-import type { InterceptedCall, Rejection } from '../../src/rpc/grpc/interceptor.ts'
-import { Code } from '../../src/rpc/grpc/status.ts'
-import { askAsync } from '../../src/runtime/index.ts'
-import type { Shard } from '../../src/runtime/shard.ts'
-import type { Violation } from '../engine/report.ts'
+  grant,
+  modIs,
+  put,
+  putOf,
+  rangeOf,
+  remove,
+  revoke,
+  txn,
+  watchOf,
+} from '../chainfire/workload/requests.ts'
+import { followWatch, newRecord } from '../chainfire/workload/typed-watcher.ts'
 import type { RandomStream } from '../engine/world/random.ts'
-import type { World } from '../engine/world/world.ts'
-import { type AccessCall, type ChangeCall, checkAuthHistory } from './checkers/history.ts'
-import { KEYS, type Login, type Request } from './checkers/model.ts'
+import { Admin, ROLES, randomRange, USERS } from './admin.ts'
+import type { AccessCall, AuthHistory, LoginCall } from './checkers/history.ts'
+import type { Login, Need } from './checkers/model.ts'
 
-const CALLS = 1500
-const THINK_TIME_US = [0, 32_000] as const
-const CALLS_PER_CHANGE = 8
-const TIMEOUT_MS = 3000
-const USERS = ['ada', 'bob']
-const ROLES = ['r1', 'r2']
+const VISITS = 700
+/** A visit does not wait for the last one, so the nodes that work keep being called while others hang. */
+const INTERVAL_US = 70_000
 const RECENT_TOKENS = 8
-const METHODS = { read: 'Range', write: 'DeleteRange', root: 'Compact' }
+const FIRST_LEASE = 700_000_000n
+const WATCH_US = [500_000, 8_000_000] as const
 
-interface Endpoint extends EtcdAuth {
-  readonly joinedUs: number
-  /** The revision that a read of Chainfire sees, or undefined if it fails. */
-  read(serializable: boolean): Promise<number | undefined>
+/** One user's connection and credential. */
+interface Visit extends Pick<AccessCall, 'credential' | 'isRemote' | 'node'> {
+  readonly caller: Caller
+  readonly options: CallOptions
 }
 
 export class EtcdAuthWorkload {
-  readonly #world: World
+  readonly history: AuthHistory = { admin: [], logins: [], accesses: [] }
+  readonly #context: Context
   readonly #random: RandomStream
-  readonly #initialNodes: number
-  /** Their calls never return if the shard dies. */
-  readonly #endpoints = new Map<Shard, Endpoint>()
-  readonly #joinedUs = new Map<string, number>()
-  readonly #changes: ChangeCall[] = []
-  readonly #accesses: AccessCall[] = []
-  readonly #tokens: { readonly token: string; readonly login: Login }[] = []
-  /** The state that a change read last. */
-  #seen: AuthState = INITIAL_STATE
-  #calls = 0
+  readonly #tokens: { readonly token: string; readonly call: LoginCall }[] = []
+  #visits = 0
 
-  constructor(world: World, initialNodes: number) {
-    this.#initialNodes = initialNodes
-    this.#world = world
-    this.#random = world.randomness.stream('etcd-auth', '')
+  constructor(context: Context) {
+    this.#context = context
+    this.#random = context.host.random('etcd-auth', '')
   }
 
-  start(): void {
-    if (this.finished) return
-    const { scheduler, microtasks } = this.#world
-    const delayUs = this.#random.between(...THINK_TIME_US)
-    scheduler.after(delayUs, { node: 'operator', kind: 'etcd-auth' }, () => this.start())
-    const endpoint = this.#pickEndpoint()
-    if (endpoint === undefined) return
-    microtasks.requestDrain()
-    if (this.#calls++ % CALLS_PER_CHANGE === 0) void this.#change(endpoint)
-    else void this.#access(endpoint)
-  }
-
-  get finished(): boolean {
-    return this.#calls >= CALLS
-  }
-
-  stop(): void {
-    this.#calls = CALLS
-  }
-
-  unmet(): readonly string[] {
-    return []
-  }
-
-  check(): Violation[] {
-    return checkAuthHistory(this.#changes, this.#accesses)
-  }
-
-  async #change({ store, read }: Endpoint): Promise<void> {
-    const change = this.#randomChange()
-    const call: ChangeCall = { client: 'admin', invokeUs: this.#nowUs, change, reads: [] }
-    this.#changes.push(call)
-    const onRead = (state: AuthState): undefined => {
-      call.reads.push({ state, atUs: this.#nowUs })
-      this.#seen = state
-    }
-    this.#end(call, await store.change(change, onRead))
-    if (change.op === 'enable') call.revision = await read(false)
-  }
-
-  async #access({ gate, tokens, read, joinedUs }: Endpoint): Promise<void> {
+  async run(): Promise<void> {
+    const context = this.#context
     const random = this.#random
-    const { users, epoch } = this.#seen
-    if (users.length > 0 && random.below(4) === 0) {
-      const user = random.pick(users)
-      const login = { user: user.name, salt: String(user.password?.salt), epoch }
-      this.#tokens.push({ token: tokens.issue(new AccessTable(this.#seen), user), login })
+    const goesOn = (): boolean => this.#visits < VISITS && !context.isStopped
+    const admins = [1, 2].map((i) => new Admin(context, `admin${i}`, this.history.admin))
+    const tasks = admins.map((admin, i) => admin.run(goesOn, i === 0))
+    for (; goesOn(); this.#visits++) {
+      await context.host.sleep('users', random.below(INTERVAL_US))
+      const choice = random.below(100)
+      if (choice < 15) tasks.push(this.#logIn())
+      else if (choice < 17) tasks.push(this.#watch(this.#visitWithPassword()))
+      else if (choice < 20) tasks.push(this.#shareLease())
+      else if (choice < 25) tasks.push(this.#lookUp(this.#visitWithToken()))
+      else
+        tasks.push(this.#useKeys(choice < 35 ? this.#visitWithPassword() : this.#visitWithToken()))
     }
-    const { token, login } = random.pick([undefined, ...this.#tokens.slice(-RECENT_TOKENS)]) ?? {}
-    const range = this.#randomRange()
-    const request: Request = { access: random.pick(['read', 'write', 'root'] as const), ...range }
-    const call: AccessCall = { client: 'user', invokeUs: this.#nowUs, login, request, joinedUs }
-    this.#accesses.push(call)
-    const intercepted: InterceptedCall = {
-      method: { service: 'etcdserverpb.KV', name: METHODS[request.access] },
-      fields: token === undefined ? {} : { token },
-      peer: { address: '', certificate: undefined },
-      caller: undefined,
-    }
-    const message = { key: keyBytes(range.key), rangeEnd: keyBytes(range.rangeEnd) }
-    const rejection = await gate.admit(intercepted, message)
-    if (rejection !== undefined || request.access !== 'read') return this.#end(call, rejection)
-    const revision = await read(random.below(2) === 0)
-    if (revision === undefined) return
-    call.revision = revision
-    this.#end(call, intercepted.checkResponse?.())
+    await Promise.all(tasks)
   }
 
-  #end(call: ChangeCall | AccessCall, rejection: Rejection): void {
-    call.returnUs = this.#nowUs
-    if (rejection?.code === Code.UNAVAILABLE || rejection?.code === Code.RESOURCE_EXHAUSTED) return
-    call.result = rejection?.message.replace('etcdserver: ', '') ?? 'allowed'
-  }
-
-  #randomChange(): ChangeCall['change'] {
+  /** Returns a name with one of its latest passwords, which the user may not have any more, or not yet. */
+  #anyLogin(): Login {
     const random = this.#random
-    const password = { salt: keyBytes(String(this.#calls)), hash: EMPTY }
-    const root = this.#seen.users.find(({ name }) => name === 'root')
-    if (root === undefined) return { op: 'add-user', user: 'root', password }
-    if (!root.roles.includes('root')) return { op: 'grant-role', user: 'root', role: 'root' }
-    if (random.below(this.#seen.mode === 'disabled' ? 5 : 30) === 0) return { op: 'enable' }
-    if (random.below(40) === 0) return { op: 'disable' }
-    const user = random.below(10) === 0 ? 'root' : random.pick(USERS)
-    const role = random.below(10) === 0 ? 'root' : random.pick(ROLES)
-    const type = random.pick(['read', 'write', 'readwrite'] as const)
-    const range = this.#randomRange()
-    const granting: ChangeCall['change'][] = [
-      { op: 'add-user', user, password },
-      { op: 'add-role', role },
-      { op: 'grant-role', user, role },
-      { op: 'grant-permission', role, permission: { ...range, type } },
+    if (random.below(8) === 0) return ROOT
+    const name = random.pick(USERS)
+    const passwords = this.history.admin.flatMap(({ request, result }) =>
+      'password' in request && request.user === name && (result ?? 'allowed') === 'allowed'
+        ? request.password
+        : [],
+    )
+    const password = passwords.at(random.below(6) === 0 ? -2 : -1)
+    return { name, password: password?.startsWith('password') ? password : 'a-guess' }
+  }
+
+  #visit(user: Login | null, endpoints: readonly string[]): Pick<Visit, 'caller' | 'isRemote'> {
+    const name = `user${this.#visits % 8}`
+    const environment =
+      this.#random.below(6) === 0 ? this.#context.remoteEnvironmentOf?.(name) : undefined
+    const caller = new Caller(this.#context, name, { user, environment, endpoints })
+    return { caller, isRemote: environment !== undefined }
+  }
+
+  #visitWithPassword(): Visit {
+    const credential = this.#anyLogin()
+    return { ...this.#visit(credential, this.#context.host.endpoints), credential, options: {} }
+  }
+
+  /** Presents a recent token, or none, to a single node. */
+  #visitWithToken(): Visit {
+    const endpoint = this.#random.pick(this.#context.host.endpoints)
+    const issued = this.#random.pick([undefined, undefined, ...this.#tokens.slice(-RECENT_TOKENS)])
+    const options = { retry: false, ...(issued && { fields: { token: issued.token } }) }
+    const [node] = endpoint.split(':')
+    return { ...this.#visit(null, [endpoint]), credential: issued?.call, node, options }
+  }
+
+  async #logIn(): Promise<void> {
+    const login = this.#anyLogin()
+    const { caller } = this.#visit(null, this.#context.host.endpoints)
+    const call: LoginCall = { client: caller.name, invokeUs: caller.nowUs, login }
+    this.history.logins.push(call)
+    const outcome = await caller.read(Auth, Auth.methods.authenticate, login)
+    caller.close()
+    call.returnUs = caller.nowUs
+    call.result = outcome.ok ? 'allowed' : refusalOf(outcome)
+    if (outcome.ok) this.#tokens.push({ token: outcome.value.token, call })
+  }
+
+  /** Makes a call, and records whether the gate has let it through. */
+  async #access(
+    { caller, options: _, ...visit }: Visit,
+    required: Pick<AccessCall, 'needs' | 'mayNeed'>,
+    send: () => Promise<Outcome<unknown> | undefined>,
+    isRead = false,
+  ): Promise<void> {
+    const call: AccessCall = { ...visit, ...required, client: caller.name, invokeUs: caller.nowUs }
+    this.history.accesses.push(call)
+    const outcome = await send()
+    const refusal = refusalOf(outcome) ?? ''
+    call.returnUs = caller.nowUs
+    call.result = outcome?.ok ? 'allowed' : DENIAL.test(refusal) ? refusal : undefined
+    if (isRead && outcome?.ok) call.revision = outcome.header?.revision
+    caller.close()
+    await caller.sleep(0)
+  }
+
+  #send(visit: Visit, request: Request, needs: readonly Need[], mayNeed?: Need): Promise<void> {
+    const send = async () => (await visit.caller.send(request, visit.options)).outcome
+    return this.#access(visit, { needs, mayNeed }, send, request.type === 'range')
+  }
+
+  #useKeys(visit: Visit): Promise<void> {
+    const random = this.#random
+    const range = randomRange(random)
+    const { key, rangeEnd } = range
+    const single = { key: randomRange(random).key, rangeEnd: '' }
+    const value = `user.${this.#visits}`
+    // Returning the previous value is a read.
+    const prevKv = random.below(3) === 0
+    const toWrite = (keys: typeof range): Need[] => [
+      { access: 'write', ...keys },
+      ...(prevKv ? [{ access: 'read', ...keys } as const] : []),
     ]
-    const revoking: ChangeCall['change'][] = [
-      { op: 'delete-user', user },
-      { op: 'change-password', user, password },
-      { op: 'delete-role', role },
-      { op: 'revoke-role', user, role },
-      { op: 'revoke-permission', role, range },
-    ]
-    return random.pick(random.below(4) === 0 ? revoking : granting)
-  }
-
-  #randomRange(): KeyRange {
-    const key = this.#random.pick(KEYS)
-    return { key, rangeEnd: this.#random.pick(['', '\0', ...KEYS.filter((end) => end > key)]) }
-  }
-
-  get #nowUs(): number {
-    return this.#world.scheduler.nowUs
-  }
-
-  #pickEndpoint(): Endpoint | undefined {
-    const node = this.#random.pick(this.#world.nodes)
-    const { workers, clock } = node.setup
-    const shard = node.shards[workers === 0 ? 0 : this.#random.between(1, workers)]
-    if (!node.up || node.paused || shard === undefined || node.files.roster === undefined)
-      return undefined
-    if (this.#endpoints.has(shard)) return this.#endpoints.get(shard)
-    const external = this.#world.microtasks.wrap(shard.external)
-    const group = groupActor.ref(nodeName(node.name), CHAINFIRE)
-    const read = async (serializable: boolean) => {
-      const request = { ...rangeOf('etcd-auth'), serializable }
-      const answer = await askAsync(external, group, { kind: 'range', request }, TIMEOUT_MS)
-      return answer.ok ? answer.value.header.revision : undefined
+    const choice = random.below(10)
+    if (choice < 5) {
+      const request = rangeOf(key, rangeEnd, { serializable: choice < 3 })
+      return this.#send(visit, { type: 'range', request }, [{ access: 'read', ...range }])
     }
-    const auth = createEtcdAuth(external, {
-      marker: node.authMarker,
-      node: nodeName(node.name),
-      roster: () => node.files.roster,
-      timeoutMs: TIMEOUT_MS,
-      secrets: ['the secret of a run'],
-      hasher: { hash: () => undefined },
-      baseGate: OPEN_GATE,
-      namesUser: () => false,
-      isRemote: () => false,
-      // Tokens do not expire, whatever happens to the date.
-      clock: { ...SERVER_CLOCK, monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
-      randomBytes: (length) => new Uint8Array(length),
-      meter: NOOP_METER,
+    if (choice < 8)
+      return this.#send(
+        visit,
+        { type: 'write', command: put(single.key, value, { prevKv }) },
+        toWrite(single),
+      )
+    if (choice < 9)
+      return this.#send(
+        visit,
+        { type: 'write', command: remove(key, rangeEnd, prevKv) },
+        toWrite(range),
+      )
+    // Either branch of a transaction may run, and a comparison is a read.
+    const request = putOf(single.key, value, { prevKv })
+    const command = txn([modIs(key, 0)], [], [{ op: 'put', request }])
+    return this.#send(visit, { type: 'write', command }, [
+      { access: 'read', key, rangeEnd: '' },
+      ...toWrite(single),
+    ])
+  }
+
+  /** Calls a method that only root may call, unless the caller asks about itself. */
+  #lookUp(visit: Visit): Promise<void> {
+    const { caller, options } = visit
+    const [user, role] = [this.#random.pick(USERS), this.#random.pick(ROLES)]
+    const lookUp = (need: Need, send: () => Promise<Outcome<unknown>>) =>
+      this.#access(visit, { needs: [need] }, send)
+    const { userGet, roleGet, userList } = Auth.methods
+    const choice = this.#random.below(3)
+    if (choice === 0)
+      return lookUp({ access: 'root' }, () => caller.read(Auth, userList, {}, options))
+    if (choice === 1)
+      return lookUp({ access: 'root', unless: { user } }, () =>
+        caller.read(Auth, userGet, { name: user }, options),
+      )
+    return lookUp({ access: 'root', unless: { role } }, () =>
+      caller.read(Auth, roleGet, { role }, options),
+    )
+  }
+
+  /** One user attaches a key to a lease. Whoever uses that lease afterwards needs the permission for its key. */
+  async #shareLease(): Promise<void> {
+    const id = FIRST_LEASE + BigInt(this.#visits)
+    const [first, second] = [this.#visitWithPassword(), this.#visitWithPassword()]
+    const [attached, added] = [0, 1].map(
+      () => ({ access: 'write', key: randomRange(this.#random).key, rangeEnd: '' }) as const,
+    ) as [Need & { key: string; rangeEnd: string }, Need & { key: string }]
+    const attach = (key: string, value: string): Request => ({
+      type: 'write',
+      command: put(key, `${value}.${id}`, { lease: id }),
     })
-    const isInitialMember = this.#world.nodes.indexOf(node) < this.#initialNodes
-    const joinedUs = isInitialMember ? 0 : (this.#joinedUs.get(node.name) ?? this.#nowUs)
-    this.#joinedUs.set(node.name, joinedUs)
-    const endpoint = { ...auth, read, joinedUs }
-    this.#endpoints.set(shard, endpoint)
-    return endpoint
+    await this.#send(first, { type: 'write', command: grant(id, 3) }, [])
+    await this.#send(first, attach(attached.key, 'first'), [attached])
+    await this.#send(second, { type: 'time-to-live', id, keys: true }, [], {
+      ...attached,
+      access: 'read',
+    })
+    const isRevoke = this.#random.below(2) === 0
+    if (isRevoke) await this.#send(second, { type: 'write', command: revoke(id) }, [], attached)
+    else await this.#send(second, attach(added.key, 'second'), [added], attached)
+  }
+
+  /** Each response with events counts as a read that the gate has allowed, and a denial as one that it has not. */
+  async #watch({ caller, options: _, ...visit }: Visit): Promise<void> {
+    const { key, rangeEnd } = randomRange(this.#random)
+    const needs = [{ access: 'read', key, rangeEnd }] as const
+    const common = { ...visit, needs, client: caller.name, invokeUs: caller.nowUs }
+    const record = newRecord(caller, watchOf(key, rangeEnd, 0))
+    const ended = followWatch(caller, record)
+    await caller.sleep(this.#random.between(...WATCH_US))
+    caller.close()
+    await ended
+    for (const { response, atUs: returnUs } of record.responses) {
+      const { events, revision, cancelReason: result = '' } = response
+      if (events.length > 0)
+        this.history.accesses.push({
+          ...common,
+          returnUs,
+          revision,
+          result: 'allowed',
+          isEvent: true,
+        })
+      else if (DENIAL.test(result)) this.history.accesses.push({ ...common, returnUs, result })
+    }
   }
 }

@@ -115,6 +115,7 @@ export class SimulatedCall implements ChannelStream {
       }),
     }
     this.#toServer.send(() => {
+      world.recorder?.onTransfer('request', client, server.shard.node.name)
       this.#receiver = server.grpc.open(this.#transportStream(headers))
     })
     server.closeListeners.add(this.#onServerClosed)
@@ -264,6 +265,8 @@ export class SimulatedCall implements ChannelStream {
 
   /** Sends the server's last word. */
   #answer(deliver: () => void): void {
+    const { world, client, server } = this.#connection
+    if (!this.#isAnswered) world.recorder?.onTransfer('reply', client, server.shard.node.name)
     this.#sendOutput(deliver)
     this.#isAnswered = true
   }

@@ -47,6 +47,10 @@ const DEFAULT_ACCESS: Required<NonNullable<ServerSettings['access']>> = {
 export const endpointOf = (node: string): string => `${node}:2379`
 export const nodeAt = (endpoint: string): string => endpoint.slice(0, endpoint.indexOf(':'))
 
+/** Stands in for the real hash, which needs a thread pool and is slow on purpose. */
+export const hashPassword = (password: string, salt: Uint8Array): Uint8Array =>
+  hash('sha256', `${salt.join()} ${password}`, 'buffer')
+
 export class Server {
   readonly shard: RunningShard
   readonly grpc: GrpcServer
@@ -95,10 +99,7 @@ export class Server {
           ...{ ...common, ...telemetry, clock, randomBytes },
           secrets: spec.tokens.secrets,
           marker: node.authMarker,
-          // The real hash needs a thread pool, and is slow on purpose.
-          hasher: {
-            hash: async (_, password, salt) => hash('sha256', `${salt} ${password}`, 'buffer'),
-          },
+          hasher: { hash: async (_, password, salt) => hashPassword(password, salt) },
           baseGate: OPEN_GATE,
           namesUser: () => false,
           isRemote: ({ address }) => address !== '127.0.0.1',

@@ -6,8 +6,9 @@ import { checkLeases, LeaseModel } from '../../sim/chainfire/checkers/lease.ts'
 import { checkLeaseQueries } from '../../sim/chainfire/checkers/lease-queries.ts'
 import { checkLinearizable } from '../../sim/chainfire/checkers/linearizability.ts'
 import { execute, expectedRange } from '../../sim/chainfire/checkers/model.ts'
+import { Revisions } from '../../sim/chainfire/checkers/revisions.ts'
 import { checkWatches } from '../../sim/chainfire/checkers/watch.ts'
-import type { Call, WatchRecord } from '../../sim/chainfire/workload/history.ts'
+import type { Call, WatchRecord, WatchResponse } from '../../sim/chainfire/workload/history.ts'
 import {
   modIs,
   put,
@@ -18,7 +19,6 @@ import {
   watchOf,
 } from '../../sim/chainfire/workload/requests.ts'
 import { Timeline } from '../../sim/engine/checkers/timeline.ts'
-import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import type { Command, Event, KeyValue } from '../../src/core/chainfire/kv/types.ts'
 
 /** Builds a timeline and a matching history. Calls start every 10 µs and take 5 µs. */
@@ -188,16 +188,8 @@ describe('the watch checker', () => {
     events: readonly Event[],
     overrides: Partial<WatchResponse> = {},
   ): WatchResponse => ({
-    header: { revision: timeline.last, term: 1 },
-    watchId: 1,
-    created: false,
-    canceled: false,
-    compactRevision: 0,
-    cancelReason: '',
-    partial: false,
-    fragment: false,
-    bytes: 0,
-    events: events.map((event, sub) => ({ ...event, sub, prevKv: undefined })),
+    revision: timeline.last,
+    events: events.map((event) => ({ ...event, prevKv: undefined })),
     ...overrides,
   })
   const violations = (...responses: WatchResponse[]): string[] => {
@@ -206,7 +198,6 @@ describe('the watch checker', () => {
       node: 'n1',
       create: watchOf('a', '', 2),
       responses: responses.map((response, i) => ({ atUs: i, response })),
-      ended: false,
     }
     return checkWatches([record], timeline).map((violation) => violation.message)
   }
@@ -224,20 +215,17 @@ describe('the watch checker', () => {
     const puts = ['a', 'b'].map((key) => ({ op: 'put', request: putOf(key, '1') }) as const)
     const line = new Timeline()
     line.append(2, execute(line, line.last, txn([], puts)).events)
-    const header = { revision: 2, term: 1 }
+    const revision = 2
     const [a, b] = line.eventsAt(2) as [Event, Event]
-    const part = (events: Event[], fragment: boolean) => responseOf(events, { header, fragment })
+    const part = (events: Event[], fragment: boolean) => responseOf(events, { revision, fragment })
     const check = (fragment: boolean, parts: WatchResponse[], interrupts = false): string => {
-      const responses = [{ ...created, header }, ...parts].map((response) => ({
+      const responses = [{ ...created, revision }, ...parts].map((response) => ({
         atUs: 0,
         response,
         interrupts,
       }))
       const create = watchOf('a', 'z', 2, { fragment })
-      return (
-        checkWatches([{ client: 'c1', node: 'n1', create, responses, ended: false }], line)[0]
-          ?.message ?? ''
-      )
+      return checkWatches([{ client: 'c1', node: 'n1', create, responses }], line)[0]?.message ?? ''
     }
     assert.equal(check(true, [part([a], true), part([b], true), part([], false)]), '')
     assert.match(check(false, [part([a], false), part([b], false)]), /was split/)
@@ -302,15 +290,11 @@ describe('the checker of lease listings', () => {
       callAt(10, 1, { type: 'write', command: { op: 'lease-grant', id: 7n, ttl: 5 } }),
       callAt(30, 2, { type: 'write', command: put('a', '1') }),
       callAt(40, 3, { type: 'write', command: put('a', '2') }),
-      callAt(
-        60,
-        revision,
-        { type: 'leases' },
-        ids.map((id) => ({ id })),
-      ),
+      callAt(60, revision, { type: 'leases' }, ids),
     ]
     const leases = new LeaseModel(calls, [{ id: 7n, ttlSeconds: 5, grantedUs: 12, endedUs }])
-    return checkLeaseQueries(calls, leases, new Timeline()).length === 0
+    const models = { leases, timeline: new Timeline(), revisions: new Revisions(calls, 3) }
+    return checkLeaseQueries(calls, { ...models, isCalm: () => true }).length === 0
   }
 
   it('accepts a member that lags behind, also at the newest revision', () => {

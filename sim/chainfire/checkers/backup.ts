@@ -5,12 +5,13 @@
 
 import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
-import { type Backup, type Call, headerOf } from '../workload/history.ts'
+import type { Backup, Call } from '../workload/history.ts'
 import type { LeaseModel } from './lease.ts'
 import { format } from './linearizability.ts'
+import type { Revisions } from './revisions.ts'
 
 interface Models {
-  readonly calls: readonly Call[]
+  readonly revisions: Revisions
   readonly timeline: Timeline
   readonly leases: LeaseModel
 }
@@ -22,15 +23,14 @@ export function checkBackups(backups: readonly Backup[], models: Models): Violat
       [...wrongPairs(backup, models), ...wrongLeases(backup, models.leases)].map((problem) => ({
         invariant: 'backup',
         message: `the backup on ${backup.node} at revision ${backup.revision} ${problem}`,
-        atUs: backup.returnUs,
+        atUs: backup.returnUs ?? backup.invokeUs,
       })),
     )
 }
 
-function* wrongPairs(backup: Backup, { calls, timeline }: Models): Generator<string> {
+function* wrongPairs(backup: Backup, { revisions, timeline }: Models): Generator<string> {
   const { revision, pairs, invokeUs } = backup
-  const earlier = calls.filter(({ returnUs = invokeUs }) => returnUs < invokeUs)
-  const seen = earlier.reduce((max, call) => Math.max(max, headerOf(call)?.revision ?? 0), 0)
+  const seen = revisions.atLeast(invokeUs)
   if (revision < seen && !backup.defects.includes('stale'))
     yield `started after a call had returned revision ${seen}, and does not say that it is stale`
   if (revision > timeline.last) yield `is ahead of the last revision, ${timeline.last}`
@@ -51,7 +51,7 @@ function* wrongLeases(backup: Backup, model: LeaseModel): Generator<string> {
       (backup.defects.includes('stale') ? 'possibly' : model.exists(id, call))
     if (found.length !== Number(exists === 'possibly' ? found.length > 0 : exists))
       yield `has lease ${id} ${found.length} times`
-    if (found.some(({ ttl, owner }) => ttl !== model.ttlOf(id) || owner !== model.ownerOf(id)))
-      yield `has the wrong TTL or owner of lease ${id}`
+    if (found.some(({ ttl }) => ttl !== (model.ttlOf(id) ?? ttl)))
+      yield `has the wrong TTL of lease ${id}`
   }
 }

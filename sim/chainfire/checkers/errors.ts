@@ -1,16 +1,27 @@
 /**
- * Checks that a call fails if it must, and only with an error that it may get. Compactions and leases
+ * Checks that a call fails if it must, and is refused only with an error that it may get. Errors, compactions and leases
  * have no revisions, so the times of the calls decide which outcomes are possible.
  */
 
-import type { Command, KvError, RequestOp } from '../../../src/core/chainfire/kv/types.ts'
-import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
+import type { KvError, RequestOp } from '../../../src/core/chainfire/kv/types.ts'
+import type { Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
-import { type Call, headerOf, type RangeCall, type WriteCall } from '../workload/history.ts'
+import {
+  type Call,
+  headerOf,
+  isSerializable,
+  type Limits,
+  mayHaveApplied,
+  type RangeCall,
+  refusalOf,
+  type WriteCall,
+} from '../workload/history.ts'
 import type { LeaseModel } from './lease.ts'
 import { describeCall } from './linearizability.ts'
 import type { AlarmModel } from './maintenance.ts'
 import { chosenOps, execute } from './model.ts'
+import type { Revisions } from './revisions.ts'
+import { invalidityOf } from './validation.ts'
 
 /** A reason for failure that holds for certain, possibly, or not at all. */
 type Reason = readonly [error: KvError, holds: boolean | 'possibly']
@@ -24,7 +35,7 @@ export class Compactions {
   constructor(calls: readonly Call[], keepRevisions: number) {
     this.#calls = calls.filter(
       (call): call is WriteCall & { command: { revision: number } } =>
-        call.type === 'write' && call.command.op === 'compact',
+        call.type === 'write' && call.command.op === 'compact' && mayHaveApplied(call.outcome),
     )
     this.#keepRevisions = keepRevisions
   }
@@ -54,11 +65,14 @@ interface Models {
   readonly compactions: Compactions
   readonly leases: LeaseModel
   readonly alarms: AlarmModel
+  readonly revisions: Revisions
+  readonly limits: Limits
+  /** Whether any call may be refused with this error. */
+  isExcused(error: string): boolean
 }
 
 export function checkErrors(calls: readonly Call[], models: Models): Violation[] {
   return calls.flatMap((call) => {
-    if (call.type !== 'write' && call.type !== 'range') return []
     const problem = problemOf(call, models)
     if (problem === undefined) return []
     const message = `${describeCall(call)}: ${problem}`
@@ -66,23 +80,42 @@ export function checkErrors(calls: readonly Call[], models: Models): Violation[]
   })
 }
 
-function problemOf(call: WriteCall | RangeCall, models: Models): string | undefined {
+function problemOf(call: Call, models: Models): string | undefined {
+  const error = refusalOf(call.outcome)
+  if (error === undefined ? !call.outcome?.ok : models.isExcused(error)) return undefined
+  if (call.type !== 'write' && call.type !== 'range') return error && `was refused: ${error}`
+  const invalidity = call.type === 'write' ? invalidityOf(call, models.limits) : undefined
+  if (invalidity !== undefined)
+    return error === invalidity ? undefined : `got ${error ?? 'no error'}, expected ${invalidity}`
+  return error === undefined ? missingError(call, models) : wrongError(call, error, models)
+}
+
+function wrongError(
+  call: WriteCall | RangeCall,
+  error: string,
+  models: Models,
+): string | undefined {
+  // A node whose disk is full also refuses the writes that add no data.
+  if (error === 'no-space' && call.type === 'write' && models.alarms.mayLackSpace) return undefined
+  const isPossible = (base: number): boolean =>
+    reasonsAt(base, call, models).some(([reason, holds]) => reason === error && holds)
+  return models.revisions.during(call).some(isPossible)
+    ? undefined
+    : `failed with ${error}, without a reason`
+}
+
+function missingError(call: WriteCall | RangeCall, models: Models): string | undefined {
   const revision = headerOf(call)?.revision
-  if (revision === undefined || revision > models.timeline.last) return undefined
-  const { outcome } = call
-  if (outcome !== undefined && 'error' in outcome) {
-    const reasons = reasonsAt(revision, call, models)
-    const isPossible = reasons.some(([error, holds]) => error === outcome.error && holds)
-    return isPossible
-      ? undefined
-      : `failed with ${outcome.error} at revision ${revision}, without a reason`
-  }
+  if (revision !== undefined && revision > models.timeline.last) return undefined
   // A write ran on the revision before its own, unless it changed nothing.
-  const bases = call.type === 'write' ? [revision, revision - 1] : [revision]
-  const certain = bases.map((base) =>
-    reasonsAt(base, call, models).find(([, holds]) => holds === true),
-  )
-  return certain.every(Boolean) ? `succeeded, expected the error ${certain[0]?.[0]}` : undefined
+  const own = revision === undefined ? undefined : [revision, revision - 1]
+  let expected: Reason | undefined
+  for (const base of own?.slice(0, call.type === 'write' ? 2 : 1) ??
+    models.revisions.during(call)) {
+    expected = reasonsAt(base, call, models).find(([, holds]) => holds === true)
+    if (expected === undefined) return undefined
+  }
+  return expected && `succeeded, expected the error ${expected[0]}`
 }
 
 function reasonsAt(base: number, call: WriteCall | RangeCall, models: Models): Reason[] {
@@ -92,7 +125,7 @@ function reasonsAt(base: number, call: WriteCall | RangeCall, models: Models): R
 
 function ownReasonsAt(base: number, call: WriteCall | RangeCall, models: Models): Reason[] {
   const { timeline, compactions, leases } = models
-  const isLinearizable = call.type === 'write' || !call.request.serializable
+  const isLinearizable = !isSerializable(call)
   const compactedAbove = (revision: number): Reason[1] =>
     (isLinearizable && revision < compactions.atLeast(call.invokeUs)) ||
     (revision < compactions.atMost(base, call.returnUs ?? 0, call) && 'possibly')
@@ -115,16 +148,7 @@ function ownReasonsAt(base: number, call: WriteCall | RangeCall, models: Models)
     case 'put':
       return [...ofOp(command), keyNotFound()]
     case 'txn':
-      return [
-        ...(command.guards ?? []).map(
-          ({ id, owner }): Reason => [
-            'lease-changed',
-            owner !== leases.ownerOf(id) && leases.exists(id, call),
-          ],
-        ),
-        ...chosenOps(timeline, base, command.request).flatMap(ofOp),
-        keyNotFound(),
-      ]
+      return [...chosenOps(timeline, base, command.request).flatMap(ofOp), keyNotFound()]
     case 'compact':
       return [
         ['future-revision', command.revision > base],
@@ -133,27 +157,10 @@ function ownReasonsAt(base: number, call: WriteCall | RangeCall, models: Models)
     case 'lease-grant':
       return [['lease-exists', leases.exists(command.id, call)]]
     case 'lease-revoke':
-      return [
-        ['lease-not-found', missing(command.id)],
-        ['lease-changed', breaksGuard(command, base, models)],
-      ]
+      return [['lease-not-found', missing(command.id)]]
     default:
       return []
   }
 }
 
 const not = (holds: Reason[1]): Reason[1] => (holds === 'possibly' ? holds : !holds)
-
-function breaksGuard(
-  { id, guard }: Command & { op: 'lease-revoke' },
-  base: number,
-  { timeline, leases }: Models,
-): boolean {
-  if (guard === undefined) return false
-  const isDeletable = (name: string): boolean =>
-    guard.deletable.some(({ key, rangeEnd }) => inRange(name, keyText(key), keyText(rangeEnd)))
-  const attached = timeline.range('\0', '\0', base).filter(({ lease }) => lease === id)
-  return (
-    guard.owner !== leases.ownerOf(id) || attached.some(({ key }) => !isDeletable(keyText(key)))
-  )
-}

@@ -5,11 +5,33 @@
 
 import type { LeaseLifetime } from '../../engine/checkers/kv-observer.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { Call } from '../workload/history.ts'
+import { type Call, mayHaveApplied, type WriteCall } from '../workload/history.ts'
 import { describeCall } from './linearizability.ts'
+import { MIN_TTL_SECONDS } from './model.ts'
 
 /** Upper bound on the drift of simulated clocks. */
 const DRIFT_PPM = 1000
+
+/** Returns the true time that a TTL lasts at least. */
+export const guaranteedUs = (ttlSeconds: number): number => ttlSeconds * (1_000_000 - DRIFT_PPM)
+
+type Grant = WriteCall & { readonly command: { readonly op: 'lease-grant' } }
+
+const isCommand = (call: Call, op: string): boolean =>
+  call.type === 'write' && call.command.op === op
+const mayHaveGranted = (call: Call): call is Grant =>
+  isCommand(call, 'lease-grant') && mayHaveApplied(call.outcome)
+const mayHaveRevoked = (call: Call): boolean =>
+  isCommand(call, 'lease-revoke') && mayHaveApplied(call.outcome)
+const hasSucceededBefore = ({ outcome, returnUs }: Call, atUs: number): boolean =>
+  outcome?.ok === true && (returnUs as number) < atUs
+
+/** Returns the leases that the calls may have granted, for a run without a witness of their ends. */
+export const grantedLeases = (calls: readonly Call[]): LeaseLifetime[] =>
+  calls.filter(mayHaveGranted).map(({ command: { id, ttl }, invokeUs: grantedUs }) => ({
+    ...{ id, grantedUs, endedUs: undefined },
+    ttlSeconds: Math.max(ttl, MIN_TTL_SECONDS),
+  }))
 
 /** What is certain about each lease during a call. An ID is granted again only while its lease lives. */
 export class LeaseModel {
@@ -25,49 +47,58 @@ export class LeaseModel {
     return [...this.#lifetimes.keys()]
   }
 
-  ownerOf(id: bigint): string | undefined {
-    return this.#lifetimes.get(id)?.owner
-  }
-
   ttlOf(id: bigint): number | undefined {
     return this.#lifetimes.get(id)?.ttlSeconds
   }
 
-  exists(id: bigint, during: Call): boolean | 'possibly' {
-    const { invokeUs, returnUs = Number.POSITIVE_INFINITY } = during
-    const lifetime = this.#lifetimes.get(id)
-    const others = (this.#calls.get(id) ?? []).filter(
-      (call) => call !== during && call.invokeUs <= returnUs,
+  /** Returns the calls that may have started the lease's TTL anew. */
+  renewalsOf(id: bigint): Call[] {
+    return this.#callsOf(id).filter((call) => mayHaveGranted(call) || call.type === 'keep-alive')
+  }
+
+  /** Returns the time before which the lease cannot expire, by the calls that had returned before `atUs`. */
+  deadlineUs(id: bigint, atUs: number): number {
+    const promises = this.renewalsOf(id).filter(
+      (call) => hasSucceededBefore(call, atUs) && (call.type === 'write' || reportsAlive(call)),
     )
-    const grant = others.find((call) => isCommand(call, 'lease-grant'))
-    if (grant === undefined || (lifetime?.endedUs ?? invokeUs) < invokeUs) return false
-    const isGranted = grant.outcome?.ok && (grant.returnUs ?? invokeUs) < invokeUs
-    if (lifetime === undefined || !isGranted || others.some(mayHaveRevoked)) return 'possibly'
-    return returnUs < grant.invokeUs + lifetime.ttlSeconds * (1_000_000 - DRIFT_PPM) || 'possibly'
+    const fromUs = Math.max(...promises.map(({ invokeUs }) => invokeUs))
+    return fromUs + guaranteedUs(this.ttlOf(id) ?? 0)
+  }
+
+  /** Returns the time until which a lease that was granted has certainly neither expired nor been revoked. */
+  aliveUntilUs(id: bigint, atUs = Infinity, except?: Call): number {
+    const revokes = this.#callsOf(id).filter((call) => call !== except && mayHaveRevoked(call))
+    return Math.min(this.deadlineUs(id, atUs), ...revokes.map(({ invokeUs }) => invokeUs))
+  }
+
+  exists(id: bigint, during: Call): boolean | 'possibly' {
+    const { invokeUs, returnUs = Infinity } = during
+    const lifetime = this.#lifetimes.get(id)
+    const calls = this.#callsOf(id)
+    const others = calls.filter((call) => call !== during && call.invokeUs <= returnUs)
+    const isRevoked = others.some(
+      (each) => mayHaveRevoked(each) && hasSucceededBefore(each, invokeUs),
+    )
+    if (id === 0n || isRevoked || (lifetime?.endedUs ?? invokeUs) < invokeUs) return false
+    // The cluster has chosen this ID for a lock, or for a grant whose response was lost.
+    if (lifetime !== undefined && !calls.some((call) => isCommand(call, 'lease-grant')))
+      return 'possibly'
+    if (!others.some(mayHaveGranted)) return false
+    return returnUs < this.aliveUntilUs(id, invokeUs, during) || 'possibly'
+  }
+
+  #callsOf(id: bigint): readonly Call[] {
+    return this.#calls.get(id) ?? []
   }
 }
-
-const isCommand = (call: Call, op: string): boolean =>
-  call.type === 'write' && call.command.op === op
-
-const mayHaveRevoked = (call: Call): boolean =>
-  isCommand(call, 'lease-revoke') && !(call.outcome !== undefined && 'error' in call.outcome)
 
 export function checkLeases(
   calls: readonly Call[],
   lifetimes: readonly LeaseLifetime[],
 ): Violation[] {
-  const violations: Violation[] = []
-  const byLease = new Map<bigint, Call[]>()
-  for (const call of calls) {
-    const id = leaseOf(call)
-    if (id === undefined) continue
-    const list = byLease.get(id) ?? []
-    byLease.set(id, list)
-    list.push(call)
-  }
-  for (const lifetime of lifetimes) checkLease(lifetime, byLease.get(lifetime.id) ?? [], violations)
-  return violations
+  const model = new LeaseModel(calls, lifetimes)
+  const byLease = Map.groupBy(calls, leaseOf)
+  return lifetimes.flatMap((each) => [...checkLease(each, byLease.get(each.id) ?? [], model)])
 }
 
 function leaseOf(call: Call): bigint | undefined {
@@ -77,57 +108,38 @@ function leaseOf(call: Call): bigint | undefined {
   return command.op === 'lease-grant' || command.op === 'lease-revoke' ? command.id : undefined
 }
 
-function checkLease(
-  lifetime: LeaseLifetime,
+function* checkLease(
+  { id, ttlSeconds, grantedUs, endedUs = Infinity }: LeaseLifetime,
   calls: readonly Call[],
-  violations: Violation[],
-): void {
-  const endedUs = lifetime.endedUs
-  if (endedUs === undefined) return
-  const revoked = calls.some((call) => mayHaveRevoked(call) && call.invokeUs <= endedUs)
-  const earliest = earliestEndUs(lifetime, calls)
-  if (!revoked && endedUs < earliest) {
-    const early = ((earliest - endedUs) / 1000).toFixed(0)
-    violations.push({
+  model: LeaseModel,
+): Generator<Violation> {
+  const grants = calls.filter((call) => isCommand(call, 'lease-grant'))
+  const isRequested = ({ command }: Grant) => Math.max(command.ttl, MIN_TTL_SECONDS) === ttlSeconds
+  if (grants.length > 0 && !grants.filter(mayHaveGranted).some(isRequested)) {
+    const message = `lease ${id} exists with a TTL of ${ttlSeconds}s, which no call can have granted`
+    yield { invariant: 'lease.granted', message, atUs: grantedUs, calls: idsOf(...grants) }
+  }
+  const earlyUs = model.aliveUntilUs(id, endedUs) - endedUs
+  if (earlyUs > 0) {
+    yield {
       invariant: 'lease.not-early',
-      message: `lease ${lifetime.id} with a TTL of ${lifetime.ttlSeconds}s expired ${early}ms early`,
+      message: `lease ${id} with a TTL of ${ttlSeconds}s expired ${Math.round(earlyUs / 1000)}ms early`,
       atUs: endedUs,
       calls: idsOf(...calls.filter(({ invokeUs }) => invokeUs <= endedUs).slice(-4)),
-    })
-  }
-  for (const call of calls) {
-    if (call.invokeUs <= endedUs || !reportsAlive(call)) continue
-    violations.push({
-      invariant: 'lease.stays-expired',
-      message: `${describeCall(call)}: reported alive, but the lease ended at ${(endedUs / 1000).toFixed(0)}ms`,
-      atUs: call.returnUs ?? call.invokeUs,
-      calls: idsOf(call),
-    })
-  }
-}
-
-/**
- * The grant and each successful keep-alive guarantee a full TTL from their invocation. Keep-alives
- * that returned after the lease ended are ignored.
- */
-function earliestEndUs(lifetime: LeaseLifetime, calls: readonly Call[]): number {
-  const guaranteedUs = lifetime.ttlSeconds * (1_000_000 - DRIFT_PPM)
-  let from = calls.find(
-    (call) => call.type === 'write' && call.command.op === 'lease-grant',
-  )?.invokeUs
-  for (const call of calls) {
-    if (call.type !== 'keep-alive' || !reportsAlive(call)) continue
-    if (call.returnUs !== undefined && call.returnUs < (lifetime.endedUs ?? 0)) {
-      from = Math.max(from ?? 0, call.invokeUs)
     }
   }
-  return (from ?? lifetime.grantedUs) + guaranteedUs
+  for (const call of calls) {
+    if (!reportsAlive(call) || model.exists(id, call) !== false) continue
+    yield {
+      invariant: 'lease.stays-expired',
+      message: `${describeCall(call)}: reported alive, but the lease had ended`,
+      atUs: call.returnUs ?? call.invokeUs,
+      calls: idsOf(call),
+    }
+  }
 }
 
-function reportsAlive(call: Call): boolean {
-  const outcome = call.outcome
-  if (call.returnUs === undefined || outcome === undefined || !('value' in outcome)) return false
-  if (call.type === 'keep-alive') return (outcome.value as { ttl: number }).ttl > 0
-  if (call.type === 'time-to-live') return (outcome.value as { ttl: number }).ttl > 0
-  return false
-}
+const reportsAlive = (call: Call): boolean =>
+  (call.type === 'keep-alive' || call.type === 'time-to-live') &&
+  call.outcome?.ok === true &&
+  call.outcome.value.ttl > 0

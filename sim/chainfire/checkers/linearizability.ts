@@ -27,14 +27,19 @@ import {
 } from '../workload/history.ts'
 import { execute, expectedRange } from './model.ts'
 
-export function checkLinearizable(calls: readonly Call[], timeline: Timeline): Violation[] {
+/** `isForeign` selects the keys that other services write. Their checkers must explain those writes. */
+export function checkLinearizable(
+  calls: readonly Call[],
+  timeline: Timeline,
+  isForeign: (key: Uint8Array) => boolean = () => false,
+): Violation[] {
   const violations: Violation[] = []
   const owners = new Map<number, WriteCall>()
   for (const call of calls) {
     if (call.type === 'write') checkWrite(call, timeline, owners, violations)
     else if (call.type === 'range') checkRange(call, timeline, violations)
   }
-  checkUnclaimedRevisions(calls, timeline, owners, violations)
+  checkUnclaimedRevisions(calls, timeline, owners, violations, isForeign)
   checkRealTime(calls, owners, violations)
   return violations
 }
@@ -93,7 +98,7 @@ function checkWrite(
 
 function checkRange(call: RangeCall, timeline: Timeline, violations: Violation[]): void {
   const outcome = call.outcome
-  if (outcome === undefined || !('value' in outcome)) return
+  if (!outcome?.ok || outcome.header === undefined) return
   const revision = outcome.header.revision
   if (revision > timeline.last) {
     report(
@@ -115,19 +120,21 @@ function checkRange(call: RangeCall, timeline: Timeline, violations: Violation[]
 
 /**
  * A revision that no acknowledged write accounts for must come from an indeterminate write or a
- * lease expiry.
+ * lease expiry. So a write changed nothing if its client was told that it was refused or not done.
  */
 function checkUnclaimedRevisions(
   calls: readonly Call[],
   timeline: Timeline,
   owners: Map<number, WriteCall>,
   violations: Violation[],
+  isForeign: (key: Uint8Array) => boolean,
 ): void {
   const unknown = calls.filter((call) => isIndeterminate(call)) as WriteCall[]
   const used = new Set<WriteCall>()
   const { first, last } = timeline
   const unclaimed = Array.from({ length: last - first }, (_, i) => first + 1 + i).filter(
-    (revision) => !owners.has(revision),
+    (revision) =>
+      !owners.has(revision) && !timeline.eventsAt(revision).every(({ kv }) => isForeign(kv.key)),
   )
   // Several indeterminate writes can explain a deletion, or a put that keeps the value. Only a new
   // value, which is unique, identifies one, so those revisions choose first.
@@ -245,7 +252,7 @@ function sameEvents(a: readonly Event[], b: readonly Event[]): boolean {
   return a.length === b.length && a.every((event, i) => sameEvent(event, b[i] as Event))
 }
 
-export function sameEvent(a: Event, b: Event): boolean {
+export function sameEvent(a: Pick<Event, 'type' | 'kv'>, b: Pick<Event, 'type' | 'kv'>): boolean {
   if (a.type !== b.type || a.kv.modRevision !== b.kv.modRevision) return false
   if (a.type === 'delete') return keyText(a.kv.key) === keyText(b.kv.key)
   return samePair(a.kv, b.kv)

@@ -3,39 +3,37 @@
  * whether it is active. The operator uses each member ID for one activation only.
  */
 
-import type { Outcome, StoreHash } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Command, RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Violation } from '../../engine/report.ts'
-
-interface Interval {
-  readonly invokeUs: number
-  readonly returnUs: number | undefined
-}
+import { type Interval, mayHaveApplied, type Outcome } from '../workload/history.ts'
 
 export interface AlarmChange extends Interval {
   readonly action: 'activate' | 'deactivate'
   readonly member: bigint
   /** Undefined if the call did not return. */
-  readonly outcome: Outcome<unknown> | undefined
+  outcome?: Outcome<unknown>
 }
 
 export interface MaintenanceHistory {
   readonly changes: AlarmChange[]
   /** The members of the NOSPACE alarms that a linearizable read returned. */
   readonly listings: (Interval & { readonly members: readonly bigint[] })[]
-  readonly hashes: (StoreHash & { readonly node: string; readonly atUs: number })[]
+  /** `state` names the hashed revision and the compaction. */
+  readonly hashes: { hash: number; state: string; node: string; atUs: number }[]
+  /** The leaders that the nodes have named in their status. */
+  readonly leaders: { term: number; leaderId: bigint; atUs: number }[]
 }
 
 type Holds = boolean | 'possibly'
 
 export class AlarmModel {
   readonly #changes: readonly AlarmChange[]
-  readonly #hasQuota: boolean
+  readonly mayLackSpace: boolean
 
-  /** With a quota, the leader may raise NOSPACE at any time. */
-  constructor(changes: readonly AlarmChange[] = [], hasQuota = false) {
+  /** With `mayLackSpace`, a quota or a full disk may refuse writes at any time. */
+  constructor(changes: readonly AlarmChange[] = [], mayLackSpace = false) {
     this.#changes = changes
-    this.#hasQuota = hasQuota
+    this.mayLackSpace = mayLackSpace
   }
 
   /** Whether a command that ran during `call` was rejected for lack of space. */
@@ -43,7 +41,7 @@ export class AlarmModel {
     if (!addsData(command)) return false
     const states = this.activations().map((activation) => this.isActive(activation, call))
     if (states.includes(true)) return true
-    return (this.#hasQuota || states.includes('possibly')) && 'possibly'
+    return states.includes('possibly') && 'possibly'
   }
 
   activations(): AlarmChange[] {
@@ -52,7 +50,7 @@ export class AlarmModel {
 
   isActive(activation: AlarmChange, { invokeUs, returnUs = Infinity }: Interval): Holds {
     const { outcome, member } = activation
-    if (activation.invokeUs > returnUs || wasRefused(outcome)) return false
+    if (activation.invokeUs > returnUs || !mayHaveApplied(outcome)) return false
     // Without a response, it may take effect at any later time.
     if (!outcome?.ok) return 'possibly'
     const endedBefore = (change: AlarmChange) => (change.returnUs ?? Infinity) < invokeUs
@@ -65,15 +63,17 @@ export class AlarmModel {
   }
 }
 
-const wasRefused = (outcome: Outcome<unknown> | undefined): boolean =>
-  outcome !== undefined && 'unavailable' in outcome && outcome.unavailable === 'no-leader'
-
 function addsData(command: Command | RequestOp): boolean {
   if (command.op !== 'txn') return command.op === 'put' || command.op === 'lease-grant'
   return [...command.request.success, ...command.request.failure].some(addsData)
 }
 
-export function checkMaintenance({ changes, listings, hashes }: MaintenanceHistory): Violation[] {
+export function checkMaintenance({
+  changes,
+  listings,
+  hashes,
+  leaders,
+}: MaintenanceHistory): Violation[] {
   const violations: Violation[] = []
   const model = new AlarmModel(changes)
   for (const listing of listings) {
@@ -84,13 +84,15 @@ export function checkMaintenance({ changes, listings, hashes }: MaintenanceHisto
       violations.push({ invariant: 'alarms', message, atUs: listing.invokeUs })
     }
   }
-  for (const { node, hash, revision, compactRevision, atUs } of hashes) {
-    const first = hashes.find(
-      (other) => other.revision === revision && other.compactRevision === compactRevision,
-    )
+  for (const { node, hash, state, atUs } of hashes) {
+    const first = hashes.find((other) => other.state === state)
     if (first === undefined || first.hash === hash) continue
-    const message = `the hash of revision ${revision}, compacted at ${compactRevision}, differs between ${node} and ${first.node}`
+    const message = `the hash of ${state} differs between ${node} and ${first.node}`
     violations.push({ invariant: 'hash', message, atUs })
+  }
+  for (const { term, leaderId, atUs } of leaders) {
+    if (leaders.find((other) => other.term === term)?.leaderId === leaderId) continue
+    violations.push({ invariant: 'status', message: `term ${term} has two leaders`, atUs })
   }
   return violations
 }

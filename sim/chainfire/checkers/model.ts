@@ -19,6 +19,9 @@ import type {
 } from '../../../src/core/chainfire/kv/types.ts'
 import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 
+/** A shorter TTL is raised to this. */
+export const MIN_TTL_SECONDS = 2
+
 interface Effect {
   readonly events: readonly Event[]
   readonly result: CommandResult
@@ -86,7 +89,7 @@ function run(view: View, command: Command): CommandResult {
       return response ? { op: 'txn', response } : { op: 'error', error: 'key-not-found' }
     }
     case 'lease-grant':
-      return { op: 'lease-grant', id: command.id, ttl: command.ttl }
+      return { op: 'lease-grant', id: command.id, ttl: Math.max(command.ttl, MIN_TTL_SECONDS) }
     case 'lease-revoke': {
       const all = view.range('\0', '\0').filter((kv) => kv.lease === command.id)
       for (const kv of all) view.write(deletion(view, kv))

@@ -5,41 +5,23 @@
  */
 
 import type { Violation } from '../../engine/report.ts'
-import type { SimNode } from '../../engine/world/node.ts'
 import type { World } from '../../engine/world/world.ts'
-import type { Client } from '../workload/client.ts'
-import type { Watcher } from '../workload/watcher.ts'
 
 /** The deadline in virtual time. It allows for many election timeouts and reconnections. */
 const RECOVERY_TIMEOUT_US = 40_000_000
 const POLL_INTERVAL_US = 200_000
-const PROBE_WRITES = 2
 /** Leases with a TTL up to this have time to expire. */
 const MAX_TTL_SECONDS = 10
 
 export class RecoveryChecker {
   readonly deadlineUs: number
   readonly #world: World
-  readonly #clients: readonly Client[]
-  readonly #watchers: readonly Watcher[]
-  readonly #write: (node: SimNode, value: string) => Promise<boolean>
   readonly #extraConditions: () => readonly string[]
   #done = false
-  #probes = 0
-  /** The process through which a write is in flight. It may exit, if its node is removed. */
-  #probing: { readonly node: SimNode; readonly process: number } | undefined
 
-  constructor(
-    world: World,
-    clients: readonly Client[],
-    watchers: readonly Watcher[],
-    write: (node: SimNode, value: string) => Promise<boolean>,
-    extraConditions: () => readonly string[],
-  ) {
+  /** `extraConditions` returns those of the workload and the membership that are unmet. */
+  constructor(world: World, extraConditions: () => readonly string[]) {
     this.#world = world
-    this.#clients = clients
-    this.#watchers = watchers
-    this.#write = write
     this.#extraConditions = extraConditions
     this.deadlineUs = world.scheduler.nowUs + RECOVERY_TIMEOUT_US
     this.#poll()
@@ -61,8 +43,6 @@ export class RecoveryChecker {
   #poll(): void {
     this.#done = this.#unmet().length === 0
     if (this.#done) return
-    this.#probe()
-    for (const watcher of this.#watchers) watcher.requestProgress()
     const label = { node: '', kind: 'recovery' }
     this.#world.scheduler.after(POLL_INTERVAL_US, label, () => this.#poll())
   }
@@ -71,18 +51,7 @@ export class RecoveryChecker {
     const world = this.#world
     const unmet: string[] = []
     if (world.leader() === undefined) unmet.push('there is no leader')
-    for (const client of this.#clients) {
-      if (!client.finished) unmet.push(`client ${client.name} is still waiting for a response`)
-    }
     unmet.push(...this.#laggingMembers())
-    if (this.#probes < PROBE_WRITES) unmet.push('no write succeeded after faults were healed')
-    for (const watcher of this.#watchers) {
-      if (watcher.upTo < world.observer.lastRevision) {
-        unmet.push(
-          `watcher ${watcher.name} is at revision ${watcher.upTo} of ${world.observer.lastRevision}`,
-        )
-      }
-    }
     const leader = world.leader()
     const kv = leader && world.member(leader)?.kv
     for (const { id, ttlSeconds } of world.observer.leases()) {
@@ -110,18 +79,5 @@ export class RecoveryChecker {
       }
     }
     return unmet
-  }
-
-  /** Writes through the leader, which brings every member up to date with all earlier entries. */
-  #probe(): void {
-    const leader = this.#world.leader()
-    const probing = this.#probing
-    if (probing?.node.up && probing.node.process === probing.process) return
-    if (this.#probes >= PROBE_WRITES || leader === undefined) return
-    this.#probing = { node: leader, process: leader.process }
-    this.#write(leader, `fence ${this.#probes}`).then((done) => {
-      this.#probing = undefined
-      if (done) this.#probes++
-    })
   }
 }

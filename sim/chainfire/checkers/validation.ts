@@ -3,24 +3,28 @@
 import type { RequestOp, TxnRequest } from '../../../src/core/chainfire/kv/types.ts'
 import type { RequestError } from '../../../src/core/chainfire/kv/validate.ts'
 import { inRange, keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
-import type { Validation } from '../workload/history.ts'
-import { format } from './linearizability.ts'
+import type { Limits, WriteCall } from '../workload/history.ts'
 
 const MAX_OVERLAPS = 16
+/** etcd counts this much of a log entry toward the size of its request. */
+export const ENTRY_OVERHEAD_BYTES = 18
 
 type Span = readonly [key: string, end: string]
 
-export function checkValidations(validations: readonly Validation[]): Violation[] {
-  return validations.flatMap(({ request, maxOps, error, atUs }) => {
-    const expected = expectedError(request, maxOps)
-    if (error === expected) return []
-    const message = `${format(request)} got the error ${error}, expected ${expected}`
-    return [{ invariant: 'validation', message, atUs }]
-  })
+/** Returns the error that a write must get whatever the state of the store. */
+export function invalidityOf(
+  { command, bytes = 0 }: WriteCall,
+  limits: Limits,
+): string | undefined {
+  if (command.op !== 'put' && command.op !== 'delete-range' && command.op !== 'txn')
+    return undefined
+  const request =
+    command.op === 'txn' ? command.request : { compare: [], success: [command], failure: [] }
+  const isTooLarge = bytes + ENTRY_OVERHEAD_BYTES > limits.maxRequestBytes
+  return txnError(request, limits.maxTxnOps) ?? (isTooLarge ? 'too-large' : undefined)
 }
 
-function expectedError(request: TxnRequest, maxOps: number): RequestError | undefined {
+function txnError(request: TxnRequest, maxOps: number): RequestError | undefined {
   const [error] = shapeErrors(request, maxOps)
   if (error !== undefined) return error
   const ops = [...request.success, ...request.failure]

@@ -4,22 +4,25 @@
  * accurate.
  */
 
-import type { WatchEvent, WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Event } from '../../../src/core/chainfire/kv/types.ts'
 import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
-import type { WatchRecord } from '../workload/history.ts'
+import type { WatchEvent, WatchRecord, WatchResponse } from '../workload/history.ts'
 import { format, sameEvent } from './linearizability.ts'
 
-/** The highest compaction revision that a store at `revision` may have at that time. */
-type MaxCompaction = (revision: number, atUs: number) => number
+interface Models {
+  /** Returns the highest compaction revision that a store at `revision` may have at that time. */
+  maxCompaction(revision: number, atUs: number): number
+  /** Whether any watcher may be refused or canceled for this reason. */
+  isExcused(reason: string): boolean
+}
 
 export function checkWatches(
   watches: readonly WatchRecord[],
   timeline: Timeline,
-  maxCompaction: MaxCompaction = (revision) => revision,
+  models: Models = { maxCompaction: (revision) => revision, isExcused: () => false },
 ): Violation[] {
-  return watches.flatMap((watch) => new WatchChecker(watch, timeline, maxCompaction).run())
+  return watches.flatMap((watch) => new WatchChecker(watch, timeline, models).run())
 }
 
 /** Returns the revision up to which the watcher has certainly received every event. */
@@ -27,10 +30,10 @@ export function watchedUpTo(watch: WatchRecord): number {
   let upTo = Math.max(0, watch.create.startRevision - 1)
   for (const { response } of watch.responses) {
     if (response.canceled) continue
-    if (response.created && watch.create.startRevision === 0) upTo = response.header.revision
+    if (response.created && watch.create.startRevision === 0) upTo = response.revision
     const last = response.events.at(-1)
     if (last) upTo = response.fragment ? last.kv.modRevision - 1 : last.kv.modRevision
-    else if (!response.created) upTo = Math.max(upTo, response.header.revision)
+    else if (!response.created) upTo = Math.max(upTo, response.revision)
   }
   return upTo
 }
@@ -43,7 +46,7 @@ function isInvalid({ key, rangeEnd, startRevision }: WatchRecord['create']): boo
 class WatchChecker {
   readonly #watch: WatchRecord
   readonly #timeline: Timeline
-  readonly #maxCompaction: MaxCompaction
+  readonly #models: Models
   readonly #violations: Violation[] = []
   /** All events up to this revision have been received or covered by a progress notification. */
   #deliveredUpTo = 0
@@ -52,8 +55,8 @@ class WatchChecker {
   #created = false
   #canceled = false
 
-  constructor(watch: WatchRecord, timeline: Timeline, maxCompaction: MaxCompaction) {
-    this.#maxCompaction = maxCompaction
+  constructor(watch: WatchRecord, timeline: Timeline, models: Models) {
+    this.#models = models
     this.#watch = watch
     this.#timeline = timeline
   }
@@ -82,8 +85,8 @@ class WatchChecker {
       this.#report(atUs, 'received a response after cancellation')
       return
     }
-    if (response.header.revision > this.#timeline.last) {
-      this.#report(atUs, `received future revision ${response.header.revision}`)
+    if (response.revision > this.#timeline.last) {
+      this.#report(atUs, `received future revision ${response.revision}`)
       return
     }
     if (response.canceled) {
@@ -112,38 +115,36 @@ class WatchChecker {
     if (isInvalid(this.#watch.create)) this.#report(atUs, 'was created, although it is invalid')
     this.#created = true
     const start = this.#watch.create.startRevision
-    this.#deliveredUpTo = start > 0 ? start - 1 : response.header.revision
+    this.#deliveredUpTo = start > 0 ? start - 1 : response.revision
   }
 
   #onCanceled(response: WatchResponse, atUs: number): void {
+    const { compactRevision = 0, cancelReason = '', created } = response
+    const { create, reusesId, isCanceled } = this.#watch
     this.#canceled = true
-    if (response.created && !isInvalid(this.#watch.create))
-      this.#report(atUs, `was refused: ${response.cancelReason}`)
-    if (response.compactRevision > Math.max(0, this.#maxCompaction(this.#timeline.last, atUs)))
+    if (compactRevision > Math.max(0, this.#models.maxCompaction(this.#timeline.last, atUs)))
+      this.#report(atUs, `was canceled for a compaction at ${compactRevision} that never happened`)
+    else if (compactRevision > 0 && compactRevision <= this.#deliveredUpTo)
       this.#report(
         atUs,
-        `was canceled for a compaction at ${response.compactRevision} that never happened`,
+        `was canceled as compacted at ${compactRevision}, but had already reached revision ${this.#deliveredUpTo}`,
       )
-    if (response.compactRevision > 0 && response.compactRevision <= this.#deliveredUpTo) {
-      const reason = `compacted at ${response.compactRevision}`
-      this.#report(
-        atUs,
-        `was canceled as ${reason}, but had already reached revision ${this.#deliveredUpTo}`,
-      )
-    }
+    const hasReason = created ? isInvalid(create) || reusesId : isCanceled || compactRevision > 0
+    if (!hasReason && !this.#models.isExcused(cancelReason))
+      this.#report(atUs, `was ${created ? 'refused' : 'canceled'}: ${cancelReason}`)
   }
 
   /**
    * A progress notification at revision R implies that every matching event up to R was delivered.
    */
   #onProgress(response: WatchResponse, atUs: number): void {
-    const missed = this.#expected(this.#deliveredUpTo, response.header.revision)[0]
+    const missed = this.#expected(this.#deliveredUpTo, response.revision)[0]
     if (missed) {
       const problem = `did not receive ${format(missed)}`
-      this.#report(atUs, `received progress revision ${response.header.revision}, but ${problem}`)
+      this.#report(atUs, `received progress revision ${response.revision}, but ${problem}`)
       return
     }
-    this.#deliveredUpTo = Math.max(this.#deliveredUpTo, response.header.revision)
+    this.#deliveredUpTo = Math.max(this.#deliveredUpTo, response.revision)
   }
 
   #onEvents(response: WatchResponse, atUs: number): void {
@@ -187,7 +188,10 @@ class WatchChecker {
     const before = this.#watch.create.prevKv
       ? this.#timeline.get(keyText(key), modRevision - 1)
       : undefined
-    if (event.prevKv === undefined && modRevision <= this.#maxCompaction(this.#timeline.last, atUs))
+    if (
+      event.prevKv === undefined &&
+      modRevision <= this.#models.maxCompaction(this.#timeline.last, atUs)
+    )
       return
     if (format(before) !== format(event.prevKv)) {
       this.#report(atUs, `received the wrong prevKv ${format(event.prevKv)} for ${format(event)}`)

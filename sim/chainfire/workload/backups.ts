@@ -1,93 +1,56 @@
-/**
- * Reads Chainfire's section of a backup again and again, on any node including stores. Readers are
- * slow, and some stall or go away, so that writes, compactions and faults overtake them.
- */
+/** Downloads backups again and again. The reader is slow, and sometimes gives up, so that writes and faults overtake it. */
 
-import { groupRecords } from '../../../src/api/backup/group-section.ts'
-import { Status } from '../../../src/rpc/grpc/status.ts'
-import type { SimNode } from '../../engine/world/node.ts'
-import type { RandomStream } from '../../engine/world/random.ts'
-import type { World } from '../../engine/world/world.ts'
+import { readBackup } from '../../../src/formats/backup/reader.ts'
+import type { BackupRecord } from '../../../src/formats/backup/records.ts'
+import { Caller, failureOf } from './caller.ts'
+import type { Context } from './context.ts'
 import type { Backup } from './history.ts'
+import { pairIn } from './messages.ts'
 
-const INTERVAL_US = [200_000, 3_000_000] as const
-const TIMEOUT_MS = 4000
-const LABEL = { node: 'backup', kind: 'client' }
+const INTERVAL_US = [100_000, 2_000_000] as const
+const IDLE_MS = 8000
 
-export class BackupReaders {
-  /** Those that were read to their end. */
-  readonly backups: Backup[] = []
-  readonly #world: World
-  readonly #random: RandomStream
-  #isStopped = false
-
-  constructor(world: World) {
-    this.#world = world
-    this.#random = world.randomness.stream('backup', '')
+export async function takeBackups(context: Context, name: string): Promise<void> {
+  const { host } = context
+  const random = host.random('backups', name)
+  for (;;) {
+    await host.sleep(name, random.between(...INTERVAL_US))
+    if (context.isStopped) return
+    // A client with one endpoint accepts a backup that its node has read without a quorum.
+    const endpoints = random.below(2) === 0 ? host.endpoints : [random.pick(host.endpoints)]
+    const caller = new Caller(context, name, { endpoints })
+    await takeBackup(caller).catch(failureOf)
+    caller.close()
   }
+}
 
-  start(): void {
-    this.#world.scheduler.after(this.#random.between(...INTERVAL_US), LABEL, () => {
-      if (this.#isStopped) return
-      this.start()
-      const running = this.#world.nodes.filter(({ up, paused }) => up && !paused)
-      if (running.length === 0) return
-      this.#world.microtasks.requestDrain()
-      this.#read(this.#random.pick(running)).catch((error: unknown) => {
-        if (!(error instanceof Status)) throw error
-      })
-    })
+async function takeBackup(caller: Caller): Promise<void> {
+  const { context, random, nowUs: invokeUs } = caller
+  const chunks: Uint8Array[] = []
+  for await (const { bytes } of caller.typed.backup({ idleMs: IDLE_MS })) {
+    chunks.push(bytes)
+    await caller.sleep(random.longTailed(1000, 300_000))
+    if (context.isStopped || caller.oneIn(40)) return
   }
+  const records: BackupRecord[] = []
+  const verdict = await readBackup(chunks, (record) => void records.push(record)).then(
+    () => 'intact',
+    ({ message }: Error) => message,
+  )
+  caller.expect('a downloaded backup', 'intact', verdict)
+  context.history.backups.push({ ...sectionOf(records), invokeUs, returnUs: caller.nowUs })
+  context.mark('backup.finished')
+}
 
-  stop(): void {
-    this.#isStopped = true
-  }
-
-  async #read(node: SimNode): Promise<void> {
-    const { microtasks, scheduler } = this.#world
-    const number = node.setup.workers
-    const shard = node.shards[number]
-    if (shard === undefined) return
-    const external = microtasks.wrap(shard.external)
-    const deps = {
-      node: node.name,
-      external,
-      roster: () => node.files.roster,
-      timeoutMs: TIMEOUT_MS,
-    }
-    const times = { invokeUs: scheduler.nowUs, returnUs: 0 }
-    const backup: Backup = {
-      node: node.name,
-      ...times,
-      revision: 0,
-      defects: [],
-      leases: [],
-      pairs: [],
-    }
-    const records = groupRecords(deps, 'chainfire')
-    for (let next = await records.next(); !next.done; next = await records.next()) {
-      const record = next.value
-      if (record.type === 'leases') backup.leases.push(...record.leases)
-      else if (record.type === 'pairs') backup.pairs.push(...record.pairs)
-      else if (record.type === 'defect') backup.defects.push(record.state)
-      else Object.assign(backup, { revision: record.revision, returnUs: scheduler.nowUs })
-      do await this.#sleep()
-      while (node.paused)
-      // The member is not told, and has to close the cursor by itself.
-      if (this.#isStopped || node.shards[number] !== shard || !node.up) return
-    }
-    this.backups.push(backup)
-    this.#world.mark('backup.finished', node.name)
-  }
-
-  #sleep(): Promise<void> {
-    const random = this.#random
-    const delayUs = random.between(1000, random.below(12) === 0 ? 1_500_000 : 20_000)
-    return new Promise((resolve) =>
-      this.#world.scheduler.after(delayUs, LABEL, () => {
-        this.#world.microtasks.requestDrain()
-        resolve()
-      }),
-    )
+/** Chainfire's section comes first. */
+function sectionOf(records: readonly BackupRecord[]): Omit<Backup, 'invokeUs' | 'returnUs'> {
+  const end = records.findIndex((each) => each.type === 'group' && each.name !== 'chainfire')
+  const own = records.slice(0, end)
+  return {
+    node: own.find((each) => each.type === 'header')?.node ?? '',
+    revision: own.find((each) => each.type === 'group')?.revision ?? 0,
+    defects: own.flatMap((each) => (each.type === 'defect' ? each.state : [])),
+    leases: own.flatMap((each) => (each.type === 'leases' ? each.leases : [])),
+    pairs: own.flatMap((each) => (each.type === 'pairs' ? each.pairs.map(pairIn) : [])),
   }
 }

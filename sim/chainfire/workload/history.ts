@@ -1,76 +1,121 @@
-/** The history of a Chainfire run: every call and watch response, with virtual times. */
+/** The history of a Chainfire run: what its clients asked and what they were told, with true times. */
 
-import type {
-  Header,
-  LeaseTimeToLive,
-  ListedLease,
-  Outcome,
-  WatchCreate,
-  WatchResponse,
-} from '../../../src/api/chainfire/router/chainfire.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
+import type { FailureOutcome } from '../../../src/client/failure.ts'
 import type {
   Command,
   CommandResult,
   KeyValue,
   RangeRequest,
   RangeResponse,
-  TxnRequest,
+  RevisionHeader,
 } from '../../../src/core/chainfire/kv/types.ts'
-import type { RequestError } from '../../../src/core/chainfire/kv/validate.ts'
+import type { WatchCreate } from '../../../src/core/chainfire/watch/types.ts'
 import type { ServedCall } from '../../engine/suite.ts'
 
-interface BaseCall {
-  readonly client: string
-  readonly node: string
+/** A call that the shipped client has ended with `CallFailed`. */
+export interface Failure {
+  readonly ok: false
+  /** A name from `ERROR_NAMES`, or else the message without etcd's prefix. */
+  readonly error: string
+  /** What the client has said about the call's effect. */
+  readonly effect: FailureOutcome
+}
+
+/** Some methods of the typed client do not return the header. */
+export type Outcome<T> =
+  | { readonly ok: true; readonly header?: RevisionHeader | undefined; readonly value: T }
+  | Failure
+
+/** Names for the errors that the models predict. The keys are etcd's gRPC codes and messages. */
+export const ERROR_NAMES: Readonly<Record<string, string>> = {
+  'OUT_OF_RANGE mvcc: required revision has been compacted': 'compacted',
+  'OUT_OF_RANGE mvcc: required revision is a future revision': 'future-revision',
+  'NOT_FOUND requested lease not found': 'lease-not-found',
+  'FAILED_PRECONDITION lease already exists': 'lease-exists',
+  'RESOURCE_EXHAUSTED mvcc: database space exceeded': 'no-space',
+  'INVALID_ARGUMENT key not found': 'key-not-found',
+  'INVALID_ARGUMENT key is not provided': 'empty-key',
+  'INVALID_ARGUMENT value is provided': 'value-provided',
+  'INVALID_ARGUMENT lease is provided': 'lease-provided',
+  'INVALID_ARGUMENT too many operations in txn request': 'too-many-operations',
+  'INVALID_ARGUMENT duplicate key given in txn request': 'duplicate-key',
+  'INVALID_ARGUMENT request is too large': 'too-large',
+  'INVALID_ARGUMENT more than 16 range compares and range deletes of a txn request contain the same key':
+    'too-many-overlaps',
+}
+
+/** Matches the errors with which the gate turns a caller away. */
+export const DENIAL =
+  /user name is empty|invalid auth token|permission denied|authentication failed|other machines are served only/
+
+/** The limits of the nodes that decide which requests are valid. */
+export interface Limits {
+  readonly maxTxnOps: number
+  readonly maxRequestBytes: number
+  /** Whether the memory for responses, watchers and waiting calls is so small that it can run out. */
+  readonly isMemoryScarce: boolean
+}
+
+export interface Interval {
   readonly invokeUs: number
   /** Undefined if the call has not returned. Such a write may or may not have taken effect. */
   returnUs: number | undefined
 }
 
-export interface WriteCall extends BaseCall {
-  readonly type: 'write'
-  readonly command: Command
-  outcome: Outcome<CommandResult> | undefined
+/** A request to the KV or Lease service. */
+export type Request =
+  | { readonly type: 'write'; command: Command; readonly physical?: boolean }
+  | { readonly type: 'range'; readonly request: RangeRequest }
+  | { readonly type: 'keep-alive'; readonly id: bigint }
+  | { readonly type: 'time-to-live'; readonly id: bigint; readonly keys: boolean }
+  | { readonly type: 'leases' }
+
+export interface Results {
+  write: CommandResult
+  range: RangeResponse
+  'keep-alive': { readonly ttl: number }
+  'time-to-live': {
+    readonly ttl: number
+    readonly grantedTtl: number
+    readonly keys: readonly Bytes[]
+  }
+  leases: readonly bigint[]
 }
 
-export interface RangeCall extends BaseCall {
-  readonly type: 'range'
-  readonly request: RangeRequest
-  outcome: Outcome<RangeResponse> | undefined
+export type CallOf<Type extends Request['type']> = Type extends unknown
+  ? Extract<Request, { type: Type }> &
+      Interval & {
+        readonly client: string
+        /** The node that got the last attempt. */
+        node: string
+        /** The size of an encoded put, deletion or transaction. */
+        readonly bytes?: number | undefined
+        outcome: Outcome<Results[Type]> | undefined
+      }
+  : never
+
+export type Call = CallOf<Request['type']>
+export type WriteCall = CallOf<'write'>
+export type RangeCall = CallOf<'range'>
+
+export interface WatchEvent {
+  readonly type: 'put' | 'delete'
+  readonly kv: KeyValue
+  readonly prevKv: KeyValue | undefined
 }
 
-interface KeepAliveCall extends BaseCall {
-  readonly type: 'keep-alive'
-  /** If set, a lease of another owner counts as missing. */
-  readonly owner?: string | undefined
-  readonly id: bigint
-  outcome: Outcome<{ readonly ttl: number }> | undefined
+export interface WatchResponse {
+  readonly revision: number
+  readonly events: readonly WatchEvent[]
+  readonly created?: boolean
+  readonly canceled?: boolean
+  readonly compactRevision?: number
+  readonly cancelReason?: string
+  readonly fragment?: boolean
 }
 
-interface TimeToLiveCall extends BaseCall {
-  readonly type: 'time-to-live'
-  /** Whether the keys were requested. */
-  readonly keys?: boolean
-  readonly id: bigint
-  outcome: Outcome<LeaseTimeToLive> | undefined
-}
-
-interface LeasesCall extends BaseCall {
-  readonly type: 'leases'
-  outcome: Outcome<readonly ListedLease[]> | undefined
-}
-
-export type Call = WriteCall | RangeCall | KeepAliveCall | TimeToLiveCall | LeasesCall
-
-/** The API server's decision on a transaction, before it is proposed. */
-export interface Validation {
-  readonly request: TxnRequest
-  readonly maxOps: number
-  readonly error: RequestError | undefined
-  readonly atUs: number
-}
-
-/** The responses of one watch stream. A watcher that reconnects starts a new record. */
+/** The responses to one watcher. A watch of the typed client has one record, however often it resumes. */
 export interface WatchRecord {
   readonly client: string
   readonly node: string
@@ -81,36 +126,47 @@ export interface WatchRecord {
     /** It came between the fragments of another watcher of the stream. */
     readonly interrupts?: boolean
   }[]
-  /** Whether the stream was closed or lost. */
-  ended: boolean
+  /** Whether an earlier watcher of the stream has asked for the same ID. */
+  readonly reusesId?: boolean
+  /** Whether the client has asked to cancel it. */
+  isCanceled?: boolean
 }
 
-/** Chainfire's section of a backup. `returnUs` is when its revision was returned. */
-export interface Backup {
+/** Chainfire's section of a backup. The times are those of the whole download. */
+export interface Backup extends Interval {
   readonly node: string
-  readonly invokeUs: number
-  readonly returnUs: number
   readonly revision: number
   /** The states of its defects. */
   readonly defects: string[]
-  readonly leases: { readonly id: bigint; readonly ttl: number; readonly owner: string }[]
+  readonly leases: { readonly id: bigint; readonly ttl: number }[]
   readonly pairs: KeyValue[]
+}
+
+/** An answer that does not depend on the cluster's state, such as the error for a malformed request. */
+export interface FixedAnswer {
+  readonly question: string
+  readonly expected: string
+  readonly actual: string
+  readonly atUs: number
 }
 
 export interface History {
   readonly calls: Call[]
   readonly watches: WatchRecord[]
-  readonly validations: Validation[]
+  readonly backups: Backup[]
+  readonly answers: FixedAnswer[]
 }
 
-/**
- * Returns the response header, which is present only if the state machine executed or rejected the
- * call.
- */
-export function headerOf(call: Call): Header | undefined {
-  const outcome = call.outcome
-  return outcome !== undefined && 'header' in outcome ? outcome.header : undefined
-}
+export const headerOf = ({ outcome }: Call): RevisionHeader | undefined =>
+  outcome?.ok ? outcome.header : undefined
+
+/** Returns the error with which the cluster has refused a call, if it has. */
+export const refusalOf = (outcome: Outcome<unknown> | undefined): string | undefined =>
+  outcome?.ok === false && outcome.effect === 'refused' ? outcome.error : undefined
+
+/** Returns false if the client has said that a write had no effect. */
+export const mayHaveApplied = (outcome: Outcome<unknown> | undefined): boolean =>
+  outcome?.ok !== false || outcome.effect === 'unknown'
 
 /** A transaction is serializable if it has operations, and all of them are. */
 export function isSerializable(call: Call): boolean {
@@ -122,18 +178,21 @@ export function isSerializable(call: Call): boolean {
 }
 
 /** Whether the call is a write with an indeterminate outcome. */
-export function isIndeterminate(call: Call): boolean {
-  if (call.type !== 'write') return false
-  if (call.outcome === undefined) return true
-  if ('header' in call.outcome) return false
-  const { unavailable } = call.outcome
-  return unavailable === 'leader-changed' || unavailable.startsWith('timeout')
+export const isIndeterminate = (call: Call): boolean =>
+  call.type === 'write' && !call.outcome?.ok && mayHaveApplied(call.outcome)
+
+/** Whether the service has worked. A missing lease or an invalid request is an answer, but a lack of space is not. */
+export function isAnswered({ outcome }: Call): boolean {
+  const error = refusalOf(outcome) ?? ''
+  return outcome?.ok || (error !== 'no-space' && Object.values(ERROR_NAMES).includes(error))
 }
 
 export function servedCall(call: Call): ServedCall {
   const { client, node, invokeUs, returnUs } = call
-  const write = call.type === 'write' && mayWrite(call.command)
-  return { client, node, invokeUs, returnUs, write, ok: headerOf(call) !== undefined }
+  // A refused write does not show that the cluster can write, so it must not end an outage.
+  const isRefused = isAnswered(call) && !call.outcome?.ok
+  const write = call.type === 'write' && mayWrite(call.command) && !isRefused
+  return { client, node, invokeUs, returnUs, write, ok: isAnswered(call) }
 }
 
 const mayWrite = (command: Command): boolean =>

@@ -3,16 +3,21 @@
  * ends the import. Meanwhile old steps arrive again, and clients read, watch and try to write.
  */
 
-import type { Chainfire } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Command, ImportStep, KeyValue } from '../../../src/core/chainfire/kv/types.ts'
-import type { Violation } from '../../engine/report.ts'
-import { Script, type ScriptStep } from '../../engine/script.ts'
-import type { SimNode } from '../../engine/world/node.ts'
+import {
+  ImportDefinition as Import,
+  type ImportRequest,
+} from '../../../src/rpc/proto/plasma/v1/import.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
-import type { World } from '../../engine/world/world.ts'
-import { ImportModel } from '../checkers/import.ts'
-import { format } from '../checkers/linearizability.ts'
-import { bytesOf, put, rangeOf, remove, watchOf } from './requests.ts'
+import type { ImportHistory, ImportSource } from '../checkers/import.ts'
+import { pairsAt } from '../checkers/import.ts'
+import { Caller, failureOf, outcomeOf } from './caller.ts'
+import type { Context } from './context.ts'
+import { refusalOf, type WatchRecord } from './history.ts'
+import { pairIn } from './messages.ts'
+import { bytesOf, grant, put, remove, revoke, watchOf } from './requests.ts'
+import { sendRaw } from './send-raw.ts'
+import { followWatch } from './typed-watcher.ts'
 
 const STEPS = 120
 const KEYS = 12
@@ -21,146 +26,118 @@ const THINK_TIME_US = [0, 300_000] as const
 const TTL_SECONDS = [2, 5] as const
 const SOURCE = 0xe7cdn
 const BUMP = 1000
-const WATCH_WINDOW_BYTES = 1 << 20
 
 export class ImportWorkload {
-  readonly #world: World
-  readonly #random: RandomStream
-  readonly #connect: (node: SimNode) => Chainfire | undefined
-  readonly #model = new ImportModel()
+  readonly history: ImportHistory
+  readonly #importer: Caller
+  readonly #other: Caller
   readonly #steps: readonly ImportStep[]
-  readonly #script: Script
-  readonly #violations: Violation[] = []
   /** The number of steps that have succeeded, and the revision that the last one returned. */
   #done = 0
   #acknowledged = 0
-  /** When the last step was first sent. */
-  #endUs: number | undefined
 
-  constructor(world: World, connect: (node: SimNode) => Chainfire | undefined) {
-    this.#world = world
-    this.#random = world.randomness.stream('import', '')
-    this.#connect = connect
-    this.#steps = generateSteps(this.#random, this.#model)
-    this.#script = new Script(
-      world,
-      this.#steps.map((step, i) => this.#scriptStep(step, i)),
-    )
+  constructor(context: Context) {
+    this.#importer = new Caller(context, 'import')
+    this.#other = new Caller(context, 'import-other')
+    const source = { changes: [], leases: new Map() }
+    this.#steps = generateSteps(context.host.random('import', ''), source)
+    const { revision: endRevision } = this.#steps.at(-1) as ImportStep & { type: 'end' }
+    this.history = { source, endRevision, reads: [], watches: [] }
   }
 
-  /** The store's revision when the import has ended. */
-  get endRevision(): number {
-    const last = this.#steps.at(-1)
-    return last?.type === 'end' ? last.revision : 0
+  get isRunning(): boolean {
+    return this.#done < this.#steps.length
   }
 
-  get finished(): boolean {
-    return this.#script.finished
+  async run(): Promise<void> {
+    const caller = this.#importer
+    caller.context.host.spawn(this.#other.name, () => this.#interfere())
+    for (let step = this.#steps[0]; step !== undefined; step = this.#steps[this.#done]) {
+      await caller.sleep(caller.random.between(...THINK_TIME_US))
+      if (step.type === 'end') this.history.endUs ??= caller.nowUs
+      const outcome = await caller.read(Import, Import.methods.step, messageOf(step))
+      // A full disk refuses a step, and the importer may repeat it.
+      if (!outcome.ok && (refusalOf(outcome) ?? 'no-space') === 'no-space') continue
+      caller.expect(`the error of step ${this.#done} of the import`, undefined, refusalOf(outcome))
+      if (outcome.ok) this.#acknowledged = Number(outcome.value.revision)
+      this.#done++
+    }
+    caller.context.mark('script.finished')
   }
 
-  start(): void {
-    this.#script.start()
-    this.#interfere()
+  async #interfere(): Promise<void> {
+    const caller = this.#other
+    const { host } = caller.context
+    while (this.history.endUs === undefined) {
+      const choice = caller.random.below(9)
+      if (this.#done > 0) host.spawn(caller.name, () => this.#disturb(caller, choice))
+      await caller.sleep(caller.random.between(...THINK_TIME_US))
+      if (caller.oneIn(4)) caller.close()
+    }
   }
 
-  stop(): void {}
-
-  unmet(): string[] {
-    return this.finished ? [] : [`the import is at step ${this.#done} of ${this.#steps.length}`]
-  }
-
-  check(): Violation[] {
-    const { observer } = this.#world
-    if (this.#endUs === undefined) return this.#violations
-    for (const message of this.#model.checkLeases(observer.leases(), this.#endUs))
-      this.#report(message)
-    return this.#violations
-  }
-
-  #scriptStep(step: ImportStep, index: number): ScriptStep {
-    return (done) =>
-      this.#later(async (chainfire) => {
-        if (chainfire === undefined) return done(false)
-        if (step.type === 'end') this.#endUs ??= this.#world.scheduler.nowUs
-        const outcome = await chainfire.write({ op: 'import', step })
-        if (index !== this.#done) return
-        if ('unavailable' in outcome) return done(false)
-        if (outcome.ok) this.#acknowledged = outcome.header.revision
-        else this.#report(`step ${index} failed with ${outcome.error}`)
-        this.#done++
-        done(true)
-      })
-  }
-
-  #interfere(): void {
-    this.#later((chainfire) => {
-      if (this.#endUs !== undefined) return
-      this.#interfere()
-      if (chainfire === undefined || this.#done === 0) return
-      const choice = this.#random.below(8)
-      if (choice < 4) void this.#read(chainfire)
-      else if (choice < 5) this.#watch(chainfire)
-      else if (choice < 7) this.#repeatStep(chainfire)
-      // A delayed write could be applied after the end, so the last steps go without them.
-      else if (this.#done < STEPS / 2) void this.#write(chainfire)
-    })
-  }
-
-  async #read(chainfire: Chainfire): Promise<void> {
-    const acknowledged = this.#acknowledged
-    const outcome = await chainfire.range(rangeOf('\0', '\0'))
-    if (!outcome.ok || outcome.header.revision > this.endRevision) return
-    const problem = this.#model.checkRead(outcome.value.kvs, outcome.header.revision, acknowledged)
-    if (problem !== undefined) this.#report(problem)
-  }
-
-  /** The history has gaps, so a watcher may be canceled, but gets only changes of the source. */
-  #watch(chainfire: Chainfire): void {
-    const stream = chainfire.watch(WATCH_WINDOW_BYTES, ({ events, canceled }) => {
-      for (const { kv } of events) {
-        const isKnown = this.#model.changes.some(
-          ({ key, modRevision }) =>
-            modRevision === kv.modRevision && format(key) === format(kv.key),
-        )
-        if (!isKnown && kv.modRevision <= this.endRevision)
-          this.#report(`a watcher received ${format(kv)}`)
-      }
-      if (canceled) stream.close()
-    })
-    stream.create(watchOf('\0', '\0', 0, { prevKv: true }))
-  }
-
-  #repeatStep(chainfire: Chainfire): void {
-    const age = this.#random.below(Math.min(this.#done, 6))
-    void chainfire.write({ op: 'import', step: this.#steps[this.#done - 1 - age] as ImportStep })
-  }
-
-  async #write(chainfire: Chainfire): Promise<void> {
-    const command = this.#random.pick<Command>([
+  async #disturb(caller: Caller, choice: number): Promise<void> {
+    const { random } = caller
+    if (choice < 4) return this.#read(caller)
+    if (choice < 5) {
+      const create = watchOf('\0', '\0', 0, { prevKv: true })
+      const record: WatchRecord = { client: caller.name, node: '', create, responses: [] }
+      this.history.watches.push(record)
+      return followWatch(caller, record)
+    }
+    if (choice < 8) {
+      const old = this.#steps[this.#done - 1 - random.below(Math.min(this.#done, 6))] as ImportStep
+      await caller.read(
+        Import,
+        Import.methods.step,
+        choice < 7 ? messageOf(old) : { step: undefined },
+      )
+      return
+    }
+    const command = random.pick<Command>([
       put('k0', 'early'),
       remove('\0', '\0'),
-      { op: 'lease-revoke', id: 1n, term: 0, grantIndex: 0 },
+      revoke(1n),
+      grant(0n, 2),
     ])
-    const outcome = await chainfire.write(command)
-    if (outcome.ok) this.#report(`${format(command)} succeeded during the import`)
+    // A delayed write could be applied after the end, so the last steps go without them.
+    if (this.#done >= STEPS / 2) return
+    const { ok } = await sendRaw(caller.raw, { type: 'write', command }, {}).catch(failureOf)
+    caller.expect(`whether a ${command.op} succeeds during an import`, false, ok)
   }
 
-  #later(run: (chainfire: Chainfire | undefined) => unknown): void {
-    const { scheduler, microtasks, nodes } = this.#world
-    const label = { node: 'operator', kind: 'import' }
-    scheduler.after(this.#random.between(...THINK_TIME_US), label, () => {
-      microtasks.requestDrain()
-      run(this.#connect(this.#random.pick(nodes)))
-    })
-  }
-
-  #report(message: string): void {
-    this.#violations.push({ invariant: 'import', message, atUs: this.#world.scheduler.nowUs })
+  async #read(caller: Caller): Promise<void> {
+    const acknowledged = this.#acknowledged
+    const read = await outcomeOf(caller.typed.kv.get('', { prefix: true }))
+    if (!read.ok) return
+    const { kvs, revision } = read.value
+    this.history.reads.push({ kvs: kvs.map(pairIn), revision, acknowledged, atUs: caller.nowUs })
   }
 }
 
-/** Also fills `model`. */
-function generateSteps(random: RandomStream, model: ImportModel): ImportStep[] {
+function messageOf(step: ImportStep): ImportRequest {
+  if (step.type === 'status') return { step: undefined }
+  if (step.type === 'start') return { step: { $case: 'start', value: step } }
+  const common = { run: step.run, sequence: BigInt(step.sequence), revision: BigInt(step.revision) }
+  if (step.type === 'end')
+    return { step: { $case: 'end', value: { ...common, aborted: step.phase === 'aborted' } } }
+  const value = {
+    ...common,
+    leases: step.leases.map(({ id, ttl }) => ({ id, ttl: BigInt(ttl) })),
+    changes: step.changes.map((kv) => ({
+      ...kv,
+      createRevision: BigInt(kv.createRevision),
+      modRevision: BigInt(kv.modRevision),
+      version: BigInt(kv.version),
+    })),
+    endedLeases: [...step.endedLeases],
+    verifiedRevision: BigInt(step.verifiedRevision),
+  }
+  return { step: { $case: 'copy', value } }
+}
+
+/** Also fills `source`. */
+function generateSteps(random: RandomStream, source: ImportSource): ImportStep[] {
   let [run, sequence, lastLease] = [1n, 0, 0n]
   /** The revision of the next change. */
   let next = 2
@@ -171,13 +148,13 @@ function generateSteps(random: RandomStream, model: ImportModel): ImportStep[] {
     const isPut = random.below(4) > 0
     const kv = {
       key,
-      value: bytesOf(isPut ? `v${model.changes.length}` : ''),
+      value: bytesOf(isPut ? `v${source.changes.length}` : ''),
       createRevision: isPut ? random.between(1, next) : 0,
       modRevision: next,
       version: isPut ? random.between(1, 9) : 0,
-      lease: isPut ? random.pick([0n, ...model.leases.keys()]) : 0n,
+      lease: isPut ? random.pick([0n, ...source.leases.keys()]) : 0n,
     }
-    model.changes.push(kv)
+    source.changes.push(kv)
     return kv
   }
   while (steps.length < STEPS) {
@@ -186,19 +163,22 @@ function generateSteps(random: RandomStream, model: ImportModel): ImportStep[] {
       sequence = 0
     }
     const leases = Array.from({ length: Number(random.below(4) === 0) }, () => ({
-      id: random.pick([++lastLease, ...model.leases.keys()]),
+      id: random.pick([++lastLease, ...source.leases.keys()]),
       ttl: random.between(...TTL_SECONDS),
     }))
-    for (const { id, ttl } of leases) model.leases.set(id, ttl)
+    for (const { id, ttl } of leases) source.leases.set(id, ttl)
     const changes = Array.from({ length: random.below(6) }, nextChange)
-    const endedLeases = [...model.leases.keys()].filter(() => random.below(10) === 0)
-    const attached = new Set(model.pairsAt(next).map(({ lease }) => lease))
-    for (const id of endedLeases) if (!attached.has(id)) model.leases.delete(id)
+    const endedLeases = [...source.leases.keys()].filter(() => random.below(10) === 0)
+    const attached = new Set(pairsAt(source, next).map(({ lease }) => lease))
+    for (const id of endedLeases) if (!attached.has(id)) source.leases.delete(id)
     if (random.below(3) === 0 || steps.length >= STEPS - 1) next++
     const lists = { leases, changes, endedLeases }
-    const revisions = { revision: next - 1, verifiedRevision: 0 }
+    const revisions = { revision: next - 1, verifiedRevision: random.pick([0, 0, next - 1]) }
     steps.push({ type: 'copy', run, sequence: ++sequence, ...lists, ...revisions })
   }
   const end = { run, sequence: ++sequence, revision: next + BUMP }
-  return [...steps, { type: 'end', ...end, phase: 'finished' }]
+  return [
+    ...steps,
+    { type: 'end', ...end, phase: random.pick(['finished', 'finished', 'aborted'] as const) },
+  ]
 }

@@ -1,262 +1,206 @@
 /**
- * Clients compete for one lock and in one election, through the code of the Lock and Election services.
- * They cancel calls, repeat them, revoke their leases while they wait, and let them expire. The key-value
- * calls that result enter the suite's history.
+ * Clients compete for one lock and in one election. They cancel calls, repeat them through another node, revoke their leases
+ * while they wait, and let them expire. `checkers/locks.ts` checks what they were told.
  */
 
-import { QUEUE_ERRORS, Queues, type Winner } from '../../../src/api/chainfire/locks/queues.ts'
-import type { Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
-import type { Command, CommandResult } from '../../../src/core/chainfire/kv/types.ts'
-import { Status } from '../../../src/rpc/grpc/status.ts'
-import type { Violation } from '../../engine/report.ts'
-import type { SimNode } from '../../engine/world/node.ts'
-import type { RandomStream } from '../../engine/world/random.ts'
-import type { World } from '../../engine/world/world.ts'
-import { type Attempt, checkLocks, checkObservation, type Observation } from '../checkers/locks.ts'
-import type { Connection } from './client.ts'
-import type { History, WriteCall } from './history.ts'
-import { bytesOf } from './requests.ts'
+import type { UnaryMethod } from '../../../src/client/endpoints.ts'
+import type { KeyValue } from '../../../src/rpc/proto/mvccpb/kv.ts'
+import {
+  ElectionDefinition as Election,
+  type LeaderKey,
+  type LeaderResponse,
+} from '../../../src/rpc/proto/v3electionpb/v3election.ts'
+import { LockDefinition as Lock } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
+import { keyText } from '../../engine/checkers/timeline.ts'
+import { type Attempt, type LockHistory, QUEUE_PREFIX, type Sighting } from '../checkers/locks.ts'
+import { Caller, failureOf, outcomeOf } from './caller.ts'
+import type { Context } from './context.ts'
+import { headerOf, type Outcome } from './history.ts'
+import { headerIn, pairIn } from './messages.ts'
+import { bytesOf, grant, rangeOf, revoke } from './requests.ts'
 
-/** Keys that start with `/` are outside the ranges of the generated clients. */
-const [LOCK, ELECTION] = ['/lock', '/election']
+const [LOCK, ELECTION] = [`${QUEUE_PREFIX}lock`, `${QUEUE_PREFIX}election`]
 const CLIENTS = 8
-const ATTEMPTS = 160
-const FIRST_LEASE = 900_000_000n
-const RECONNECT_US = 150_000
-const SLOW_WRITE_US = 100_000
-const NEVER = new AbortController().signal
+const ATTEMPTS = 120
+const FIRST_LEASE = 800_000_000n
+const PAUSE_US = 150_000
+const OVERLAP_US = 100_000
+/** A healthy node removes the key of a canceled call within this time. */
+const WITHDRAWAL_US = 400_000
 
-/** A client's work on one connection. It never continues once the connection is lost. */
-interface Session {
-  readonly client: string
-  readonly connection: Connection
-  isLost: boolean
-  onLost(): void
+interface Win {
+  readonly key: string
+  /** What a client would fence with: the revision in Lock's header, or Campaign's `rev`. */
+  readonly token: number
+  readonly leader?: LeaderKey | undefined
 }
 
-type Work = (session: Session, random: RandomStream) => Promise<void>
-
 export class LockWorkload {
-  readonly #world: World
-  readonly #history: History
-  readonly #connect: (node: SimNode) => Connection | undefined
-  readonly #sessions = new Set<Session>()
-  readonly #attempts: Attempt[] = []
-  readonly #observations: Observation[] = []
+  readonly history: LockHistory = { attempts: [], observations: [] }
+  readonly #context: Context
+  readonly #observer: Caller
   #started = 0
-  #running = 0
 
-  constructor(world: World, history: History, connect: (node: SimNode) => Connection | undefined) {
-    this.#world = world
-    this.#history = history
-    this.#connect = connect
+  constructor(context: Context) {
+    this.#context = context
+    this.#observer = new Caller(context, 'observer')
   }
 
-  start(): void {
-    this.#world.microtasks.requestDrain()
-    for (let i = 1; i <= CLIENTS; i++) {
-      const name = i % 2 === 0 ? LOCK : ELECTION
-      this.#running++
-      void this.#repeat(
-        `l${i}`,
-        () => this.#started < ATTEMPTS,
-        (session, random) => this.#compete(session, random, name),
-      ).then(() => this.#running--)
-    }
-    void this.#repeat(
-      'observer',
-      () => true,
-      (session, random) => this.#observe(session, random),
-    )
-  }
-
-  get finished(): boolean {
-    return this.#running === 0
+  async run(): Promise<void> {
+    this.#context.host.spawn('observer', () => this.#observe())
+    const clients = Array.from({ length: CLIENTS }, (_, i) => this.#repeat(i + 1))
+    await Promise.all(clients)
   }
 
   stop(): void {
-    this.#started = ATTEMPTS
+    this.#observer.close()
   }
 
-  connectionLost(node: string, shard: number | undefined): void {
-    for (const session of this.#sessions) {
-      const { connection } = session
-      if (connection.node !== node || (shard ?? connection.shard) !== connection.shard) continue
-      session.isLost = true
-      this.#world.microtasks.requestDrain()
-      session.onLost()
+  async #repeat(number: number): Promise<void> {
+    const caller = new Caller(this.#context, `l${number}`)
+    while (this.#started < ATTEMPTS && !this.#context.isStopped) {
+      const lease = FIRST_LEASE + BigInt(this.#started++)
+      await caller.sleep(caller.random.below(PAUSE_US))
+      if (caller.oneIn(20)) await enterWithoutLease(caller, `${QUEUE_PREFIX}own-${lease}`)
+      else await this.#compete(caller, number % 2 === 0 ? LOCK : ELECTION, lease)
+      caller.close()
     }
   }
 
-  unmet(): readonly string[] {
-    return this.finished ? [] : ['a call still waits for a lock or an election']
-  }
-
-  check(): Violation[] {
-    const timeline = this.#world.observer.timeline()
-    return [
-      ...checkLocks(this.#attempts, timeline),
-      ...this.#observations.flatMap((each) => checkObservation(each, timeline)),
-    ]
-  }
-
-  async #repeat(client: string, goesOn: () => boolean, work: Work): Promise<void> {
-    const random = this.#world.randomness.stream('locks', client)
-    while (goesOn()) {
-      await this.#sleep(random.below(RECONNECT_US))
-      const connection = this.#connect(random.pick(this.#world.nodes))
-      if (connection === undefined) continue
-      const { promise, resolve } = Promise.withResolvers<void>()
-      const session = { client, connection, isLost: false, onLost: resolve }
-      this.#sessions.add(session)
-      await Promise.race([work(session, random), promise])
-      this.#sessions.delete(session)
-    }
-  }
-
-  async #compete(session: Session, random: RandomStream, name: string): Promise<void> {
-    const lease = FIRST_LEASE + BigInt(this.#started++)
-    const ttl = random.between(2, 4)
-    if (!(await this.#write(session, { op: 'lease-grant', id: lease, ttl })).ok) return
-    const controller = new AbortController()
-    const disturbance = random.below(6)
-    void this.#sleep(random.longTailed(0, 600_000), session).then(() => {
-      if (disturbance === 0) controller.abort()
-      if (disturbance === 1) void this.#write(session, revoke(lease))
-    })
+  async #compete(caller: Caller, name: string, lease: bigint): Promise<void> {
+    const { random, context } = caller
+    if (!(await caller.write(grant(lease, random.between(2, 4)))).outcome?.ok) return
     const key = `${name}/${lease.toString(16)}`
-    const attempt: Attempt = {
-      name,
-      key,
-      seenRevision: 0,
-      hasFailedWrite: false,
-      abandonedWrites: [],
-    }
-    this.#attempts.push(attempt)
-    const enter = (queues: Queues, signal: AbortSignal) =>
-      name === LOCK
-        ? queues.lock(bytesOf(name), lease, signal)
-        : queues.campaign(bytesOf(name), lease, bytesOf(key), signal)
-    if (disturbance === 2) {
-      // The same call, abandoned on a slow node.
-      const abandoned = new AbortController()
-      void enter(this.#slowQueues(session, random, attempt), abandoned.signal)
-      await this.#sleep(random.below(SLOW_WRITE_US), session)
-      void this.#sleep(random.below(SLOW_WRITE_US), session).then(() => abandoned.abort())
-    }
-    const winner = await enter(this.#queues(session, attempt), controller.signal)
-    attempt.returnUs = this.#nowUs
-    attempt.result = resultOf(name, winner)
-    if (!(winner instanceof Status)) await this.#hold(session, random, name, lease, winner)
+    const disturbance = random.pick(['cancel', 'revoke', 'twin', 'twin', 'none', 'none'] as const)
+    const hasTwin = disturbance === 'twin'
+    const attempt: Attempt = { name, key, lease, hasTwin, invokeUs: caller.nowUs, proclaimed: [] }
+    this.history.attempts.push(attempt)
+    if (hasTwin) await this.#startTwin(caller, attempt)
+    const call = enter(caller, name, lease, key)
+    context.host.spawn(caller.name, async () => {
+      await caller.sleep(random.longTailed(0, 600_000))
+      if (disturbance === 'revoke') await caller.write(revoke(lease))
+      if (disturbance !== 'cancel' || attempt.result !== undefined) return
+      attempt.canceledUs = caller.nowUs
+      call.cancel()
+    })
+    const outcome = await call.outcome
+    attempt.returnUs = caller.nowUs
+    attempt.result = outcome
+    await caller.sleep(attempt.canceledUs === undefined ? 0 : WITHDRAWAL_US)
+    // This read tells the checker how far the store had got when the call returned.
+    attempt.nextRevision = headerOf(await caller.range(rangeOf(key)))?.revision
+    if (outcome.ok) await this.#hold(caller, attempt, outcome.value)
   }
 
-  async #hold(
-    session: Session,
-    random: RandomStream,
-    name: string,
-    lease: bigint,
-    winner: Winner,
-  ): Promise<void> {
-    const queues = this.#queues(session)
+  /** Makes the same call through any node, and abandons it at about the time of the real call. */
+  async #startTwin(caller: Caller, { name, lease }: Attempt): Promise<void> {
+    const twin = new Caller(this.#context, `${caller.name}-twin`)
+    void enter(twin, name, lease, 'twin').outcome
+    await caller.sleep(caller.random.longTailed(0, 4 * OVERLAP_US))
+    this.#context.host.spawn(twin.name, async () => {
+      await twin.sleep(twin.random.longTailed(0, 4 * OVERLAP_US))
+      twin.close()
+    })
+  }
+
+  async #hold(caller: Caller, attempt: Attempt, { key, leader }: Win): Promise<void> {
+    const { random } = caller
     for (let i = random.below(4); i > 0; i--) {
-      await this.#sleep(random.below(60_000), session)
-      if (name === ELECTION) await queues.proclaim(winner, lease, bytesOf(`${lease} ${i}`))
+      await caller.sleep(random.below(60_000))
+      if (leader === undefined) await caller.range(rangeOf(key))
+      else if (caller.oneIn(3)) await this.#askForLeader(caller)
+      else await proclaim(caller, attempt, leader)
     }
     const release = random.below(30)
     // With 0, the lease expires.
-    if (release > 10)
-      await (name === LOCK ? queues.unlock(winner.key, NEVER) : queues.resign(winner, NEVER))
-    else if (release > 0) await this.#write(session, revoke(lease))
+    if (release === 0) return
+    if (release <= 10) return void (await caller.write(revoke(attempt.lease)))
+    attempt.releasedUs = caller.nowUs
+    const released = await (leader
+      ? caller.change(Election, Election.methods.resign, { leader })
+      : caller.change(Lock, Lock.methods.unlock, { key: bytesOf(key) }))
+    if (released.ok) attempt.releaseRevision = headerIn(released.value.header).revision
+    if (leader && caller.oneIn(4)) await proclaim(caller, attempt, leader)
   }
 
-  async #observe(session: Session, random: RandomStream): Promise<void> {
-    const observation: Observation = { name: ELECTION, leaders: [] }
-    this.#observations.push(observation)
-    await this.#queues(session).observe(
-      bytesOf(ELECTION),
-      ({ header, kv }) => {
-        observation.leaders.push({ kv, revision: header.revision, atUs: this.#nowUs })
-        // A slow reader falls behind compactions.
-        return this.#sleep(random.longTailed(0, 2_000_000), session)
-      },
-      NEVER,
-    )
+  async #askForLeader(caller: Caller): Promise<void> {
+    const invokeUs = caller.nowUs
+    const found = await caller.read(Election, Election.methods.leader, { name: bytesOf(ELECTION) })
+    if (!found.ok) return
+    const leaders = [sightingOf(found.value, caller.nowUs)]
+    this.history.observations.push({ name: ELECTION, invokeUs, leaders })
   }
 
-  #queues(session: Session, attempt?: Attempt): Queues {
-    const { range, readTxn, watch } = session.connection.chainfire
-    const note = <T>(outcome: Outcome<T>): Outcome<T> => {
-      if (attempt && outcome.ok)
-        attempt.seenRevision = Math.max(attempt.seenRevision, outcome.header.revision)
-      return outcome
+  async #observe(): Promise<void> {
+    const caller = this.#observer
+    const { fullName, methods } = Election
+    while (!this.#context.isStopped) {
+      const leaders: Sighting[] = []
+      this.history.observations.push({ name: ELECTION, invokeUs: caller.nowUs, leaders })
+      const request = { name: bytesOf(ELECTION) }
+      const stream = caller.raw.stream(fullName, methods.observe, request, caller.someFields())
+      try {
+        for await (const response of stream.responses()) {
+          leaders.push(sightingOf(response, caller.nowUs))
+          // A slow reader falls behind compactions.
+          await caller.sleep(caller.random.longTailed(0, 2_000_000))
+        }
+      } catch (error) {
+        failureOf(error)
+      }
+      caller.close()
+      await caller.sleep(PAUSE_US)
     }
-    return new Queues({
-      chainfire: { range, watch, readTxn: (request) => readTxn(request).then(note) },
-      write: async (request) => {
-        const outcome = await this.#write(session, { op: 'txn', request })
-        if (attempt && !outcome.ok) attempt.hasFailedWrite = true
-        return note(outcome)
-      },
-      sleep: (ms) => this.#sleep(ms * 1000, session),
-    })
-  }
-
-  #slowQueues(session: Session, random: RandomStream, { abandonedWrites }: Attempt): Queues {
-    return new Queues({
-      chainfire: session.connection.chainfire,
-      write: async (request) => {
-        await this.#sleep(random.below(SLOW_WRITE_US), session)
-        const outcome = await this.#write(session, { op: 'txn', request })
-        if (outcome.ok && outcome.value.op === 'txn' && outcome.value.response.succeeded)
-          abandonedWrites.push(outcome.header.revision)
-        return outcome
-      },
-      sleep: (ms) => this.#sleep(ms * 1000, session),
-    })
-  }
-
-  async #write(session: Session, command: Command): Promise<Outcome<CommandResult>> {
-    const { client, connection } = session
-    const call: WriteCall = {
-      type: 'write',
-      command,
-      client,
-      node: connection.node,
-      invokeUs: this.#nowUs,
-      returnUs: undefined,
-      outcome: undefined,
-    }
-    this.#history.calls.push(call)
-    const outcome = await connection.chainfire.write(command)
-    if (session.isLost) return new Promise(() => {})
-    call.outcome = outcome
-    call.returnUs = this.#nowUs
-    return outcome
-  }
-
-  #sleep(delayUs: number, session?: Session): Promise<void> {
-    const { scheduler, microtasks } = this.#world
-    return new Promise((resolve) => {
-      scheduler.after(delayUs, { node: session?.client ?? 'locks', kind: 'client' }, () => {
-        microtasks.requestDrain()
-        if (!session?.isLost) resolve()
-      })
-    })
-  }
-
-  get #nowUs(): number {
-    return this.#world.scheduler.nowUs
   }
 }
 
-const revoke = (id: bigint): Command => ({ op: 'lease-revoke', id, term: 0, grantIndex: 0 })
+const sightingOf = ({ header, kv }: LeaderResponse, atUs: number): Sighting => ({
+  kv: pairIn(kv as KeyValue),
+  revision: headerIn(header).revision,
+  atUs,
+})
 
-function resultOf(name: string, winner: Winner | Status): NonNullable<Attempt['result']> {
-  if (!(winner instanceof Status)) {
-    const created = winner.createRevision
-    return { created, token: name === LOCK ? winner.header.revision : created }
+async function proclaim(caller: Caller, attempt: Attempt, leader: LeaderKey): Promise<void> {
+  const value = `${attempt.key} ${attempt.proclaimed.length}`
+  const entry: Attempt['proclaimed'][number] = { value }
+  attempt.proclaimed.push(entry)
+  const request = { leader, value: bytesOf(value) }
+  const outcome = await caller.change(Election, Election.methods.proclaim, request)
+  entry.outcome = outcome.ok
+    ? { ok: true, value: headerIn(outcome.value.header).revision }
+    : outcome
+}
+
+/** A call without a lease gets one of a minute, so it needs a name of its own, for which nobody else waits. */
+async function enterWithoutLease(caller: Caller, name: string): Promise<void> {
+  const won = await enter(caller, caller.oneIn(2) ? name : `${name}-election`, 0n, name).outcome
+  if (won.ok) await caller.change(Lock, Lock.methods.unlock, { key: bytesOf(won.value.key) })
+}
+
+/** Calls Lock or Campaign. They are sent as streams, which have no deadline and can be canceled. */
+function enter(caller: Caller, name: string, lease: bigint, value: string) {
+  const request = { name: bytesOf(name), lease, value: bytesOf(value) }
+  function call<Out>(
+    service: string,
+    method: UnaryMethod<typeof request, Out>,
+    winOf: (response: Out) => Win,
+  ): { outcome: Promise<Outcome<Win>>; cancel(): void } {
+    const stream = caller.raw.stream(service, method, request, caller.someFields())
+    const wait = async (): Promise<Win> => {
+      for await (const response of stream.responses()) return winOf(response)
+      throw new Error(`${method.name} has ended without a response`)
+    }
+    return { outcome: outcomeOf(wait()), cancel: stream.cancel }
   }
-  if (winner === QUEUE_ERRORS.canceled) return 'canceled'
-  const isGone = winner === QUEUE_ERRORS.sessionExpired || winner === QUEUE_ERRORS.notLeader
-  return isGone ? 'key-gone' : 'failed'
+  if (name.endsWith('election'))
+    return call(Election.fullName, Election.methods.campaign, ({ leader }) => ({
+      key: keyText(leader?.key ?? bytesOf('')),
+      token: Number(leader?.rev),
+      leader,
+    }))
+  return call(Lock.fullName, Lock.methods.lock, ({ key, header }) => ({
+    key: keyText(key),
+    token: headerIn(header).revision,
+  }))
 }

@@ -1,194 +1,144 @@
 /**
- * An operator who uses the Maintenance API while the clients work: raises and disarms NOSPACE,
- * compares hashes, defragments, moves the leader, and frees space when the quota is reached.
+ * An operator who uses the Maintenance API while the clients work: raises and disarms NOSPACE, compares hashes,
+ * defragments, moves the leader, and frees space when the quota is reached.
  */
 
-import type { Chainfire, Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
-import type { Command } from '../../../src/core/chainfire/kv/types.ts'
-import type { Violation } from '../../engine/report.ts'
-import type { SimNode } from '../../engine/world/node.ts'
-import type { RandomStream } from '../../engine/world/random.ts'
-import type { World } from '../../engine/world/world.ts'
+import { ClusterDefinition as Cluster } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
 import {
-  type AlarmChange,
-  checkMaintenance,
-  type MaintenanceHistory,
-} from '../checkers/maintenance.ts'
-import type { Connection } from './client.ts'
-import type { History, WriteCall } from './history.ts'
+  AlarmRequest_AlarmAction as Action,
+  AlarmType,
+  MaintenanceDefinition as Maintenance,
+} from '../../../src/rpc/proto/etcdserverpb/maintenance.ts'
+import type { AlarmChange, MaintenanceHistory } from '../checkers/maintenance.ts'
+import { Caller, outcomeOf } from './caller.ts'
+import { headerOf } from './history.ts'
 import { remove } from './requests.ts'
 
-/** Longer than the request timeout. A call to a node that dies never returns. */
-const CALL_TIMEOUT_US = 5_000_000
+const METHODS = Maintenance.methods
 
-export class Operator {
-  readonly history: MaintenanceHistory = { changes: [], listings: [], hashes: [] }
-  readonly finished = true
-  readonly #world: World
-  readonly #calls: History['calls']
-  readonly #connect: (node: SimNode) => Connection | undefined
-  readonly #random: RandomStream
-  #state: 'working' | 'cleaning-up' | 'done' = 'working'
+export class Operator extends Caller {
+  readonly history: MaintenanceHistory = { changes: [], listings: [], hashes: [], leaders: [] }
+  /** Whether the last listing that began after the faults had ended showed no alarm. */
+  isClean = false
+  #isEnded = false
   #lastMember = 0n
-  #isClean = false
-  #loop = Promise.resolve()
 
-  constructor(
-    world: World,
-    { calls }: History,
-    connect: (node: SimNode) => Connection | undefined,
-  ) {
-    this.#world = world
-    this.#calls = calls
-    this.#connect = connect
-    this.#random = world.randomness.stream('operator', '')
-  }
-
-  start(): void {
-    this.#loop = this.#run()
-  }
-
-  /** From now on, it only clears alarms. */
-  stop(): void {
-    this.#state = 'cleaning-up'
-    this.#isClean = false
-  }
-
-  /** Resolves once its last call has ended. */
-  end(): Promise<void> {
-    this.#state = 'done'
-    return this.#loop
-  }
-
-  unmet(): string[] {
-    return this.#isClean ? [] : ['the alarms could not be cleared']
-  }
-
-  check(): Violation[] {
-    return checkMaintenance(this.history)
-  }
-
-  sleep(us: number): Promise<undefined> {
-    const { scheduler, microtasks } = this.#world
-    return new Promise((resolve) =>
-      scheduler.after(us, { node: 'operator', kind: 'client' }, () => {
-        microtasks.requestDrain()
-        resolve(undefined)
-      }),
-    )
-  }
-
-  /** Resolves to undefined if the node is down or does not respond. */
-  async call<T>(node: SimNode, send: (chainfire: Chainfire) => Promise<T>): Promise<T | undefined> {
-    const chainfire = node.up && !node.paused ? this.#connect(node)?.chainfire : undefined
-    return chainfire && (await Promise.race([send(chainfire), this.sleep(CALL_TIMEOUT_US)]))
-  }
-
-  async #run(): Promise<void> {
+  /** Once the faults have ended, it only clears alarms. */
+  async run(): Promise<void> {
     const actions = [
       () => this.#raiseAlarm(),
-      () => this.#compareHashes(this.#recentRevision()),
+      () => this.#compareHashes(this.oneIn(3) ? 0 : this.#recentRevision()),
       () => this.#compact(this.#recentRevision()),
       () => this.#moveLeader(),
     ]
-    while (this.#state !== 'done') {
-      await this.sleep(this.#random.between(100_000, 800_000))
-      if (this.#state === 'working') await this.#random.pick(actions)()
+    while (!this.#isEnded) {
+      await this.sleep(this.random.between(100_000, 800_000))
+      if (!this.context.isStopped) await this.random.pick(actions)()
       await this.#clearAlarms()
+      this.close()
     }
   }
 
-  #anyNode(): SimNode {
-    return this.#random.pick(this.#world.replicas)
+  stop(): void {
+    this.#isEnded = true
+  }
+
+  listAlarms(options: { endpoint?: string } = {}) {
+    const alarm = this.random.pick([AlarmType.NONE, AlarmType.NOSPACE])
+    return this.read(
+      Maintenance,
+      METHODS.alarm,
+      { action: Action.GET, alarm, memberID: 0n },
+      options,
+    )
+  }
+
+  defragment(options: { endpoint?: string } = {}) {
+    return this.read(Maintenance, METHODS.defragment, {}, options)
   }
 
   async #raiseAlarm(): Promise<void> {
-    await this.#change('activate', ++this.#lastMember)
-    await this.sleep(this.#random.below(600_000))
+    await this.#changeAlarm('activate', ++this.#lastMember)
+    await this.sleep(this.random.below(600_000))
   }
 
   #recentRevision(): number {
-    return Math.max(1, this.#world.observer.lastRevision - this.#random.below(3))
+    return Math.max(1, this.context.seenRevision - this.random.below(3))
   }
 
   /** Hashes before and after the physical compaction. */
   async #compact(revision: number): Promise<void> {
-    await this.#write({ op: 'compact', revision })
+    await this.write({ op: 'compact', revision })
     await this.#compareHashes(revision)
-    await this.call(this.#anyNode(), (chainfire) => chainfire.defragment())
+    await this.defragment()
     await this.#compareHashes(revision)
+  }
+
+  /** Calls every node once. A node that is down must not hold up the operator for long. */
+  #onAll<T>(call: (options: { endpoint: string }) => Promise<T>): Promise<T[]> {
+    const options = { retry: false, timeoutMs: 500 }
+    return Promise.all(
+      this.context.host.endpoints.map((endpoint) => call({ ...options, endpoint })),
+    )
   }
 
   async #compareHashes(revision: number): Promise<void> {
-    const { replicas, scheduler } = this.#world
-    const hashOn = async (node: SimNode) => {
-      const outcome = await this.call(node, (chainfire) => chainfire.hash(revision))
-      if (!outcome?.ok) return
-      this.history.hashes.push({ ...outcome.value, node: node.name, atUs: scheduler.nowUs })
-    }
-    await Promise.all(replicas.map(hashOn))
+    if (revision === 0) await this.read(Maintenance, METHODS.hash, {})
+    await this.#onAll(async (options) => {
+      const request = { revision: BigInt(revision) }
+      const outcome = await this.read(Maintenance, METHODS.hashKV, request, options)
+      if (!outcome.ok) return
+      const { hash, hashRevision, compactRevision } = outcome.value
+      const state = `revision ${hashRevision}, compacted at ${compactRevision}`
+      this.history.hashes.push({ hash, state, node: options.endpoint, atUs: this.nowUs })
+    })
   }
 
   async #moveLeader(): Promise<void> {
-    const leader = this.#world.leader()
-    if (leader === undefined) return
-    await this.call(leader, (chainfire) => chainfire.transferLeader(this.#anyNode().name))
+    const leaders = await this.#onAll(async (options) => {
+      const status = await outcomeOf(this.typed.cluster.status(options))
+      if (!status.ok || status.value.leaderId === 0n) return []
+      const { raftTerm: term, leaderId, memberId } = status.value
+      this.history.leaders.push({ term, leaderId, atUs: this.nowUs })
+      return leaderId === memberId ? [options.endpoint] : []
+    })
+    const listed = await this.read(Cluster, Cluster.methods.memberList, { linearizable: false })
+    if (!listed.ok) return
+    const [endpoint = this.random.pick(this.context.host.endpoints)] = leaders.flat()
+    const targetID = this.oneIn(10) ? 1n : this.random.pick(listed.value.members).ID
+    const moved = await this.change(Maintenance, METHODS.moveLeader, { targetID }, { endpoint })
+    if (targetID === 1n) this.expect('whether an unknown member can lead', false, moved.ok)
   }
 
   /** For an alarm that the quota raised, it follows the documented procedure. */
   async #clearAlarms(): Promise<void> {
-    const { scheduler } = this.#world
-    const invokeUs = scheduler.nowUs
-    const listed = await this.call(this.#anyNode(), (chainfire) => chainfire.alarms())
-    if (!listed?.ok) return
-    const members = listed.value
-      .filter(({ type }) => type === 'NOSPACE')
-      .map(({ member }) => member)
-    this.history.listings.push({ invokeUs, returnUs: scheduler.nowUs, members })
-    this.#isClean = members.length === 0
+    const { isStopped } = this.context
+    const invokeUs = this.nowUs
+    const listed = await this.listAlarms()
+    if (!listed.ok) return
+    const members = listed.value.alarms
+      .filter(({ alarm }) => alarm === AlarmType.NOSPACE)
+      .map(({ memberID }) => memberID)
+    this.history.listings.push({ invokeUs, returnUs: this.nowUs, members })
+    this.isClean = isStopped && members.length === 0
     if (members.some((member) => member === 0n || member > this.#lastMember)) {
-      const deleted = await this.#write(remove('\0', '\0'))
-      if (!deleted?.ok) return
-      await this.#write({ op: 'compact', revision: deleted.header.revision })
-      await this.call(this.#anyNode(), (chainfire) => chainfire.defragment())
+      // The keys of locks and of scripted clients start with a slash, which sorts before the digits.
+      const deleted = headerOf(await this.write(remove('0', '\0')))
+      if (deleted === undefined) return
+      await this.write({ op: 'compact', revision: deleted.revision })
+      await this.defragment()
     }
-    for (const member of members) await this.#change('deactivate', member)
+    for (const member of members) await this.#changeAlarm('deactivate', member)
   }
 
-  async #change(action: AlarmChange['action'], member: bigint): Promise<void> {
-    const { scheduler } = this.#world
-    const node = this.#anyNode()
-    await this.call(node, async (chainfire) => {
-      const { changes } = this.history
-      const call = { action, member, invokeUs: scheduler.nowUs }
-      const index = changes.push({ ...call, returnUs: undefined, outcome: undefined }) - 1
-      const outcome = await chainfire.write({
-        op: 'alarm',
-        action,
-        alarm: { type: 'NOSPACE', member },
-      })
-      changes[index] = { ...call, returnUs: scheduler.nowUs, outcome }
+  async #changeAlarm(action: AlarmChange['action'], member: bigint): Promise<void> {
+    const change: AlarmChange = { action, member, invokeUs: this.nowUs, returnUs: undefined }
+    this.history.changes.push(change)
+    change.outcome = await this.change(Maintenance, METHODS.alarm, {
+      action: action === 'activate' ? Action.ACTIVATE : Action.DEACTIVATE,
+      alarm: AlarmType.NOSPACE,
+      memberID: member,
     })
-  }
-
-  /** The clients' checkers must know of these writes. */
-  #write(command: Command): Promise<Outcome<unknown> | undefined> {
-    const { scheduler } = this.#world
-    const node = this.#anyNode()
-    return this.call(node, async (chainfire) => {
-      const call: WriteCall = {
-        type: 'write',
-        command,
-        client: 'operator',
-        node: node.name,
-        invokeUs: scheduler.nowUs,
-        returnUs: undefined,
-        outcome: undefined,
-      }
-      this.#calls.push(call)
-      call.outcome = await chainfire.write(command)
-      call.returnUs = scheduler.nowUs
-      return call.outcome
-    })
+    change.returnUs = this.nowUs
   }
 }

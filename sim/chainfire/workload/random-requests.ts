@@ -1,7 +1,6 @@
 /** Generates Chainfire requests with any combination of options, including some that are invalid. */
 
 import type {
-  Command,
   Compare,
   DeleteRangeRequest,
   KeyValue,
@@ -11,7 +10,7 @@ import type {
   TxnRequest,
 } from '../../../src/core/chainfire/kv/types.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
-import { bytesOf, putOf, rangeOf } from './requests.ts'
+import { latin1, prefixEndOf, putOf, rangeOf } from './requests.ts'
 
 /** What a client knows. Requests are built around it, so that they often lie on a boundary. */
 export interface Knowledge {
@@ -32,6 +31,7 @@ export function randomSpan(random: RandomStream, keys: readonly string[]): [stri
     [low, `${high}\0`],
     [`${low}\0`, `${high}\0`],
     [low, '\0'],
+    [low, prefixEndOf(low)],
     ['k', 'l'],
     ['k', high],
     [high, low],
@@ -59,6 +59,7 @@ export class RandomRequests {
         : 0,
       sortOrder: random.pick(['none', 'none', 'ascend', 'descend']),
       sortTarget: random.pick(['key', 'key', 'key', 'version', 'create', 'mod', 'value']),
+      serializable: this.#oneIn(4),
       keysOnly: this.#oneIn(4),
       countOnly: this.#oneIn(8),
       minModRevision: bound('modRevision'),
@@ -99,12 +100,18 @@ export class RandomRequests {
     }
   }
 
-  /** A revoke that was authorized for an owner, and for the keys of some ranges. */
-  guardedRevoke(id: bigint, owner: string): Command {
-    const deletable = this.#random
-      .subset(this.#known.keys.toSorted())
-      .map((key) => ({ key: bytesOf(key), rangeEnd: bytesOf(this.#oneIn(2) ? '' : `${key}\0`) }))
-    return { op: 'lease-revoke', id, term: 0, grantIndex: 0, guard: { owner, deletable } }
+  /** Returns a transaction with only the options that the typed client has. */
+  plainTxn(): TxnRequest {
+    const { keys, lease, uniqueValue } = this.#known
+    const op = (): RequestOp =>
+      this.#random.pick<RequestOp>([
+        { op: 'range', request: rangeOf(...randomSpan(this.#random, keys)) },
+        { op: 'put', request: putOf(this.#random.pick(keys), uniqueValue()) },
+        { op: 'put', request: putOf(this.#random.pick(keys), uniqueValue(), { lease }) },
+        { op: 'delete-range', request: { ...this.deleteRange(), prevKv: false } },
+      ])
+    const compare = [{ ...this.#compare(), rangeEnd: latin1('') }]
+    return { compare, success: [op(), op()], failure: [op()] }
   }
 
   #compare(): Compare {
@@ -116,10 +123,10 @@ export class RandomRequests {
       { target: 'create', value: this.#near(pair?.createRevision ?? 0) },
       { target: 'mod', value: this.#near(pair?.modRevision ?? 0) },
       { target: 'lease', value: random.pick([0n, pair?.lease ?? this.#known.lease]) },
-      { target: 'value', value: pair?.value ?? bytesOf('c2') },
+      { target: 'value', value: pair?.value ?? latin1('c2') },
     ])
     const result = random.pick(['equal', 'not-equal', 'greater', 'less'] as const)
-    return { key: bytesOf(this.#oneIn(300) ? '' : key), rangeEnd: bytesOf(end), result, operand }
+    return { key: latin1(this.#oneIn(300) ? '' : key), rangeEnd: latin1(end), result, operand }
   }
 
   #pair(): KeyValue | undefined {

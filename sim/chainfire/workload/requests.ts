@@ -1,6 +1,5 @@
-/** Builders for Chainfire requests. Omitted fields have etcd's defaults. */
+/** Builders for Chainfire requests. Keys and values are given as Latin-1, and omitted fields have etcd's defaults. */
 
-import type { WatchCreate } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type {
   Command,
@@ -9,9 +8,20 @@ import type {
   RangeRequest,
   RequestOp,
 } from '../../../src/core/chainfire/kv/types.ts'
+import type { WatchCreate } from '../../../src/core/chainfire/watch/types.ts'
 
 const encoder = new TextEncoder()
 export const bytesOf = (text: string): Bytes => encoder.encode(text)
+
+/** Returns one byte for each character, so that a string can stand for any key. */
+export const latin1 = (text: string): Bytes => new Uint8Array(Buffer.from(text, 'latin1'))
+
+/** Returns the end of the range of all keys with a prefix. */
+export function prefixEndOf(prefix: string): string {
+  const stem = prefix.replace(/\xff+$/, '')
+  const last = stem.charCodeAt(stem.length - 1)
+  return stem === '' ? '\0' : stem.slice(0, -1) + String.fromCharCode(last + 1)
+}
 
 export function rangeOf(
   key: string,
@@ -19,8 +29,8 @@ export function rangeOf(
   overrides: Partial<RangeRequest> = {},
 ): RangeRequest {
   return {
-    key: bytesOf(key),
-    rangeEnd: bytesOf(end),
+    key: latin1(key),
+    rangeEnd: latin1(end),
     limit: 0,
     revision: 0,
     sortOrder: 'none',
@@ -38,8 +48,8 @@ export function rangeOf(
 
 export function putOf(key: string, value: string, overrides: Partial<PutRequest> = {}): PutRequest {
   return {
-    key: bytesOf(key),
-    value: bytesOf(value),
+    key: latin1(key),
+    value: latin1(value),
     lease: 0n,
     prevKv: false,
     ignoreValue: false,
@@ -55,8 +65,12 @@ export const put = (key: string, value: string, overrides: Partial<PutRequest> =
 
 export const remove = (key: string, end = '', prevKv = false): Command => ({
   op: 'delete-range',
-  request: { key: bytesOf(key), rangeEnd: bytesOf(end), prevKv },
+  request: { key: latin1(key), rangeEnd: latin1(end), prevKv },
 })
+
+export const grant = (id: bigint, ttl: number): Command => ({ op: 'lease-grant', id, ttl })
+
+export const revoke = (id: bigint): Command => ({ op: 'lease-revoke', id, term: 0, grantIndex: 0 })
 
 export const txn = (
   compare: readonly Compare[],
@@ -65,15 +79,15 @@ export const txn = (
 ): Command => ({ op: 'txn', request: { compare, success, failure } })
 
 export const valueIs = (key: string, value: string): Compare => ({
-  key: bytesOf(key),
-  rangeEnd: bytesOf(''),
+  key: latin1(key),
+  rangeEnd: latin1(''),
   result: 'equal',
-  operand: { target: 'value', value: bytesOf(value) },
+  operand: { target: 'value', value: latin1(value) },
 })
 
 export const modIs = (key: string, revision: number): Compare => ({
-  key: bytesOf(key),
-  rangeEnd: bytesOf(''),
+  key: latin1(key),
+  rangeEnd: latin1(''),
   result: 'equal',
   operand: { target: 'mod', value: revision },
 })
@@ -85,8 +99,8 @@ export function watchOf(
   overrides: Partial<WatchCreate> = {},
 ): WatchCreate {
   return {
-    key: bytesOf(key),
-    rangeEnd: bytesOf(end),
+    key: latin1(key),
+    rangeEnd: latin1(end),
     startRevision,
     progressNotify: false,
     noPut: false,

@@ -1,213 +1,194 @@
 /**
- * A watch client. When its stream is lost, it resumes from its last revision on a random node. Some
- * streams carry further watchers. Each watcher of each stream is recorded separately in the history.
+ * A client that speaks etcd's watch protocol itself. Its *main* watcher resumes on another stream when the stream is lost.
+ * Beside it, each stream carries watchers with any options, which come and go. Each watcher of each stream has a record of
+ * its own in the history.
  */
 
-import type {
-  WatchCreate,
-  WatchResponse,
-  WatchStream,
-} from '../../../src/api/chainfire/router/chainfire.ts'
-import { WatchSender } from '../../../src/api/chainfire/watch-sender.ts'
-import type { RandomStream } from '../../engine/world/random.ts'
+import type { Stream } from '../../../src/client/stream.ts'
+import type { WatchCreate } from '../../../src/core/chainfire/watch/types.ts'
+import {
+  WatchDefinition,
+  type WatchRequest,
+  type WatchResponse,
+} from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import { watchedUpTo } from '../checkers/watch.ts'
-import type { Connection, WorkloadContext } from './client.ts'
+import { Caller, failureOf } from './caller.ts'
+import type { Context } from './context.ts'
 import type { WatchRecord } from './history.ts'
+import { createMessage, watchResponseIn } from './messages.ts'
 import { randomSpan } from './random-requests.ts'
 import { watchOf } from './requests.ts'
-import { decodeFrame, UnpooledFrames } from './watch-transport.ts'
 
-const WINDOW_BYTES = 500
 const REOPEN_US = 200_000
+/** With 0, the stream assigns an ID. It never reaches the others. */
+const WATCH_IDS = [0, 0, 0, 1000, 1001, 2 ** 40]
 
-export class Watcher {
-  readonly name: string
-  readonly #context: WorkloadContext
-  readonly #random: RandomStream
-  readonly #key: string
-  readonly #end: string
-  #connection: Connection | undefined
-  #stream: WatchStream | undefined
-  #sender: WatchSender | undefined
-  /** The watchers of the current stream, by watch ID. Only the first is resumed. */
-  #records: readonly WatchRecord[] = []
+/** One stream, which sorts its responses into the records of its watchers. */
+export class WatchStream {
+  readonly #caller: Caller
+  readonly #stream: Stream<WatchRequest, WatchResponse>
+  /** The watchers that have no response yet. Requests to create them are answered in order. */
+  readonly #pending: WatchRecord[] = []
+  readonly #live = new Map<number, WatchRecord>()
+  readonly #requestedIds = new Set<number>()
   /** The watch ID of the last response, if that was a fragment. */
   #fragmenting: number | undefined
-  #startRevision: number
-  #isStopped = false
+
+  constructor(caller: Caller) {
+    this.#caller = caller
+    const { fullName, methods } = WatchDefinition
+    this.#stream = caller.raw.duplex(fullName, methods.watch, caller.someFields())
+  }
+
+  get live(): ReadonlyMap<number, WatchRecord> {
+    return this.#live
+  }
+
+  create(create: WatchCreate): WatchRecord {
+    const { name: client, context } = this.#caller
+    const reusesId = create.watchId !== 0 && this.#requestedIds.has(create.watchId)
+    const record = { client, node: this.#stream.endpoint, create, responses: [], reusesId }
+    context.history.watches.push(record)
+    this.#requestedIds.add(create.watchId)
+    this.#pending.push(record)
+    this.#stream.send(createMessage(create))
+    return record
+  }
+
+  cancel(watchId: number): void {
+    const pending = this.#pending.filter(({ create }) => create.watchId === watchId)
+    for (const record of [this.#live.get(watchId), ...pending]) if (record) record.isCanceled = true
+    const value = { watchId: BigInt(watchId) }
+    this.#stream.send({ requestUnion: { $case: 'cancelRequest', value } })
+  }
+
+  requestProgress(): void {
+    this.#stream.send({ requestUnion: { $case: 'progressRequest', value: {} } })
+  }
+
+  close(): void {
+    this.#stream.cancel()
+  }
+
+  /** Records the responses until the stream ends or `main` is canceled. The client stops reading now and then. */
+  async read(main: WatchRecord): Promise<void> {
+    const caller = this.#caller
+    try {
+      for await (const message of this.#stream.responses()) {
+        this.#record(message)
+        if (main.responses.at(-1)?.response.canceled) return
+        if (caller.oneIn(3)) await caller.sleep(caller.random.longTailed(100, 40_000))
+      }
+    } catch (error) {
+      failureOf(error)
+    }
+  }
+
+  #record(message: WatchResponse): void {
+    const { created, canceled, fragment } = message
+    const watchId = Number(message.watchId)
+    const interrupts = (this.#fragmenting ?? watchId) !== watchId
+    const entry = { atUs: this.#caller.nowUs, response: watchResponseIn(message), interrupts }
+    this.#fragmenting = fragment ? watchId : undefined
+    // A progress response without an ID covers all watchers of the stream.
+    if (watchId === -1 && !created) {
+      for (const { responses } of this.#live.values()) responses.push(entry)
+      return
+    }
+    const record = created ? this.#pending.shift() : this.#live.get(watchId)
+    if (record === undefined) {
+      this.#caller.expect('the watcher of a response', 'one that exists', watchId)
+      return
+    }
+    record.responses.push(entry)
+    if (canceled && !created) this.#live.delete(watchId)
+    if (canceled || !created) return
+    this.#caller.expect('the ID of a new watcher', record.create.watchId || watchId, watchId)
+    this.#caller.expect('whether the ID of a new watcher is in use', false, this.#live.has(watchId))
+    this.#live.set(watchId, record)
+  }
+}
+
+export class Watcher extends Caller {
+  /** The first key of the main watcher. */
+  readonly key: string
+  readonly #end: string
+  #stream: WatchStream | undefined
+  #main: WatchRecord | undefined
+  #isEnded = false
 
   /** Without `range`, it watches one of the workload's keys, or all keys from there on. */
-  constructor(
-    context: WorkloadContext,
-    random: RandomStream,
-    number: number,
-    range?: { readonly from: string; readonly to: string },
-  ) {
-    this.name = `w${number}`
-    this.#context = context
-    this.#random = random
-    this.#key = range?.from ?? random.pick(context.keys)
-    this.#end = range?.to ?? (random.below(2) === 0 ? '' : '\0')
-    this.#startRevision = random.below(2)
+  constructor(context: Context, name: string, range?: { from: string; to: string }) {
+    super(context, name)
+    this.key = range?.from ?? this.random.pick(context.keys)
+    this.#end = range?.to ?? this.random.pick(['', '\0'])
   }
 
-  start(): void {
-    this.#schedule(this.#random.below(400_000), () => this.#open())
-    this.#schedule(this.#random.below(3_000_000), () => this.#perturb())
-  }
-
-  /** Closes the stream, and opens no other. */
-  stop(): void {
-    this.#isStopped = true
-    this.#reconnect()
-  }
-
-  connectionLost(node: string, shard: number | undefined): void {
-    const current = this.#connection
-    if (current === undefined || current.node !== node) return
-    if (shard !== undefined && current.shard !== shard) return
-    this.#reconnect()
-  }
-
-  /** The revision up to which the current stream has delivered every event. */
+  /** The revision up to which the main watcher has received every event. */
   get upTo(): number {
-    const [record] = this.#records
-    return record === undefined ? 0 : watchedUpTo(record)
+    return this.#main === undefined ? 0 : watchedUpTo(this.#main)
+  }
+
+  async run(): Promise<void> {
+    this.context.host.spawn(this.name, () => this.#perturb())
+    let start = this.random.below(2)
+    await this.sleep(this.random.below(400_000))
+    while (!this.#isEnded) {
+      const stream = new WatchStream(this)
+      const main = stream.create(watchOf(this.key, this.#end, start, this.#someOptions()))
+      for (let i = this.random.pick([0, 0, 1, 1, 2, 4]); i > 0; i--) stream.create(this.#anyWatch())
+      this.#stream = stream
+      this.#main = main
+      await stream.read(main)
+      this.#stream = undefined
+      const last = main.responses.at(-1)?.response
+      if (main.responses[0]?.response.canceled === false)
+        start = Math.max(start, watchedUpTo(main) + 1, last?.compactRevision ?? 0)
+      this.close()
+      await this.sleep(REOPEN_US)
+    }
+  }
+
+  stop(): void {
+    this.#isEnded = true
+    this.close()
   }
 
   /** Requests a progress notification. As in etcd, a watcher that starts in the future would prevent it. */
   requestProgress(): void {
-    this.#context.requestDrain()
-    for (const [id, { create, responses }] of this.#records.entries()) {
-      const last = responses.at(-1)?.response
-      if (id > 0 && last && !last.canceled && create.startRevision > last.header.revision)
-        this.#stream?.cancel(id)
+    for (const [id, record] of this.#stream?.live ?? []) {
+      const isFuture = record.create.startRevision > (record.responses[0]?.response.revision ?? 0)
+      if (isFuture && record !== this.#main && !record.isCanceled) this.#stream?.cancel(id)
     }
-    this.#stream?.progress()
+    this.#stream?.requestProgress()
   }
 
-  #open(): void {
-    if (this.#isStopped) return
-    const connection = this.#context.connect(this.#random)
-    if (connection === undefined) {
-      this.#schedule(REOPEN_US, () => this.#open())
-      return
+  async #perturb(): Promise<void> {
+    for (;;) {
+      await this.sleep(this.random.between(200_000, 2_500_000))
+      if (this.context.isStopped) return
+      const stream = this.#stream
+      const action = this.random.below(8)
+      if (action === 0) stream?.close()
+      else if (action < 3) stream?.create(this.#anyWatch())
+      else if (action < 5) stream?.cancel(this.random.pick([1000, ...stream.live.keys()]))
+      else stream?.requestProgress()
     }
-    this.#context.requestDrain()
-    const records = [this.#newRecord(connection, this.#key, this.#end, this.#startRevision)]
-    for (let others = this.#random.pick([0, 0, 1, 1, 2, 4]); others > 0; others--) {
-      records.push(this.#randomRecord(connection, records.length))
-    }
-    this.#connection = connection
-    this.#records = records
-    this.#fragmenting = undefined
-    const sender = new WatchSender(new UnpooledFrames(), connection.watchMemory, {
-      sendFrame: (frame) => {
-        this.#onResponse(decodeFrame(frame))
-        return this.#isWritable(sender)
-      },
-      consumed: (bytes) => stream.consumed(bytes),
-      evict: () => this.#reconnect(),
+  }
+
+  #someOptions(): Partial<WatchCreate> {
+    return { prevKv: this.oneIn(3), fragment: this.oneIn(3), progressNotify: this.oneIn(3) }
+  }
+
+  /** Returns a watcher with any options. It may be invalid, or start in the future. */
+  #anyWatch(): WatchCreate {
+    const { random } = this
+    const { keys, seenRevision } = this.context
+    const [key, end] = this.oneIn(3) ? [random.pick(['', '\0']), '\0'] : randomSpan(random, keys)
+    const start = this.oneIn(30) ? -1 : Math.max(0, seenRevision - random.between(-10, 20))
+    return watchOf(key, end, this.oneIn(6) ? 0 : start, {
+      ...this.#someOptions(),
+      ...{ watchId: random.pick(WATCH_IDS), noPut: this.oneIn(5), noDelete: this.oneIn(5) },
     })
-    const stream = connection.chainfire.watch(WINDOW_BYTES, (response) => sender.send(response))
-    this.#sender = sender
-    this.#stream = stream
-    for (const record of records) stream.create(record.create)
-  }
-
-  /** A watcher with any options. It may be invalid, or start in the future. */
-  #randomRecord(connection: Connection, watchId: number): WatchRecord {
-    const random = this.#random
-    const { keys, seenRevision } = this.#context
-    const [key, end] =
-      random.below(3) === 0 ? [random.pick(['', '\0']), '\0'] : randomSpan(random, keys)
-    const start = random.below(30) === 0 ? -1 : Math.max(0, seenRevision - random.between(-10, 20))
-    const [noPut, noDelete] = [random.below(5) === 0, random.below(5) === 0]
-    return this.#newRecord(connection, key, end, start, { watchId, noPut, noDelete })
-  }
-
-  #newRecord(
-    { node }: Connection,
-    key: string,
-    end: string,
-    startRevision: number,
-    options: Partial<WatchCreate> = {},
-  ): WatchRecord {
-    const create = watchOf(key, end, startRevision, {
-      ...options,
-      prevKv: this.#random.below(3) === 0,
-      fragment: this.#random.below(3) === 0,
-      progressNotify: this.#random.below(3) === 0,
-    })
-    const record = { client: this.name, node, create, responses: [], ended: false }
-    this.#context.history.watches.push(record)
-    return record
-  }
-
-  /** The client stops reading now and then. */
-  #isWritable(sender: WatchSender): boolean {
-    if (sender.isBlocked) return false
-    if (this.#random.below(3) > 0) return true
-    this.#schedule(this.#random.longTailed(100, 40_000), () => {
-      this.#context.requestDrain()
-      if (this.#sender === sender) sender.drained()
-    })
-    return false
-  }
-
-  #onResponse(response: WatchResponse): void {
-    const { scheduler } = this.#context
-    const { watchId } = response
-    const interrupts = (this.#fragmenting ?? watchId) !== watchId
-    this.#fragmenting = response.fragment ? watchId : undefined
-    // A refusal has no watch ID. It answers the first create that has no response yet.
-    const isRefusal = watchId < 0 && response.created
-    const target = isRefusal
-      ? this.#records.findIndex(({ responses }) => responses.length === 0)
-      : watchId
-    this.#records.forEach((record, id) => {
-      const last = record.responses.at(-1)?.response
-      // A progress response for the entire stream covers the watchers that exist.
-      if (target === id || (target < 0 && last !== undefined && !last.canceled)) {
-        record.responses.push({ atUs: scheduler.nowUs, response, interrupts })
-      }
-    })
-    scheduler.note(this.name, 'told', response.header.revision + response.events.length)
-    if (!response.canceled || watchId !== 0) return
-    const stream = this.#stream
-    this.#startRevision = Math.max(response.compactRevision, this.#startRevision)
-    this.#schedule(this.#random.longTailed(100, 40_000), () => {
-      this.#context.requestDrain()
-      if (this.#stream === stream) this.#reconnect()
-    })
-  }
-
-  /** Periodically requests progress, cancels another watcher or closes the stream. */
-  #perturb(): void {
-    this.#schedule(500_000 + this.#random.below(4_000_000), () => this.#perturb())
-    if (this.#stream === undefined) return
-    this.#context.requestDrain()
-    const action = this.#random.below(4)
-    if (action > 1) this.#stream.progress()
-    else if (action === 1) this.#stream.cancel(this.#random.between(1, 3))
-    else this.#reconnect()
-  }
-
-  #reconnect(): void {
-    const [record] = this.#records
-    if (record === undefined || record.ended) return
-    for (const each of this.#records) each.ended = true
-    this.#sender?.close()
-    this.#sender = undefined
-    this.#stream?.close()
-    this.#stream = undefined
-    this.#connection = undefined
-    const created = record.responses.some(({ response }) => response.created)
-    if (created) this.#startRevision = Math.max(this.#startRevision, watchedUpTo(record) + 1)
-    this.#schedule(REOPEN_US, () => this.#open())
-  }
-
-  #schedule(delayUs: number, run: () => void): void {
-    this.#context.scheduler.after(delayUs, { node: this.name, kind: 'watcher' }, run)
   }
 }

@@ -214,6 +214,8 @@ export interface WorkloadSpec {
   readonly locks?: boolean
   /** If true, etcd's users and roles change, and decide access, alongside Chainfire's clients. */
   readonly etcdAuth?: boolean
+  /** If true, the nodes have small limits on Chainfire's requests, responses, watchers and waiting calls. */
+  readonly tightLimits?: boolean
   /** If true, an operator uses the Maintenance API, and one member's data is altered at the end. */
   readonly maintenance?: boolean
   /** Chainfire's quota. It needs `maintenance`, whose operator frees space. */

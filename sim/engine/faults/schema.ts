@@ -382,6 +382,11 @@ const workload = mapping<WorkloadSpec>({
     flag,
     "Keeps changing etcd's users and roles during the Chainfire workload",
   ),
+  tightLimits: optional(
+    'tight-limits',
+    flag,
+    "Gives the nodes small limits on Chainfire's requests, responses, watchers and waiting calls",
+  ),
   maintenance: optional(
     'maintenance',
     flag,

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeFrame, UnpooledFrames } from '../../../sim/chainfire/workload/watch-transport.ts'
 import type { WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
 import { WatchFrames } from '../../../src/api/chainfire/watch-frames.ts'
 import { WatchMemory, WatchSender } from '../../../src/api/chainfire/watch-sender.ts'
 import { response } from '../../../src/core/chainfire/watch/delivery.ts'
 import { bytes, text } from '../../support/requests.ts'
+import { decodeFrame, UnpooledFrames } from './watch-transport.ts'
 
 const HEADER = { revision: 2, term: 1 }
 const VALUE_BYTES = 100_000

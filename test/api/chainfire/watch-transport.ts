@@ -1,5 +1,5 @@
 /**
- * Stands in for the gRPC server under the production `WatchSender`, so that the checker sees the
+ * Stands in for the gRPC server under the production `WatchSender`, so that a test sees the
  * messages that a client would decode.
  */
 
