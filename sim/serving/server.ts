@@ -23,6 +23,7 @@ import type { NodeSpec } from '../../src/node/spec.ts'
 import type { ServerClock } from '../../src/rpc/clock.ts'
 import type { GrpcServer } from '../../src/rpc/grpc/server.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
+import { EPOCH_MS } from '../engine/world/clock.ts'
 import type { RunningShard, World } from '../engine/world/world.ts'
 
 /** What a suite may set on all servers of a run. */
@@ -96,7 +97,9 @@ export class Server {
     this.etcdAuth = gate
       ? undefined
       : createEtcdAuth(external, {
-          ...{ ...common, ...telemetry, clock, randomBytes },
+          ...{ ...common, ...telemetry, randomBytes },
+          // The wall clocks of simulated nodes can be further apart than a token lives.
+          clock: { ...clock, wallMs: () => EPOCH_MS + world.scheduler.nowUs / 1000 },
           secrets: spec.tokens.secrets,
           marker: node.authMarker,
           hasher: { hash: async (_, password, salt) => hashPassword(password, salt) },

@@ -18,7 +18,7 @@ import { toNumber } from '../limits.ts'
 import { DENIED, INVALID_TOKEN, NO_USER } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { ETCD_ERRORS } from './errors.ts'
-import { headerOf } from './membership.ts'
+import { checkReplica, headerOf } from './membership.ts'
 import type { WatchCreate } from './router/chainfire.ts'
 import { WatchFrames } from './watch-frames.ts'
 import { type Watch, WatchPermissions } from './watch-permissions.ts'
@@ -115,8 +115,22 @@ function watchHandler({
       }
       create(request, watch)
     }
+    const release = (): void => {
+      // The frames of an ended call would otherwise stay queued, uncounted, until the client reads.
+      if (sender.isBlocked) call.reset()
+      pacer.cancel(updateHold)
+      quota.close()
+      sender.close()
+      stream.close()
+    }
     return {
       message({ requestUnion: request }) {
+        const noReplica = checkReplica(membership)
+        if (noReplica) {
+          call.finish(noReplica)
+          release()
+          return
+        }
         if (request?.$case === 'createRequest') admit(request.value)
         else if (request?.$case === 'cancelRequest') stream.cancel(toNumber(request.value.watchId))
         else if (request?.$case === 'progressRequest') stream.progress()
@@ -132,14 +146,7 @@ function watchHandler({
       // A client that has half-closed the stream still receives events.
       halfClosed() {},
       drained: () => sender.drained(),
-      aborted() {
-        // The frames of an ended call would otherwise stay queued, uncounted, until the client reads.
-        if (sender.isBlocked) call.reset()
-        pacer.cancel(updateHold)
-        quota.close()
-        sender.close()
-        stream.close()
-      },
+      aborted: release,
     }
   }
 }

@@ -41,6 +41,10 @@ export interface WatchBatch {
 const RETRY_MS = 100
 const RESUMABLE_CODES = new Set<number>([status.UNAVAILABLE, status.INTERNAL])
 
+/** A stream that never started, for example because its login timed out, is `not-done` whatever its code. */
+const canResume = ({ code, outcome }: CallFailed): boolean =>
+  RESUMABLE_CODES.has(code) || outcome === 'not-done'
+
 /** Throws `CallFailed` if the watch is rejected or its revision was compacted. */
 export async function* watch(
   endpoints: Endpoints,
@@ -65,10 +69,7 @@ export async function* watch(
       }
     } catch (error) {
       if (hasEnded()) return
-      if (
-        !(error instanceof CallFailed && (RESUMABLE_CODES.has(error.code) || needsNewLogin(error)))
-      )
-        throw error
+      if (!(error instanceof CallFailed && (canResume(error) || needsNewLogin(error)))) throw error
     } finally {
       options.signal?.removeEventListener('abort', stream.cancel)
       stream.cancel()

@@ -28,7 +28,7 @@ import { keyValueOf } from '../kv-messages.ts'
 import { resultOf } from '../kv-service.ts'
 import { type LeaseCall, leaseAccess } from '../lease-access.ts'
 import { randomLeaseId } from '../lease-service.ts'
-import { headerOf } from '../membership.ts'
+import { checkReplica, headerOf } from '../membership.ts'
 import type { Header } from '../router/chainfire.ts'
 import { type Leader, Queues } from './queues.ts'
 import type { Candidate } from './requests.ts'
@@ -188,14 +188,14 @@ const electionService = ({ membership }: EtcdServiceDeps, calls: LockCalls): rea
       return leader instanceof Status ? leader : calls.leaderResponse(leader)
     },
 
-    observe: calls.waiting(({ name }, { stream, signal, drained }) => {
+    observe: calls.waiting(async ({ name }, { stream, signal, drained }) => {
       const report = async (leader: Leader): Promise<void> => {
         if (stream.send(calls.leaderResponse(leader))) return
         // The value stays in memory twice until the client reads it.
         const bytes = 2 * (leader.kv.key.length + leader.kv.value.length)
         if ((await calls.withMemory(bytes, drained)) || signal.aborted) stream.reset()
       }
-      return calls.queues(stream).observe(name, report, signal)
+      return checkReplica(membership) ?? calls.queues(stream).observe(name, report, signal)
     }),
 
     resign: {
