@@ -6,6 +6,7 @@
 
 import { type ClientLimits, ETCD_LIMITS } from '../../src/api/limits.ts'
 import { ScriptedClients } from '../clients/scripted.ts'
+import type { Observation } from '../engine/faults/call-results.ts'
 import type { Fault, KeyRequest, Schedule, ScriptedCall, Step } from '../engine/faults/schedule.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
@@ -29,8 +30,10 @@ import { observe, ScriptedRequests } from './workload/scripted.ts'
 import { ChainfireWorkload } from './workload/workload.ts'
 
 const REMOTE_ADDRESS = '192.0.2.1'
-/** In every run, a few events fill a stream's window, and a few slow streams fill the memory for watches. */
-const WATCH_LIMITS = { watchWindowBytes: 500, watchBufferBytes: 400 }
+/** In every run, a few events fill a stream's window. */
+const WATCH_LIMITS = { watchWindowBytes: 500 }
+/** A scripted call waits out the pause of its node. */
+const SCRIPTED_CALL = { retry: false, timeoutMs: 30_000 }
 /** These faults do not slow a node down, and do not make a call arrive late. */
 const HARMLESS: readonly Fault['kind'][] = ['call', 'idle', 'pause-client', 'lose-calls']
 /** The cluster has recovered this long after a step has ended. */
@@ -161,11 +164,14 @@ export class ChainfireSuite implements Suite {
   }
 
   /** Makes a single attempt at the node. */
-  async #perform({ client, request }: ScriptedCall, node: string) {
+  async #perform({ client, request }: ScriptedCall, node: string): Promise<Observation> {
+    if (!this.#world.node(node).up)
+      return { result: 'unavailable', reason: `${node} is not serving` }
+    this.#host.connectedClients.add(client)
     const caller = new Caller(this.#workload.context, client, { endpoints: [endpointOf(node)] })
     // The parser allows calls to actors only in other suites.
     const translated = this.#scriptedRequests.translate(request as KeyRequest)
-    const { outcome } = await caller.send(translated, { retry: false })
+    const { outcome } = await caller.send(translated, SCRIPTED_CALL)
     caller.close()
     await caller.sleep(0)
     return observe(outcome as NonNullable<typeof outcome>)
@@ -178,6 +184,8 @@ function tightLimits({ workload }: Schedule, random: RandomStream): Partial<Clie
     maxTxnOps: random.pick([4, 6, ETCD_LIMITS.maxTxnOps]),
     maxRequestBytes: workload.valueBytes + random.pick([400, 2000]),
     maxResponseBytes: random.pick([600, 6000, ETCD_LIMITS.maxResponseBytes]),
+    // Any other small limit would depend on the state of Node's buffer pool, which differs between runs.
+    watchBufferBytes: random.pick([0, ETCD_LIMITS.watchBufferBytes]),
     maxWatchers: random.pick([6, 10]),
     lockWaitBytes: random.pick([30_000, ETCD_LIMITS.lockWaitBytes]),
   }

@@ -4,7 +4,7 @@
 schedule: 1
 name: backups under faults
 seed: 1
-cluster: { nodes: 3, compact-entries: 50 }
+cluster: { nodes: 3, compact-entries: 20 }
 workload: { clients: 4, watchers: 0, keys: 8, operations: 1500, think-time: 40ms, backups: true }
 timeline:
   - at: 3s

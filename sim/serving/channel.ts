@@ -23,6 +23,8 @@ export interface ChannelOptions {
   readonly address: string
   readonly clock: ClientClock
   readonly random: RandomStream
+  /** Whether the client reaches a paused process, as one does that has connected before the pause. */
+  readonly reachesPaused: boolean
 }
 
 /** As in `src/client/connection.ts`. */
@@ -96,7 +98,8 @@ export class SimulatedChannel implements Channel {
     if (current && !current.server.isClosed && !current.server.shard.node.isStopping) return current
     const server = servers.accept(nodeAt(this.endpoint), random)
     // A paused process completes no handshake.
-    if (server === undefined || server.shard.node.paused) return undefined
+    if (server === undefined || (server.shard.node.paused && !this.#options.reachesPaused))
+      return undefined
     const { endpoint } = this
     const peer = { address, certificate: undefined, localEndpoint: endpoint }
     const windowBytes = random.pick(WINDOWS_BYTES)

@@ -22,6 +22,8 @@ const DEFAULT_ADDRESS = '127.0.0.1'
 export class SimulatedHost implements ClientHost {
   readonly servers: Servers
   readonly endpoints: readonly string[]
+  /** The clients that count as connected to every node from the start, so that their calls reach a paused node. */
+  readonly connectedClients = new Set<string>()
   readonly #sim: Simulation
   readonly #streams = new Map<string, RandomStream>()
   readonly #sharedChannels = new Map<string, Channel>()
@@ -61,7 +63,8 @@ export class SimulatedHost implements ClientHost {
     const clock = this.#clockOf(client)
     const { world } = this.#sim
     const random = this.random('channel', client)
-    const options = { world, servers: this.servers, client, address, clock, random }
+    const reachesPaused = this.connectedClients.has(client)
+    const options = { world, servers: this.servers, client, address, clock, random, reachesPaused }
     return { clock, openChannel: (endpoint) => new SimulatedChannel(endpoint, options) }
   }
 
