@@ -3,10 +3,13 @@
 # off and later crashes, and members catch up by snapshots.
 schedule: 1
 name: backups under faults
-seed: 1
+seed: 2
 cluster: { nodes: 3, compact-entries: 20 }
 workload: { clients: 4, watchers: 0, keys: 8, operations: 1500, think-time: 40ms, backups: true }
 timeline:
+  - at: 0s
+    for: 15s
+    slow-reads: { node: all, by: 10ms..100ms }
   - at: 3s
     for: 4s
     partition: { from: leader, to: rest }

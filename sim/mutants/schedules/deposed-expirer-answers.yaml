@@ -2,7 +2,7 @@
 # it, while the successor lets that lease expire.
 schedule: 1
 name: a deposed leader gets keep-alives
-seed: 45
+seed: 135
 workload: { clients: 3, watchers: 0, duration: 9s, think-time: 100ms }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }

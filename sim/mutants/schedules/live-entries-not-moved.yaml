@@ -1,9 +1,11 @@
+# A follower catches up on the system group in blocks of many entries. Chainfire's writes then push those blocks out of
+# their segments, before all nodes restart.
 schedule: 1
 name: live-entries-not-moved
-seed: 15
-cluster: { compact-entries: 60, keep-entries: 30 }
-workload: { clients: 12, keys: 24, operations: 351, duration: 6s, think-time: 200ms, value-size: 200B }
+seed: 2
+cluster: { compact-entries: 100, keep-entries: 10 }
+workload: { clients: 6, watchers: 0, duration: 5s, think-time: 60ms, value-size: 200B, tickets: true }
 timeline:
-  - { at: 2s, for: 2.5s, partition: { from: leader, to: rest } }
-  - { on: { mark: raft.conflict-truncated }, after: 5ms, crash: { node: trigger, restart: 200ms } }
+  - { at: 500ms, every: 1500ms, until: 4s, crash: { node: follower, restart: 700ms } }
+  - { at: 4800ms, crash: { node: all, restart: 200ms } }
 expect: { all-steps: false }
