@@ -48,7 +48,8 @@ export function generateChainfireSchedule(
   // An import needs an empty store, and no other client can write until it has ended.
   const { keys, thinkTimeUs } = base.workload
   const workload = { clients: 0, watchers: 0, keys, operations, thinkTimeUs, valueBytes: 0 }
-  return { ...base, workload: { ...workload, import: true } }
+  const timeline = base.timeline.filter(({ fault }) => fault.kind !== 'call')
+  return { ...base, timeline, workload: { ...workload, import: true } }
 }
 
 /** Adds the operator. One seed in three has a small quota. */

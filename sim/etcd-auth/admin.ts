@@ -68,6 +68,13 @@ export class Admin extends Caller {
     const role = this.oneIn(12) ? 'root' : random.pick(ROLES)
     const password = `password-${this.#calls.length}`
     const range = randomRange(random)
+    const granted = this.#calls.findLast(
+      ({ request }) => request.op === 'grant-permission',
+    )?.request
+    const permission =
+      granted && 'key' in granted
+        ? { role: granted.role, key: granted.key, rangeEnd: granted.rangeEnd }
+        : { role, ...range }
     const granting: AdminRequest[] = [
       { op: 'add-user', user, password: this.oneIn(12) ? NEVER_A_PASSWORD : password },
       { op: 'add-role', role },
@@ -79,7 +86,7 @@ export class Admin extends Caller {
       { op: 'change-password', user, password: this.oneIn(8) ? NO_PASSWORD : password },
       { op: 'delete-role', role },
       { op: 'revoke-role', user: anyUser, role },
-      { op: 'revoke-permission', role, ...range },
+      { op: 'revoke-permission', ...permission },
     ]
     const reading: AdminRequest[] = [
       { op: random.pick(['status', 'list-users', 'list-roles'] as const) },

@@ -332,6 +332,16 @@ export const CHAINFIRE = [
     edit('storage/values/large-values.ts', 'sparse.size === 0 ? undefined', 'sparse ? undefined'),
   ),
   mutant(
+    'watch-ends-with-login',
+    "the client's watch goes on after a login that has timed out",
+    edit('client/chainfire/watch.ts', " || outcome === 'not-done'", ''),
+  ),
+  mutant(
+    'store-accepts-watch',
+    'a node without a replica ends a watch, so that its client moves on',
+    edit('api/chainfire/watch-service.ts', 'if (noReplica) {', 'if (noReplica && false) {'),
+  ),
+  mutant(
     'backup-not-pinned',
     'a compaction keeps the versions that a running backup needs',
     edit(

@@ -13,7 +13,7 @@ export const PERMANENT_LEASE = 2n
 const IDLE_POLL_US = 150_000
 /** The least pause after a failure. Without it, a client without think time would spend the budget during one outage. */
 const BACKOFF_US = 10_000
-const BURST_CALLS = 12
+const BURST_CALLS = 6
 
 /** Returns the request to send, or else makes its own calls. */
 export type Operation = (client: Client) => Request | Promise<void>
@@ -36,7 +36,6 @@ export class Client extends Caller {
   async run(operations: readonly Operation[]): Promise<void> {
     const { spec, isIdle, takeOperation } = this.context
     const { thinkTimeUs, inFlight = 1 } = spec
-    const burst = inFlight > 1 ? BURST_CALLS : 1
     await this.sleep(this.random.below(50_000))
     for (let calls = 1; ; calls++) {
       while (isIdle() && !this.context.isStopped) await this.sleep(IDLE_POLL_US)
@@ -44,8 +43,9 @@ export class Client extends Caller {
       if (this.oneIn(40 * inFlight)) this.close()
       const request = this.random.pick(operations)(this)
       await (request instanceof Promise ? request : this.#call(request))
-      const pauseUs = calls % burst === 0 ? thinkTimeUs * burst * inFlight : 0
-      await this.sleep(this.random.longTailed(0, pauseUs * 16))
+      if (inFlight === 1) await this.sleep(this.random.longTailed(0, thinkTimeUs * 16))
+      else if (calls % BURST_CALLS > 0) await this.sleep(0)
+      else await this.sleep(this.random.between(0, 2 * thinkTimeUs * BURST_CALLS * inFlight))
     }
   }
 
