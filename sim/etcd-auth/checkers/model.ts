@@ -134,7 +134,7 @@ export const KEYS = ['a', 'b', 'c', 'd']
 /** One key from each interval that the bounds form. */
 const SAMPLES = KEYS.flatMap((key) => [key, `${key}-`])
 
-export const WRONG_LOGIN = 'authentication failed, invalid user ID or password'
+const WRONG_LOGIN = 'authentication failed, invalid user ID or password'
 export const [NO_USER, INVALID_TOKEN] = ['user name is empty', 'invalid auth token']
 export const ONLY_LOCAL = 'other machines are served only while authentication is enabled'
 

@@ -37,7 +37,7 @@ import {
 } from './requests.ts'
 
 /** With etcd's texts and codes. */
-export const QUEUE_ERRORS = {
+const QUEUE_ERRORS = {
   sessionExpired: new Status(Code.UNKNOWN, 'mutex: session is expired'),
   notLeader: new Status(Code.UNKNOWN, 'election: not leader'),
   noLeader: new Status(Code.UNKNOWN, 'election: no leader'),
