@@ -27,7 +27,7 @@ workload: { clients: 2, watchers: 0, duration: 5s, think-time: 100ms }
 timeline:
   - { at: 1s, for: 10ms, pause: { node: n1 } }
   - { at: 2s, for: 1500ms, stall-disk: { node: n1 } }
-expect: { latency: { max: 1s } }
+expect: { latency: { max: 500ms } }
 `,
   )
   const shrunk = await sim('shrink', 'slow.yaml', '--attempts', '20')
