@@ -18,6 +18,7 @@ import { endpointOf } from '../serving/server.ts'
 import { outcomeOf } from './workload/caller.ts'
 import { refusalOf } from './workload/history.ts'
 import type { Operator } from './workload/operator.ts'
+import { put } from './workload/requests.ts'
 
 const TIMEOUT_US = 120_000_000
 const POLL_US = 500_000
@@ -58,6 +59,9 @@ export class SilentCorruption implements Phase {
       return
     }
     const victim = world.randomness.stream('silent-corruption', '').pick(world.replicas)
+    // A large revision is stored apart from its row, so the last revision must be a small one.
+    while (!(await operator.write(put('fence', `last ${operator.nowUs}`))).outcome?.ok)
+      await operator.sleep(POLL_US)
     // Its rows are then complete and durable, and no compaction rewrites them.
     const options = { endpoint: endpointOf(victim.name) }
     while (!(await operator.listAlarms(options)).ok || !(await operator.defragment(options)).ok) {
