@@ -23,6 +23,7 @@ import type { NodeSpec } from '../../src/node/spec.ts'
 import type { ServerClock } from '../../src/rpc/clock.ts'
 import type { GrpcServer } from '../../src/rpc/grpc/server.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
+import { EPOCH_MS } from '../engine/world/clock.ts'
 import type { RunningShard, World } from '../engine/world/world.ts'
 
 /** What a suite may set on all servers of a run. */
@@ -46,6 +47,10 @@ const DEFAULT_ACCESS: Required<NonNullable<ServerSettings['access']>> = {
 
 export const endpointOf = (node: string): string => `${node}:2379`
 export const nodeAt = (endpoint: string): string => endpoint.slice(0, endpoint.indexOf(':'))
+
+/** Stands in for the real hash, which needs a thread pool and is slow on purpose. */
+export const hashPassword = (password: string, salt: Uint8Array): Uint8Array =>
+  hash('sha256', `${salt.join()} ${password}`, 'buffer')
 
 export class Server {
   readonly shard: RunningShard
@@ -92,13 +97,12 @@ export class Server {
     this.etcdAuth = gate
       ? undefined
       : createEtcdAuth(external, {
-          ...{ ...common, ...telemetry, clock, randomBytes },
+          ...{ ...common, ...telemetry, randomBytes },
+          // The wall clocks of simulated nodes can be further apart than a token lives.
+          clock: { ...clock, wallMs: () => EPOCH_MS + world.scheduler.nowUs / 1000 },
           secrets: spec.tokens.secrets,
           marker: node.authMarker,
-          // The real hash needs a thread pool, and is slow on purpose.
-          hasher: {
-            hash: async (_, password, salt) => hash('sha256', `${salt} ${password}`, 'buffer'),
-          },
+          hasher: { hash: async (_, password, salt) => hashPassword(password, salt) },
           baseGate: OPEN_GATE,
           namesUser: () => false,
           isRemote: ({ address }) => address !== '127.0.0.1',
