@@ -332,6 +332,11 @@ export const CHAINFIRE = [
     edit('storage/values/large-values.ts', 'sparse.size === 0 ? undefined', 'sparse ? undefined'),
   ),
   mutant(
+    'resumed-watch-is-created-again',
+    "a resumed watch does not report its new node's revision, which would look like progress",
+    edit('client/chainfire/watch.ts', '        if (batch.created && isCreated) continue\n', ''),
+  ),
+  mutant(
     'watch-ends-with-login',
     "the client's watch goes on after a login that has timed out",
     edit('client/chainfire/watch.ts', " || outcome === 'not-done'", ''),

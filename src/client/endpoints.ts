@@ -394,7 +394,8 @@ export class Endpoints {
         if (needsNewLogin(error) || isAnswered(error)) continue
         if (readyChannel !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
-        const movesOn = retries || (repeatable && RETRYABLE_CODES.has(error.code))
+        // A write that has timed out is not repeated, but the next one must not wait for the same stalled node.
+        const movesOn = retries || RETRYABLE_CODES.has(error.code)
         // When concurrent requests fail together, only the first one rotates the endpoint.
         if (movesOn && endpoint === undefined && channel === this.current()) this.rotate()
         if (!retries) return { maybeApplied, failure: error }

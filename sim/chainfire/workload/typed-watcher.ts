@@ -26,8 +26,7 @@ export async function followWatch(
         kv: pairIn(kv),
         prevKv: prevKv && pairIn(prevKv),
       }))
-      // The client reports each new stream as created.
-      if (!batch.created || responses.length === 0) add({ ...batch, events })
+      add({ ...batch, events })
       if (caller.oneIn(4)) await caller.sleep(caller.random.longTailed(100, 200_000))
     }
   } catch (error) {

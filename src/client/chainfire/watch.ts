@@ -33,7 +33,9 @@ export interface WatchEvent {
 
 /** One watch response. A progress notification has no events. */
 export interface WatchBatch {
+  /** Unless the batch is `created`, all events up to this revision have been delivered. */
   readonly revision: number
+  /** True for the first batch only. It has no events, and its revision is the store's when the watch began. */
   readonly created: boolean
   readonly events: readonly WatchEvent[]
 }
@@ -52,6 +54,7 @@ export async function* watch(
   options: WatchOptions,
 ): AsyncGenerator<WatchBatch, void, void> {
   let next = options.startRevision ?? 0
+  let isCreated = false
   let needsNewLogin = endpoints.loginCheck()
   const hasEnded = () => options.signal?.aborted || endpoints.isClosed
   while (!hasEnded()) {
@@ -63,6 +66,9 @@ export async function* watch(
         failIfEnded(stream.endpoint, response)
         if (response.created) needsNewLogin = endpoints.loginCheck()
         const batch = batchOf(response)
+        // A later stream is created at the node's current revision. A caller who took that for progress would skip events.
+        if (batch.created && isCreated) continue
+        isCreated = true
         // The first response fixes the resume point, so that a reconnect misses no events.
         if (!batch.created || next === 0) next = Math.max(next, batch.revision + 1)
         yield batch

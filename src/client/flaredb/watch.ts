@@ -150,8 +150,10 @@ export class Watch implements AsyncIterable<Change> {
 }
 
 /** Whether the watch can resume on another node. */
+/** A stream that never started, for example because its login timed out, is `not-done` whatever its code. */
 const canResume = (error: unknown): boolean =>
-  error instanceof StreamSilent || (error instanceof CallFailed && RESUMABLE_CODES.has(error.code))
+  error instanceof StreamSilent ||
+  (error instanceof CallFailed && (RESUMABLE_CODES.has(error.code) || error.outcome === 'not-done'))
 
 const RESUMABLE_CODES = new Set<number>([
   status.UNAVAILABLE,

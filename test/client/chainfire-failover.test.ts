@@ -1,4 +1,4 @@
-/** Tests that a watch of the Chainfire client goes on when its login times out, or when its node holds no keys. */
+/** Tests that the Chainfire client goes on when a login or a write times out, or when its node holds no keys. */
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
@@ -71,4 +71,15 @@ it('a store sends watchers and observers to another node', { timeout: 10_000 }, 
   const { fullName, methods } = ElectionDefinition
   const observed = raw.stream(fullName, methods.observe, { name: Buffer.from('e') })
   await assert.rejects(observed.responses().next(), { code: Code.UNAVAILABLE, message: /"store"/ })
+})
+
+it('the write after one that has timed out goes to another node', async (t) => {
+  const stalled = await openServerOn({ ...server.chainfire, write: () => new Promise(() => {}) })
+  const client = connect({ endpoints: [`127.0.0.1:${stalled.port}`, server.endpoint] })
+  t.after(() => {
+    client.close()
+    return stalled.close()
+  })
+  await assert.rejects(client.kv.put('k', 'v', { timeoutMs: 300 }), { outcome: 'unknown' })
+  await client.kv.put('k', 'v', { timeoutMs: 5000 })
 })
