@@ -175,10 +175,10 @@ export const isBefore = (id: string, end: string): boolean => end === '' || id <
 /** For a range that starts inside `prefix`: whether it also ends inside it. */
 function endsWithinPrefix(end: string, kind: string, prefix: string): boolean {
   if (prefix === '') return true
-  if (end === '') return false
   if (end.startsWith(prefix)) return true
+  // No ID follows a prefix such as `\xff`, so a range without an end stays inside it.
   const after = afterPrefix(kind, prefix)
-  return after === undefined || end <= after
+  return after === undefined || (end !== '' && end <= after)
 }
 
 /** The smallest ID after all IDs with this prefix, by code units; undefined if there is none. */

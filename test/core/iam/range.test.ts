@@ -192,3 +192,12 @@ describe('a key range', () => {
     assert.ok(allowed > 100, `${allowed} were allowed`)
   })
 })
+
+it('a range without an end lies within a prefix that no key follows', () => {
+  const tenancy = new Tenancy([
+    { id: 'acme/last', title: '', resources: ['key/\\xff*'] },
+    { id: 'acme/web', title: '', resources: ['key/web/*'] },
+  ])
+  assert.equal(tenancy.withProject({ kind: 'key', id: '\xff', end: '' }).project, 'last')
+  assert.equal(tenancy.withProject({ kind: 'key', id: 'web/', end: '' }).project, undefined)
+})
