@@ -79,8 +79,9 @@ export class TokenCluster {
     return new TokenNode(store, this, secrets)
   }
 
-  policy: TokenPolicy = {
+  policy: TokenPolicy & { isCutOff: boolean } = {
     isFresh: true,
+    isCutOff: false,
     isActive: ({ kind, id }) => !this.disabled.has(`${kind}/${id}`),
     isAllowed: ({ principal, scope }, action, resource) =>
       scope === '' &&

@@ -10,6 +10,7 @@ import type { AuthorizationRequest, Decision } from '../../core/iam/types.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { Caller } from './gate.ts'
+import type { RequiredAccess } from './rule.ts'
 
 export interface GateAudit {
   /** Returns false if the audit buffer is full, in which case the call must be rejected. */
@@ -57,6 +58,25 @@ export function decisionRecord(
     revision,
     source: context.sourceIp ?? '',
     details: { method: `${method.service}/${method.name}` },
+  }
+}
+
+/** For a call that the gate has admitted, and that its handler has denied by the rules for granting. */
+export function refusalRecord(
+  call: InterceptedCall,
+  { principal }: Caller,
+  { action, resource }: RequiredAccess,
+  reason: string,
+  nowMs: number,
+): AuditRecord {
+  return {
+    ...authnRecord(call, nowMs),
+    kind: 'authz',
+    principal,
+    action,
+    resource: { ...resource, id: truncate(resource.id) },
+    outcome: 'denied',
+    reason: truncate(reason),
   }
 }
 

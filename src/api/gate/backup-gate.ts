@@ -33,7 +33,11 @@ const awaitLastKnown = (poller: PolicyCache['poller']): Promise<boolean> =>
 export function iamBackupGate(policy: PolicyCache, deps: Omit<IamGateDeps, 'policy'>): Gate {
   const { poller } = policy
   const lastKnown = {
-    poller,
+    poller: {
+      listen: poller.listen.bind(poller),
+      // Without a quorum, the last known policy is final, also for a denial.
+      refresh: (done: (isCurrent: boolean) => void) => poller.refresh(() => done(true)),
+    },
     locate: policy.locate.bind(policy),
     get snapshot() {
       return policy.snapshot ?? (poller.changes === undefined ? undefined : policy.records.snapshot)

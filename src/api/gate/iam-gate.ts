@@ -1,7 +1,7 @@
 /**
  * The gate for `access: iam`. It authenticates the caller, checks each required permission against
  * this node's copy of the policy, and applies the per-principal rate limit. If the policy is stale,
- * calls fail with UNAVAILABLE rather than PERMISSION_DENIED.
+ * or cannot be refreshed before a denial, calls fail with UNAVAILABLE rather than PERMISSION_DENIED.
  */
 
 import { must } from '../../base/assert.ts'
@@ -147,7 +147,9 @@ export class IamGate implements Gate, Authorizer {
       const status = decide instanceof Status ? decide : decide(required)
       if (status === UNCONFIRMED) {
         const refreshed = new Promise((done) => this.#policy.poller.refresh(done))
-        return this.#waiting.decideAfter(call, refreshed, () => this.admit(call, request, true))
+        return this.#waiting.decideAfter(call, refreshed, (isCurrent) =>
+          isCurrent ? this.admit(call, request, true) : complete(STALE_POLICY),
+        )
       }
       const rejection = this.#recordMetrics(status, startMs) ?? this.#checkRateLimit(call)
       // A rejection would end a watch or all renewals, so a stream is slowed down instead.
@@ -301,6 +303,7 @@ export class IamGate implements Gate, Authorizer {
     if (required.length === 0) {
       return audited(() => authenticatedRecord(call, caller, nowMs)) ? undefined : AUDIT_FULL
     }
+    const records: (() => AuditRecord)[] = []
     for (const access of required) {
       const query = this.#toRequest(call, access, nowMs)
       const decision = decide(snapshot, query)
@@ -309,8 +312,10 @@ export class IamGate implements Gate, Authorizer {
         this.#audit.recordDenied(decisionRecord(call, query, decision))
         return permissionDenied(call, query, access.target)
       }
-      if (!audited(() => decisionRecord(call, query, decision), access.unsampled)) return AUDIT_FULL
+      records.push(() => decisionRecord(call, query, decision))
     }
+    // Nothing is recorded as allowed until the whole request is.
+    if (!records.every((record, i) => audited(record, required[i]?.unsampled))) return AUDIT_FULL
     return undefined
   }
 

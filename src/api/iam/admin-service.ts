@@ -15,9 +15,11 @@ import {
   IamAdminDefinition,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
+import type { GateAudit } from '../access/audit-records.ts'
 import { grantorOf } from '../access/gate.ts'
 import {
   auditInfoOf,
+  auditRefusal,
   catchInvalidField,
   changeErrorStatus,
   invalid,
@@ -34,7 +36,11 @@ import { encodeRecord } from './state/policy-rows.ts'
 const PAGE_BYTES = 256 * 1024
 const MAX_REASON_LENGTH = 1_000
 
-export function adminService(policy: PolicyCache, randomBytes: RandomBytes): readonly Method[] {
+export function adminService(
+  policy: PolicyCache,
+  audit: GateAudit | undefined,
+  randomBytes: RandomBytes,
+): readonly Method[] {
   return service(IamAdminDefinition, {
     async get({ kind, id }) {
       if (!isRecordKind(kind)) return invalid('kind', `unknown record kind ${JSON.stringify(kind)}`)
@@ -102,7 +108,11 @@ export function adminService(policy: PolicyCache, randomBytes: RandomBytes): rea
           auditInfo: changeAuditInfo(request, parsed, call),
           author: grantorOf(call),
         })
-        if (!outcome.ok) return changeErrorStatus(outcome)
+        if (!outcome.ok) {
+          const access = operations.flatMap(accessForOperation)[outcome.operation ?? 0]
+          auditRefusal(audit, call, access, outcome.problem)
+          return changeErrorStatus(outcome)
+        }
         const records = outcome.draft.changes.flatMap(({ after }) =>
           after === undefined ? [] : [wireRecord(after, outcome.revision)],
         )

@@ -40,6 +40,7 @@ import {
   wireHeldPermission,
 } from './authz-requests.ts'
 import {
+  auditRefusal,
   catchInvalidField,
   changeErrorStatus,
   invalid,
@@ -188,7 +189,10 @@ export function authzService(
           grantorOf(call),
           call.clock.wallMs(),
         )
-        if (!validated.ok) return changeErrorStatus(validated)
+        if (!validated.ok) {
+          auditRefusal(audit, call, targets[validated.operation ?? 0], validated.problem)
+          return changeErrorStatus(validated)
+        }
         const simulated = policy.records.preview(validated.draft)
         const before = parser.parseAll('questions', questions)
         if (before instanceof Status) return before

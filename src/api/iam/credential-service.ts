@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { type Outcome, success } from '../../core/iam/outcome.ts'
+import { failure, type Outcome, success } from '../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import {
   checkIssuer,
@@ -28,11 +28,23 @@ import {
   IamCredentialsDefinition,
   type Issuer,
 } from '../../rpc/proto/iam/v1/token.ts'
+import type { GateAudit } from '../access/audit-records.ts'
 import { type Caller, callerOf } from '../access/gate.ts'
-import { auditInfoOf, catchInvalidField, statusOf } from './handler-support.ts'
+import { onSystem, type RequiredAccess } from '../access/rule.ts'
+import { auditInfoOf, auditRefusal, catchInvalidField, statusOf } from './handler-support.ts'
+import { onPrincipal } from './rules.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import type { TokenComponents } from './tokens/components.ts'
 import type { CreatedCredential, Credentials } from './tokens/credentials.ts'
+
+interface Deps {
+  readonly tokens: TokenComponents
+  readonly policy: PolicyCache
+  /** Undefined with `access: open`. */
+  readonly audit: GateAudit | undefined
+}
+
+const ENDED_CREDENTIAL = failure('denied', 'the credential you use has expired or was revoked')
 
 function parsePrincipalField(text: string): PrincipalRef {
   const principal = parseSubject(text)
@@ -99,16 +111,21 @@ const wireIssuer = ([id, record]: readonly [string, IssuerRecord]): Issuer => ({
   ...record,
 })
 
-export function credentialService(tokens: TokenComponents, policy: PolicyCache): readonly Method[] {
+export function credentialService(
+  tokens: TokenComponents,
+  policy: PolicyCache,
+  audit: GateAudit | undefined,
+): readonly Method[] {
+  const deps = { tokens, policy, audit }
   const { credentials, issuers, revoker } = tokens
   const checkMayRevoke = (principal: string, action: string, call: Call) =>
-    checkCaller(call, policy, (records, grantor) =>
+    checkCaller(call, deps, onPrincipal(action)({ principal }), (records, grantor) =>
       checkRevocation(records, grantor, parsePrincipalField(principal), action),
     )
   return service(IamCredentialsDefinition, {
     createCredential: (request, call) =>
       catchInvalidField(async () => {
-        const created = await create(request, call, tokens, policy)
+        const created = await create(request, call, deps)
         if (!created.ok) return statusOf(created.problem)
         return { id: created.value.id, secret: created.value.secret ?? '' }
       }),
@@ -140,8 +157,11 @@ export function credentialService(tokens: TokenComponents, policy: PolicyCache):
 
     putIssuer: (request, call) =>
       catchInvalidField(async () => {
-        const checked = await checkCaller(call, policy, (records, grantor) =>
-          checkIssuer(records, grantor, request.id),
+        const checked = await checkCaller(
+          call,
+          deps,
+          onSystem('iam:issuer:update')(request),
+          (records, grantor) => checkIssuer(records, grantor, request.id),
         )
         if (!checked.ok) return statusOf(checked.problem)
         const auditInfo = auditInfoOf('iam:issuer:update', `issuer/${request.id}`, call)
@@ -167,14 +187,15 @@ const toEmptyResponse = (outcome: Outcome<undefined>): Status | Record<string, n
 async function create(
   { principal: subject, label, ...request }: CreateCredentialRequest,
   call: Call,
-  { credentials }: TokenComponents,
-  policy: PolicyCache,
+  deps: Deps,
 ): Promise<Outcome<CreatedCredential>> {
+  const { credentials } = deps.tokens
   const principal = parsePrincipalField(subject)
   const scope = parseScopeField(request.scope)
   const publicKey = await parsePublicKey(request.publicKey)
   const requested = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
-  const checked = await checkCaller(call, policy, (records, grantor) =>
+  const access = onPrincipal('iam:credential:create')({ principal: subject })
+  const checked = await checkCaller(call, deps, access, (records, grantor) =>
     checkNewCredential(records, grantor, requested, presentedBy(grantor, credentials)),
   )
   if (!checked.ok) return checked
@@ -193,10 +214,14 @@ function presentedBy(caller: Caller, credentials: Credentials): PresentedCredent
   }
 }
 
-/** Runs a check of the caller against the newest policy. With `access: open` there is no caller to check. */
+/**
+ * Runs a check of the caller against the newest policy, and audits a denial under `access`. With `access: open` there is no
+ * caller to check.
+ */
 async function checkCaller(
   call: Call,
-  policy: PolicyCache,
+  { tokens, policy, audit }: Deps,
+  [access]: readonly RequiredAccess[],
   check: (records: RecordSource, grantor: Grantor & Caller) => Outcome<undefined>,
 ): Promise<Outcome<undefined>> {
   const refreshed = await policy.newest()
@@ -204,10 +229,15 @@ async function checkCaller(
   const caller = callerOf(call)
   if (caller === undefined) return success(undefined)
   const { records } = policy
-  return check(records, {
-    ...caller,
+  const context = {
     snapshot: records.snapshot,
     nowMs: call.clock.wallMs(),
     sourceIp: call.peer.address,
-  })
+  }
+  // The gate may have used older records. A thief could otherwise trade a revoked key for one that the revocation misses.
+  const checked = tokens.authenticator.hasEnded(call, caller)
+    ? ENDED_CREDENTIAL
+    : check(records, { ...caller, ...context })
+  if (!checked.ok) auditRefusal(audit, call, access, checked.problem)
+  return checked
 }

@@ -11,7 +11,9 @@ import { policyRecordOf } from '../../formats/iam/records.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { type GateAudit, refusalRecord } from '../access/audit-records.ts'
 import { callerOf } from '../access/gate.ts'
+import type { RequiredAccess } from '../access/rule.ts'
 import { toNumber } from '../limits.ts'
 
 export const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
@@ -103,6 +105,18 @@ export const changeErrorStatus = ({
   operation,
 }: Extract<ChangeOutcome, { readonly ok: false }>): Status =>
   statusOf(problem, operation === undefined ? '' : `operations[${operation}]`)
+
+/** Records an attempt to grant more than the caller may. The gate has seen only an allowed call. Other problems are not recorded. */
+export function auditRefusal(
+  audit: GateAudit | undefined,
+  call: Call,
+  access: RequiredAccess | undefined,
+  { reason, text }: Problem,
+): void {
+  const caller = callerOf(call)
+  if (reason === 'denied' && caller !== undefined && access !== undefined)
+    audit?.recordDenied(refusalRecord(call, caller, access, text, call.clock.wallMs()))
+}
 
 export const auditInfoOf = (
   action: string,

@@ -75,7 +75,7 @@ const POLICY_RULES = [
  * `service-account/ci`. A malformed principal is left for the handler to reject with a precise
  * error.
  */
-const onPrincipal =
+export const onPrincipal =
   (action: string) =>
   ({ principal }: { readonly principal: string }): readonly RequiredAccess[] => {
     const slash = principal.indexOf('/')

@@ -25,9 +25,9 @@ export interface IamDeps {
 
 export const iamServices = (deps: IamDeps): readonly (readonly Method[])[] => [
   authzService(deps.policy, deps.audit, deps.tokens.randomBytes),
-  adminService(deps.policy, deps.tokens.randomBytes),
+  adminService(deps.policy, deps.audit, deps.tokens.randomBytes),
   tokenService(deps.tokens),
-  credentialService(deps.tokens, deps.policy),
+  credentialService(deps.tokens, deps.policy, deps.audit),
   ...(deps.audit === undefined ? [] : [auditService(deps.audit)]),
 ]
 

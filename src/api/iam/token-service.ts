@@ -50,7 +50,6 @@ async function issue(
   tokens: TokenComponents,
   source: string,
 ): Promise<Outcome<TokenGrant>> {
-  const { federation } = tokens
   const service = tokens.serviceFor(source)
   const issueForCredential = async (credential: ClientCredential): Promise<Outcome<TokenGrant>> => {
     const client = await service.authenticate(credential)
@@ -63,10 +62,8 @@ async function issue(
       return issueForCredential({ assertion: proof.value })
     case 'refreshToken':
       return service.refresh(proof.value, scope)
-    case 'outsideToken': {
-      const principal = await federation.authenticate(proof.value)
-      return principal.ok ? service.issueForFederated(principal.value, scope) : principal
-    }
+    case 'outsideToken':
+      return service.issueForIdToken(proof.value, scope)
     case undefined:
       return failure('invalid', 'is required', 'proof')
   }

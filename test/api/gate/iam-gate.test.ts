@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import { ALL_KEYS, onKeys } from '../../../src/api/chainfire/rules.ts'
-import { IamGate } from '../../../src/api/gate/iam-gate.ts'
+import { IamGate, STALE_POLICY } from '../../../src/api/gate/iam-gate.ts'
 import type { RecordListener } from '../../../src/api/iam/state/change-poller.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
@@ -99,6 +99,48 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
   assert.equal(await gate.admit(callAs('ada'), RANGE), undefined)
   assert.match(JSON.stringify(await gate.admit(callAs('eve'), RANGE)), /permission denied/)
   assert.equal(denials.length, 1)
+})
+
+it('a call is sent to another node, and not denied, if the policy cannot be refreshed', async () => {
+  const gate = new IamGate({
+    clock: SERVER_CLOCK,
+    policy: { snapshot, locate, poller: { listen() {}, refresh: (done) => done(false) } },
+    authenticator: trustingAuthenticator,
+    audit: { recordAllowed: () => true, recordDenied() {} },
+    meter: NOOP_METER,
+    kinds: new Map(),
+    callsPerSecond: () => 0,
+  })
+  assert.equal(await gate.admit(callAs('eve'), RANGE), STALE_POLICY)
+})
+
+it('a denied request leaves no audit record of the permissions that its caller does have', async () => {
+  const outcomes: string[] = []
+  const guardrail = {
+    id: 'no-reads',
+    scope: {},
+    kind: 'deny',
+    permissions: [{ actions: ['chainfire:kv:read'], resources: ['*'] }],
+  } as const
+  const gate = new IamGate({
+    clock: SERVER_CLOCK,
+    policy: {
+      snapshot: new Snapshot({ ...records, guardrails: [guardrail] }),
+      locate,
+      poller: { listen() {}, refresh: (done) => done(true) },
+    },
+    authenticator: trustingAuthenticator,
+    audit: {
+      recordAllowed: (createRecord) => outcomes.push(createRecord().outcome) > 0,
+      recordDenied: ({ outcome }) => void outcomes.push(outcome),
+    },
+    meter: NOOP_METER,
+    kinds: new Map(),
+    callsPerSecond: () => 0,
+  })
+  const call = { ...callAs('ada'), method: { service: 'etcdserverpb.KV', name: 'Put' } }
+  await gate.admit(call, { key: RANGE.key, prevKv: true, lease: 0n })
+  assert.deepEqual(outcomes, ['denied'])
 })
 
 it('requests that wait for authentication are limited, and leave room for trusted connections', async () => {

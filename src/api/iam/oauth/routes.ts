@@ -32,7 +32,7 @@ const TOKEN_TYPE = 'urn:ietf:params:oauth:token-type'
 const ACCESS_TOKEN = `${TOKEN_TYPE}:access_token`
 const EXTERNAL_TOKEN_TYPES = [`${TOKEN_TYPE}:id_token`, `${TOKEN_TYPE}:jwt`]
 
-export interface GrantContext extends Pick<TokenComponents, 'federation'> {
+export interface GrantContext {
   readonly service: AuditedTokenService
 }
 
@@ -60,11 +60,7 @@ export const GRANTS: Readonly<Record<string, GrantHandler>> = {
   refresh_token: async (form, { service }) =>
     unwrap(await service.refresh(requireParam(form, 'refresh_token'), scopeParam(form))),
 
-  'urn:ietf:params:oauth:grant-type:token-exchange': async (
-    form,
-    { service, federation },
-    client,
-  ) => {
+  'urn:ietf:params:oauth:grant-type:token-exchange': async (form, { service }, client) => {
     const token = requireParam(form, 'subject_token')
     const type = requireParam(form, 'subject_token_type')
     if (form.has('actor_token')) {
@@ -74,8 +70,7 @@ export const GRANTS: Readonly<Record<string, GrantHandler>> = {
       )
     }
     if (EXTERNAL_TOKEN_TYPES.includes(type)) {
-      const principal = unwrap(await federation.authenticate(token))
-      return unwrap(await service.issueForFederated(principal, scopeParam(form)))
+      return unwrap(await service.issueForIdToken(token, scopeParam(form)))
     }
     if (type !== ACCESS_TOKEN || !looksLikeJwt(token)) {
       throw new OAuthError(
@@ -104,7 +99,7 @@ export const oauthRoutes = (tokens: TokenComponents): HttpRoutes => ({
       throw new OAuthError('unsupported_grant_type', `grant_type must be one of ${known}`)
     }
     const service = tokens.serviceFor(request.socket.remoteAddress)
-    const context = { federation: tokens.federation, service }
+    const context = { service }
     return tokenResponse(
       await grant(form, context, (action) => authenticateClient(request, form, service, action)),
     )

@@ -50,6 +50,7 @@ export class ChangePoller {
   readonly #listeners: RecordListener[] = []
   #lastChange: number | undefined
   #confirmedMs = Number.NEGATIVE_INFINITY
+  #hasFailed = false
   #polling = false
   /** The poll in progress reads without a quorum, so it confirms nothing. */
   #isUnconfirmed = false
@@ -69,6 +70,11 @@ export class ChangePoller {
   /** Every change acknowledged before this monotonic time has been reported. */
   get confirmedMs(): number {
     return this.#confirmedMs
+  }
+
+  /** Whether the latest poll has failed, so that waiting for it has brought nothing new. */
+  get hasFailed(): boolean {
+    return this.#hasFailed
   }
 
   /** The number of the last reported change; undefined until a full load completes. */
@@ -186,6 +192,7 @@ export class ChangePoller {
       return
     }
     this.#confirmedMs = startMs
+    this.#hasFailed = false
     const ready = this.#waiters.filter(({ sinceMs }) => sinceMs <= startMs)
     this.#waiters = this.#waiters.filter(({ sinceMs }) => sinceMs > startMs)
     this.#scheduleNextPoll()
@@ -194,6 +201,7 @@ export class ChangePoller {
   }
 
   #onFailed(): void {
+    this.#hasFailed = true
     this.#isUnconfirmed = !this.#isUnconfirmed && this.#waiters.some((each) => each.acceptsStale)
     if (this.#isUnconfirmed) {
       this.#readChanges()

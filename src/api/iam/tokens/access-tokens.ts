@@ -86,7 +86,8 @@ export class TokenMinter {
     // Read before any wait, or the token could escape a revocation of the caller's credential.
     const [cachedEpoch = 0, ...actorEpochs] = epochsOf(cache, subjectOf(principal), actor)
     const epochs = [Math.max(cachedEpoch, spec.epoch ?? 0), ...actorEpochs]
-    if (!(await isActiveNow(this.#deps, principal))) return INACTIVE_PRINCIPAL
+    if (!(await isActiveNow(this.#deps, principal)))
+      return this.#deps.policy.isCutOff ? STALE_POLICY : INACTIVE_PRINCIPAL
     const signer = await this.#keyring.signer(now.value)
     if (!signer.ok) return signer
     const iat = Math.floor(now.value / 1000)

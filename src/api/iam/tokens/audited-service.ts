@@ -9,6 +9,7 @@ import type { FailedLogins } from '../../../core/iam/rate-limiter.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { ClientAuthenticator } from './client-authenticator.ts'
+import type { Federation } from './federation.ts'
 import type { ExchangeOptions, OAuthClient, TokenGrant, TokenService } from './service.ts'
 
 export interface TokenEvent {
@@ -38,6 +39,7 @@ export type ClientCredential =
 export interface AuditedTokenServiceDeps {
   readonly service: TokenService
   readonly clients: ClientAuthenticator
+  readonly federation: Pick<Federation, 'authenticate'>
   readonly failures: FailedLogins
   readonly clock: Clock
   readonly meter: Meter
@@ -82,15 +84,12 @@ export class AuditedTokenService {
     return this.#record('iam:token:issue', client.principal, grant)
   }
 
-  async issueForFederated(
-    principal: PrincipalRef,
-    requestedScope: string,
-  ): Promise<Outcome<TokenGrant>> {
-    return this.#record(
-      'iam:token:issue',
-      principal,
-      await this.#service.issueForFederated(principal, requestedScope),
-    )
+  /** Starts a session for the subject of an external issuer's ID token. */
+  async issueForIdToken(token: string, requestedScope: string): Promise<Outcome<TokenGrant>> {
+    const subject = await this.#deps.federation.authenticate(token)
+    if (!subject.ok) return this.#record<TokenGrant>('iam:token:issue', undefined, subject)
+    const grant = await this.#service.issueForFederated(subject.value, requestedScope)
+    return this.#record('iam:token:issue', subject.value, grant)
   }
 
   async refresh(token: string, requestedScope: string): Promise<Outcome<TokenGrant>> {

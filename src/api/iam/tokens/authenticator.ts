@@ -103,6 +103,16 @@ export class TokenAuthenticator implements Authenticator {
       : this.#countFailure(result)
   }
 
+  /** Whether the token or API key of an admitted call has ended, by the records that this thread has now. */
+  hasEnded({ fields }: CallCredentials, caller: Caller): boolean {
+    const token = this.#streamTokens.get(caller)
+    if (token !== undefined) return !this.#deps.verifier.isStillValid(token.claims)
+    return (
+      caller.method === 'api-key' &&
+      this.#authenticateKey(bearerCredentialOf(fields) ?? '') === undefined
+    )
+  }
+
   #countFailure(result: Caller | Status): Caller | Status {
     if (result instanceof Status) this.#deps.meter.count('plasma_iam_callers_refused_total')
     return result
@@ -134,7 +144,7 @@ export class TokenAuthenticator implements Authenticator {
     meter.count(SIGNATURE_CHECKS)
     const claims = await verifier.verify(token, issuer)
     const principal = claims && parseSubject(claims.sub)
-    if (claims === undefined || principal === undefined) return INVALID_TOKEN
+    if (claims === undefined || principal === undefined) return this.#unknownCredential()
     // The keys may have been replaced during the verification.
     const kid = headerOf(token, MAX_TOKEN_LENGTH)?.kid
     if (!verifier.hasKey(kid)) return INVALID_TOKEN
@@ -155,7 +165,12 @@ export class TokenAuthenticator implements Authenticator {
   /** The key may have just been created on another node. */
   async #authenticateNewKey(text: string): Promise<Caller | Status> {
     await this.#deps.catchUp()
-    return this.#authenticateKey(text) ?? INVALID_TOKEN
+    return this.#authenticateKey(text) ?? this.#unknownCredential()
+  }
+
+  /** Rejects a credential that has not become valid by catching up. */
+  #unknownCredential(): Status {
+    return this.#deps.policy.isCutOff ? STALE_POLICY_STATUS : INVALID_TOKEN
   }
 
   #authenticateKey(text: string): Caller | undefined {
@@ -182,7 +197,9 @@ export class TokenAuthenticator implements Authenticator {
     if (!policy.isActive(principal)) {
       if (isFinal) return noCredentialStatus(call.fields)
       // The principal may have just been created on another node.
-      return catchUp().then(() => this.#authenticateCertificate(call, true))
+      return catchUp().then(() =>
+        policy.isCutOff ? STALE_POLICY_STATUS : this.#authenticateCertificate(call, true),
+      )
     }
     const caller = memoize(
       this.#byCertificate,

@@ -105,6 +105,7 @@ export class ClientAuthenticator {
   }
 
   #reject(): Outcome<OAuthClient> {
+    if (this.#deps.policy.isCutOff) return STALE_POLICY
     this.#deps.meter.count('plasma_iam_callers_refused_total')
     return INVALID_CREDENTIAL
   }

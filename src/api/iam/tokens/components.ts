@@ -58,7 +58,7 @@ export class TokenComponents {
     this.revoker = revoker
     this.authenticator = new TokenAuthenticator({ ...deps, verifier, keyring, credentials })
     const { isActive, isAllowed } = deps.policy
-    const lastKnown = { ...deps, policy: { isActive, isAllowed, isFresh: true } }
+    const lastKnown = { ...deps, policy: { isActive, isAllowed, isFresh: true, isCutOff: false } }
     this.lastKnownAuthenticator = new TokenAuthenticator({
       ...lastKnown,
       verifier: new TokenVerifier(lastKnown, keyring),
@@ -78,9 +78,9 @@ export class TokenComponents {
 
   /** Returns the token service for a client at this address. */
   serviceFor(source: string | undefined): AuditedTokenService {
-    const { service, clients } = this
+    const { service, clients, federation } = this
     return new AuditedTokenService(
-      { ...this.#deps, service, clients, failures: this.#failures },
+      { ...this.#deps, service, clients, federation, failures: this.#failures },
       source ?? '',
     )
   }
@@ -143,6 +143,9 @@ const tokenPolicy = (
 ): TokenPolicy => ({
   get isFresh() {
     return policy.snapshot !== undefined
+  },
+  get isCutOff() {
+    return policy.poller.hasFailed || policy.snapshot === undefined
   },
   isActive: (principal) =>
     isActive(policy.records, principal) &&

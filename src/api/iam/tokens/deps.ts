@@ -13,7 +13,7 @@ export interface TokenDeps {
   readonly cache: TokenCache
   /**
    * Resolves once the cache has all earlier writes. It waits for a regular poll, so it adds no
-   * load.
+   * load. It resolves to false if that poll fails.
    */
   readonly catchUp: () => Promise<unknown>
   readonly policy: TokenPolicy
@@ -42,6 +42,11 @@ export interface ScopedPrincipal {
 export interface TokenPolicy {
   /** False if the policy is not loaded or is too stale. */
   readonly isFresh: boolean
+  /**
+   * True if the last attempt to catch up has failed. A credential that this node does not know may then be valid, so the
+   * client must be sent to another node instead of being rejected.
+   */
+  readonly isCutOff: boolean
   /** Whether the principal exists and is enabled. */
   isActive(principal: PrincipalRef): boolean
   /** Decides a request within the credential's scope. */

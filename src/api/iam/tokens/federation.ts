@@ -5,7 +5,7 @@ import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { federatedPrincipal } from '../../../core/iam/token/federation.ts'
 import type { IssuerRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import type { TokenDeps } from './deps.ts'
+import { STALE_POLICY, type TokenDeps } from './deps.ts'
 import { unverifiedIssuerOf } from './id-token.ts'
 import { FAULTS, IssuerKeys } from './issuer-keys.ts'
 import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
@@ -30,7 +30,7 @@ export class Federation {
     const issuer = unverifiedIssuerOf(token)
     if (issuer === undefined) return failure('denied', `the token ${FAULTS.malformed}`)
     // The issuer may have just been registered on another node.
-    if (cache.findIssuer(issuer) === undefined) await catchUp()
+    if (cache.findIssuer(issuer) === undefined && (await catchUp()) === false) return STALE_POLICY
     const found = cache.findIssuer(issuer)
     if (found === undefined) return UNKNOWN_ISSUER
     const [id, record] = found

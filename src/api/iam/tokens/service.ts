@@ -114,7 +114,8 @@ export class TokenService {
     if (!policy.isFresh) return STALE_POLICY
     const claims = await this.#verifySubjectToken(token, client)
     const principal = claims && parseSubject(claims.sub)
-    if (claims === undefined || principal === undefined) return INVALID_SUBJECT_TOKEN
+    if (claims === undefined || principal === undefined)
+      return policy.isCutOff ? STALE_POLICY : INVALID_SUBJECT_TOKEN
     const self = subjectOf(client.principal)
     const actor = self === claims.sub ? undefined : self
     const { kind, id } = principal
@@ -143,7 +144,7 @@ export class TokenService {
 
   /** Possession of a token suffices to revoke it. An invalid token is not an error (RFC 7009). */
   async revoke(token: string): Promise<Outcome<undefined>> {
-    const { minter, verifier, revoker, sessions } = this.#deps
+    const { minter, verifier, revoker, sessions, policy } = this.#deps
     const now = minter.now()
     if (!now.ok) return now
     if (looksLikeRefreshToken(token)) {
@@ -152,7 +153,9 @@ export class TokenService {
       return sessions.end(id.value, 'revoked')
     }
     const claims = await verifier.verifyRevocable(token)
-    return claims === undefined ? success(undefined) : revoker.revoke(claims)
+    if (claims !== undefined) return revoker.revoke(claims)
+    // The token may be signed with a key that this node has yet to hear of.
+    return policy.isCutOff ? STALE_POLICY : success(undefined)
   }
 
   /** Returns undefined if the token is invalid or the client may not inspect it (RFC 7662). */
@@ -160,6 +163,7 @@ export class TokenService {
     const { policy, verifier } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
     const claims = await verifier.verify(token)
+    if (claims === undefined && policy.isCutOff) return STALE_POLICY
     const self = subjectOf(client.principal)
     if (claims === undefined || [claims.aud, claims.sub, claims.client_id].includes(self)) {
       return success(claims)

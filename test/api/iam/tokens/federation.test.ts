@@ -141,6 +141,16 @@ describe('a token of an external issuer', () => {
     })
     assert.equal(unwrap(await staleNode.authenticate(await token())).id, 'corp#u1')
   })
+  it('is not rejected by a node that does not know its issuer and cannot catch up', async () => {
+    const fetch = async (url: string) => pages.get(url)
+    const cutOff = new Federation({
+      cache: new TokenCache(),
+      clock,
+      fetch,
+      catchUp: async () => false,
+    })
+    assert.equal(reasonOf(await cutOff.authenticate(await token())), 'unavailable')
+  })
   it('with an unknown key causes one fetch per 30 s and evicts no cached key', async () => {
     const [unknownKey] = await keyPair('k9', 'RS256')
     for (let i = 0; i < 5; i++)

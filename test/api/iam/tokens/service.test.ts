@@ -56,6 +56,22 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(third.keyring.published.length, 1)
   })
 
+  it('that a node does not know are neither rejected nor reported as revoked while it cannot catch up', async (t) => {
+    const claims = accessOf(await first.service.issueForClient(clientAs(CI), ''))
+      .split('.')
+      .slice(1)
+    const header = JSON.stringify({ alg: 'EdDSA', typ: 'at+jwt', kid: 'a newer key' })
+    const token = [Buffer.from(header).toString('base64url'), ...claims].join('.')
+    assert.equal(await second.authenticate(token), INVALID)
+    world.policy.isCutOff = true
+    t.after(() => {
+      world.policy.isCutOff = false
+    })
+    assert.match(String(await second.authenticate(token)), /unavailable/)
+    assert.equal(reasonOf(await second.clients.bySecret(token)), 'unavailable')
+    assert.equal(reasonOf(await second.service.revoke(token)), 'unavailable')
+  })
+
   it('are signed by a new key only after it has been published in advance', async () => {
     const old = first.keyring.published[0]?.kid
     world.clock.advance(KEY_ROTATION.periodMs - KEY_ROTATION.cacheMs)
